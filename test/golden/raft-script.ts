@@ -1,22 +1,26 @@
 /**
- * Plays conversations with one node of a quorum; the other nodes are named by their ids. A conversation
- * consists of these lines:
+ * Interprets golden scripts against one Raft node. The other nodes exist only as IDs in the script, which has these
+ * commands:
  *
- *   node ID voters N [log EPOCH:END ...] [saved EPOCH [voted ID]] [mark EPOCH:END]
- *   MS tick | MS synced | MS resign | MS halt | MS propose COUNT [epoch EPOCH]
- *   MS taken EPOCH:END [keep log]
- *   MS ask NUMBER vote|pre-vote from ID epoch E last EPOCH:END
- *   MS ask NUMBER begin from ID epoch E
- *   MS ask NUMBER end from ID epoch E successors ID,ID
- *   MS ask NUMBER fetch from ID epoch E at EPOCH:OFFSET hw OFFSET [controller]
- *   MS ask NUMBER snapshot EPOCH:END from ID epoch E byte POSITION
- *   MS add NUMBER ID | MS remove NUMBER ID
- *   MS answer NUMBER vote granted|refused epoch E [leader ID]
- *   MS answer NUMBER fetch epoch E leader ID hw OFFSET [entries EPOCH:END [voters ID,ID]] [diverging EPOCH:END] [snapshot EPOCH:END] [error CODE]
- *   MS answer NUMBER piece epoch E leader ID byte POSITION [whole EPOCH:END voters ID,ID] [error CODE]
- *   MS answer NUMBER done epoch E
- *   MS lost NUMBER | MS refused NUMBER
- *   status
+ *     node ID voters N [log EPOCH:END ...] [saved EPOCH [voted ID]] [mark EPOCH:END]
+ *     MS tick | MS synced | MS resign | MS halt | MS propose COUNT [epoch EPOCH]
+ *     MS taken EPOCH:END [keep log]
+ *     MS ask NUMBER vote|pre-vote from ID epoch E last EPOCH:END
+ *     MS ask NUMBER begin from ID epoch E
+ *     MS ask NUMBER end from ID epoch E successors ID,ID
+ *     MS ask NUMBER fetch from ID epoch E at EPOCH:OFFSET hw OFFSET [controller]
+ *     MS ask NUMBER snapshot EPOCH:END from ID epoch E byte POSITION
+ *     MS add NUMBER ID | MS remove NUMBER ID
+ *     MS answer NUMBER vote granted|refused epoch E [leader ID]
+ *     MS answer NUMBER fetch epoch E leader ID hw OFFSET [entries EPOCH:END [voters ID,ID]] [diverging EPOCH:END] [snapshot EPOCH:END] [error CODE]
+ *     MS answer NUMBER piece epoch E leader ID byte POSITION [whole EPOCH:END voters ID,ID] [error CODE]
+ *     MS answer NUMBER done epoch E
+ *     MS lost NUMBER | MS refused NUMBER
+ *     status
+ *
+ * `MS` is the current time and `NUMBER` a request ID. `ask` delivers a request to the node, and `answer` a response to
+ * one of its requests. `lost` and `refused` fail a request with a timeout or a refused connection. `taken` reports a
+ * local snapshot.
  */
 import { assert, present } from '../../src/base/assert.ts'
 import { clusterId, directoryId, epoch, nodeId, offset } from '../../src/base/id.ts'
@@ -59,17 +63,17 @@ function pairOf(text: string): { readonly epoch: number; readonly at: number } {
   return { epoch: Number(left), at: Number(right) }
 }
 
-/** Random numbers that are always in the middle, so that every time in a conversation is known in advance. */
+/** A random source that always returns 0.5, so that every timeout in a script is predictable. */
 const middle: Random = { next: () => 0.5, below: () => 0, chance: () => false, fork: () => middle }
 
-/** One conversation. */
+/** Holds the node's state across the blocks of one script. */
 export class RaftScript {
   #raft: Raft | undefined
   #local = keyOf(1)
   #lastOperation = 0
   #end = 0
 
-  /** Plays the lines of one block; comments and empty lines do nothing. */
+  /** Runs the commands of one block and returns their output. Comments and empty lines are ignored. */
   play(block: string): string {
     const lines = block.split('\n').filter((line) => line.trim() !== '' && !line.startsWith('#'))
     const out = lines.flatMap((line) => this.#line(line.split(/\s+/)))

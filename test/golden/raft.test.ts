@@ -1,6 +1,6 @@
 /**
- * Plays the conversations of `golden/raft` with one quorum node and compares its answers: sends, writes, and
- * its state. `REWRITE=1` rewrites them.
+ * Runs each script in `golden/raft` against one Raft node, and compares the requests, responses, writes and state with
+ * the recorded output. `REWRITE=1` updates the files.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'

@@ -1,13 +1,13 @@
 /**
- * The events that the quorum core handles. The driver (or the simulator) makes them; the time is a separate
- * argument.
+ * The input events of the Raft state machine. The driver or the simulator creates them, and passes the current time
+ * separately.
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
 import type * as api from '../api/quorum.ts'
 import { type EpochEntry } from '../record/epoch-history.ts'
 import { type VoterSet, type VoterSetEntry } from './voter-set.ts'
 
-/** A request of one quorum node to another. */
+/** A request from one quorum node to another. */
 export type RaftRequest =
   | ({ readonly api: 'vote' } & api.VoteRequest)
   | ({ readonly api: 'begin-quorum-epoch' } & api.BeginQuorumEpochRequest)
@@ -15,43 +15,43 @@ export type RaftRequest =
   | ({ readonly api: 'quorum-fetch' } & api.QuorumFetchRequest)
   | ({ readonly api: 'fetch-snapshot' } & api.FetchSnapshotRequest)
 
-/** An operator's request to change the voters. */
+/** An operator's request to change the voter set. */
 export type VoterChange =
   | ({ readonly api: 'add-voter' } & api.AddVoterRequest)
   | ({ readonly api: 'remove-voter' } & api.RemoveVoterRequest)
 
-/** A run of fetched batches, as far as the core needs to know it; the driver keeps the bytes. */
+/** Describes the batches of one fetch response. The driver keeps the bytes. */
 export interface FetchedRun {
   readonly baseOffset: Offset
   readonly endOffset: Offset
-  /** Each epoch of the run with its first offset in it, in order. */
+  /** Each epoch in the range with its first offset, in order. */
   readonly epochs: readonly EpochEntry[]
-  /** Voter sets named by control records in the run. */
+  /** The voter sets in the range's control records. */
   readonly voterSets: readonly VoterSetEntry[]
 }
 
-/** The answer to a fetch, without its bytes. */
+/** A fetch response without its record bytes. */
 export type FetchAnswer = Omit<api.QuorumFetchResponse, 'records'> & {
-  /** Absent when no batch came. */
+  /** Absent if the response has no batches. */
   readonly run?: FetchedRun
 }
 
-/** A leader's snapshot that this node has as a whole. */
+/** A snapshot that has been completely downloaded from the leader. */
 export interface LoadedSnapshot {
   readonly snapshot: api.SnapshotId
-  /** The voter set in force at its end. */
+  /** The voter set at the snapshot's end offset. */
   readonly voters: VoterSet
 }
 
-/** The answer to a fetch of one piece of a snapshot, without its bytes: the driver gathers them. */
+/** A FetchSnapshot response without its bytes, which the driver accumulates. */
 export type SnapshotAnswer = Pick<api.FetchSnapshotResponse, 'error' | 'leader'> & {
-  /** How many bytes of it the driver has now. */
+  /** How many bytes of the snapshot the driver has so far. */
   readonly position: number
-  /** Set when that was the last piece, and the whole is sound and durable. */
+  /** Set after the last chunk, once the snapshot is verified and durable. */
   readonly loaded?: LoadedSnapshot
 }
 
-/** The answer to one of this node's requests. */
+/** The response to one of this node's requests. */
 export type RaftResponse =
   | ({ readonly api: 'vote' } & api.VoteResponse)
   | ({ readonly api: 'begin-quorum-epoch' } & api.BeginQuorumEpochResponse)
@@ -59,30 +59,29 @@ export type RaftResponse =
   | ({ readonly api: 'quorum-fetch' } & FetchAnswer)
   | ({ readonly api: 'fetch-snapshot' } & SnapshotAnswer)
 
-/** One thing that happened. */
 export type RaftEvent =
-  /** Time passed; due whenever `nextDeadlineMs` is reached. */
+  /** Time has passed. Must be delivered whenever `nextDeadlineMs` is reached. */
   | { readonly type: 'tick' }
-  /** A request came in; the answer carries its number. */
+  /** A request has arrived. Its response will carry the same ID. */
   | { readonly type: 'request'; readonly requestId: number; readonly request: RaftRequest }
-  /** The answer to the request that was sent with this number. */
+  /** The response to the request that was sent with this ID. */
   | { readonly type: 'response'; readonly requestId: number; readonly response: RaftResponse }
-  /** There will be no answer; `isRefused`: nobody listens at that address. */
+  /** The request failed without a response. `isRefused`: the connection was refused, so no process is listening. */
   | { readonly type: 'no-answer'; readonly requestId: number; readonly isRefused: boolean }
-  /** Records to append, under this epoch or not at all. */
+  /** Append records, but only if this node leads `epoch`. */
   | { readonly type: 'propose'; readonly epoch: Epoch; readonly recordCount: number }
-  /** Change the voters; answered when the change is committed, or at once when it is refused. */
+  /** Change the voter set. The response follows when the change is committed, or immediately if it is rejected. */
   | { readonly type: 'change-voters'; readonly requestId: number; readonly change: VoterChange }
-  /** The log operation with this number, and all before it, would survive a power loss. */
+  /** The log operation with this number, and all earlier ones, are durable. */
   | { readonly type: 'synced'; readonly number: number }
-  /** This node has written a snapshot of what is committed, durably. */
+  /** This node has durably written a snapshot of committed state. */
   | {
       readonly type: 'snapshot-taken'
       readonly snapshot: api.SnapshotId
-      /** Whether the log may be cut where snapshots have made it superfluous. */
+      /** Whether the log prefix that snapshots cover may be deleted. */
       readonly mayCut: boolean
     }
-  /** Give up leadership and do not stand for a while. */
+  /** Step down as leader, and delay this node's next election. */
   | { readonly type: 'resign' }
-  /** The store failed: never vote, lead or acknowledge again in this life. */
+  /** Storage has failed. This instance must never vote, lead or acknowledge again. */
   | { readonly type: 'halt' }

@@ -1,21 +1,20 @@
 /**
- * How far the quorum has committed, from where each voter has synced. Raft §5.4.2: only an entry of
- * the leader's own epoch commits, and everything before it with it; an older epoch's entry on a
- * majority may still be replaced.
+ * Computes the leader's high watermark from the voters' synced end offsets. Raft §5.4.2: only an entry of the leader's
+ * own epoch is committed by counting replicas, which also commits all earlier entries. An entry of an older epoch can
+ * still be overwritten even if a majority has it.
  */
 import { offset, type Offset } from '../../base/id.ts'
 
-/** The facts from which a leader finds its high watermark. */
 export interface CommitFacts {
-  /** Synced end of each voter's log, the leader's own included, in any order. */
+  /** The synced end offset of each voter, including the leader, in any order. */
   readonly syncedEnds: readonly Offset[]
-  /** Where the leader's own epoch starts in the log. */
+  /** The first offset of the leader's epoch. */
   readonly epochStartOffset: Offset
-  /** Offset up to which records are known to be committed. */
+  /** The current high watermark. */
   readonly highWatermark: Offset
 }
 
-/** The high watermark that follows from the facts: never lower than the known one. */
+/** Returns the new high watermark, which is never lower than the current one. */
 export function planHighWatermark(facts: CommitFacts): Offset {
   const ends = [...facts.syncedEnds].sort((left, right) => right - left)
   // With synced ends 9, 7 and 4, a majority (two of three) has everything below 7.

@@ -1,8 +1,7 @@
-/** The name under which storage keeps the metadata log. */
+/** The topic ID and partition under which storage keeps the metadata log. */
 import { partitionIndex, topicId } from '../../base/id.ts'
 
-/** Topic id of the metadata log (Kafka's own for `__cluster_metadata`). */
+/** The same ID that Kafka uses for `__cluster_metadata`. */
 export const metadataTopicId = topicId('AAAAAAAAAAAAAAAAAAAAAQ')
 
-/** Its one partition. */
 export const metadataPartition = partitionIndex(0)

@@ -1,13 +1,12 @@
 /**
- * Fetches that found nothing new and wait at the leader. They are answered by an append, by a high
- * watermark above the one that the fetcher knows (KIP-1166), by their deadline, or by the end of the
- * leader's term, whichever comes first.
+ * The leader's fetch purgatory, which holds long-poll fetches that found no new data. A fetch completes on an append,
+ * when the high watermark passes the one that the fetcher knows (KIP-1166), at its deadline, or when the leader steps
+ * down.
  */
 import { type Offset } from '../../base/id.ts'
 import { type ReplicaKey } from '../api/quorum.ts'
 import { isSameReplica } from './voter-set.ts'
 
-/** One fetch that waits. */
 export interface ParkedFetch {
   readonly requestId: number
   readonly replica: ReplicaKey
@@ -17,23 +16,23 @@ export interface ParkedFetch {
   readonly deadlineAtMs: number
 }
 
-/** All that wait, in order of arrival. */
+/** The delayed fetches, in order of arrival. */
 export class ParkedFetches {
   #waiting: ParkedFetch[] = []
 
-  /** The earliest deadline; `Infinity` when nothing waits. */
+  /** The earliest deadline, or `Infinity` if no fetch is waiting. */
   nextDeadlineMs(): number {
     return this.#waiting.reduce((least, one) => Math.min(least, one.deadlineAtMs), Infinity)
   }
 
-  /** Adds one; an earlier one of the same replica is given back, to be answered: it waits no more. */
+  /** Adds a fetch. Removes and returns any earlier fetch from the same replica, which the caller must complete. */
   park(fetch: ParkedFetch): readonly ParkedFetch[] {
     const earlier = this.#take((one) => isSameReplica(one.replica, fetch.replica))
     this.#waiting.push(fetch)
     return earlier
   }
 
-  /** Takes out those for whom this is news. */
+  /** Removes and returns the fetches for which there are new records or a higher high watermark. */
   takeNews(news: {
     readonly logEndOffset: Offset
     readonly highWatermark: Offset
@@ -43,12 +42,11 @@ export class ParkedFetches {
     )
   }
 
-  /** Takes out those whose time is over. */
+  /** Removes and returns the fetches whose deadline has passed. */
   takeLate(nowMs: number): readonly ParkedFetch[] {
     return this.#take((one) => one.deadlineAtMs <= nowMs)
   }
 
-  /** Takes out all. */
   takeAll(): readonly ParkedFetch[] {
     return this.#take(() => true)
   }

@@ -1,29 +1,30 @@
 /**
- * The time-outs of one quorum node, and how they grow. Where an answer takes about as long as a time-out
- * (a starved machine, a far network), two voters can give up on each other for minutes: each stands before
- * the other's vote arrives. So an election without a leader, a leader that nobody could follow, and one that
- * was given up too early double the time-outs, up to four times what is set, until a leader has held for a while.
+ * The timeouts of a quorum node, with backoff. When a round trip takes about as long as a timeout (on an overloaded
+ * host or a slow network), two voters can livelock for minutes: each starts an election before the other's vote
+ * arrives. So the timeouts double, up to four times the configured value, after a failed election, a leader that
+ * committed nothing, or a false suspicion of the leader. They reset once a leader has been stable for a while.
  */
 
 const factorMax = 4
-/** A leader that was heard for this many fetch time-outs shows that they are long enough. */
+/** The timeouts reset after a leader has been stable for this many fetch timeouts. */
 const calmTimeoutCount = 20
 
-/** Times and sizes of the quorum. */
+/** The timeouts and size limits of a quorum node. */
 export interface RaftTimes {
-  /** How long a follower waits for its leader; a leader resigns after 1.5 times this without a majority. */
+  /**
+   * How long a follower waits for its leader. A leader resigns after 1.5 times this without fetches from a majority.
+   */
   readonly fetchTimeoutMs: number
-  /** Least time of an election; each node adds up to the same again. */
+  /** The minimum election timeout. Each node adds random jitter of up to the same amount. */
   readonly electionTimeoutMs: number
-  /** How long a fetch may wait at the leader. */
+  /** How long the leader may delay a fetch. */
   readonly fetchWaitMsMax: number
-  /** Pause before a request is tried again. */
+  /** The backoff before a request is retried. */
   readonly retryMs: number
-  /** Most bytes of one fetch. */
+  /** The maximum size of a fetch response. */
   readonly fetchBytesMax: number
 }
 
-/** How long a node waits for each thing. */
 export class Patience {
   readonly #set: RaftTimes
   #times: RaftTimes
@@ -34,17 +35,17 @@ export class Patience {
     this.#times = times
   }
 
-  /** The times to go by now. */
+  /** The effective timeouts. */
   times(): RaftTimes {
     return this.#times
   }
 
-  /** An election or a term came to nothing, or a leader that seemed to be silent was not. */
+  /** Call after a failed election or term, or after wrongly suspecting the leader. */
   grow(): void {
     this.#become(Math.min(factorMax, this.#factor * 2))
   }
 
-  /** To be called with the time for which one leader has been heard without a break. */
+  /** Reports how long the current leader has been in continuous contact. */
   heldFor(ms: number): void {
     if (this.#factor > 1 && ms > this.#set.fetchTimeoutMs * calmTimeoutCount) this.#become(1)
   }

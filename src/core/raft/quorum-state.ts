@@ -1,12 +1,13 @@
 /**
- * The state that every role of a quorum node shares: its identity, its election state, its log by epochs and
- * offsets, the voters, the high watermark, and the list of things to be done (`Ready`). Roles change
- * it only through the methods here, which keep its invariants.
+ * The state that all roles of a quorum node share: identity, election state, the log's epochs and offsets, the voter
+ * set, the high watermark, and pending effects (`Ready`). Roles change it only through the methods here, which maintain
+ * its invariants.
  *
  * Invariants:
- * - The epoch never decreases; in one epoch the vote is given once.
- * - durableEnd <= logEnd; highWatermark <= logEnd, never decreases, and nothing below it is truncated.
- * - The log starts at 0 or at the end of a snapshot that is committed.
+ * - The epoch never decreases, and the node votes at most once per epoch.
+ * - durableEnd <= logEnd and highWatermark <= logEnd.
+ * - The high watermark never decreases, and nothing below it is truncated.
+ * - The log starts at 0 or at the end offset of a committed snapshot.
  */
 import { assert } from '../../base/assert.ts'
 import {
@@ -42,13 +43,12 @@ interface PendingWrite {
   readonly endOffset: Offset
 }
 
-/** The leader that a node follows, or is. */
+/** The current leader, which may be this node. */
 export interface KnownLeader {
   readonly leaderId: NodeId
   readonly endpoint?: Endpoint
 }
 
-/** The shared state. */
 export class QuorumState {
   readonly clusterId: ClusterId
   readonly local: ReplicaKey
@@ -92,8 +92,8 @@ export class QuorumState {
     this.#durableEnd = endOffset
     this.#mark = start.log.mark
     const lastEpoch = this.lastEpoch()
-    // The log may be ahead of the saved state: appends of a new epoch save it before, but an observer's
-    // or a repaired node's file may be gone. The larger one is the epoch that this node has seen.
+    // The log may be ahead of the saved state. A new epoch is saved before its entries are appended, but the file may
+    // be missing on an observer or a repaired node. The larger of the two is the highest epoch that this node has seen.
     this.#election =
       start.saved !== undefined && start.saved.epoch >= lastEpoch
         ? start.saved
@@ -105,27 +105,27 @@ export class QuorumState {
     return this.#election.epoch
   }
 
-  /** Epoch, vote and leader of this epoch as they would be saved. */
+  /** The current election state, which may not be persisted yet. */
   election(): ElectionState {
     return this.#election
   }
 
-  /** The leader of this epoch while this node follows it or is it. */
+  /** The leader of this epoch, while this node follows it or is the leader. */
   leader(): KnownLeader | undefined {
     return this.#leader
   }
 
-  /** Where the log starts, and the snapshots that stand for what was before. */
+  /** The log's start, and the snapshots that cover the entries before it. */
   snapshots(): Omit<Snapshots, 'add' | 'replaceBy'> {
     return this.#snapshots
   }
 
-  /** The voter set in force at the end of a snapshot. */
+  /** The voter set at a snapshot's end offset. */
   votersAt(endOffset: Offset): VoterSet {
     return this.#voters.before(endOffset)
   }
 
-  /** The voter set in force. */
+  /** The latest voter set in the log, committed or not. */
   voters(): VoterSet {
     return this.#voters.latest()
   }
@@ -142,7 +142,7 @@ export class QuorumState {
     return this.#highWatermark
   }
 
-  /** Epoch of the last entry; 0 for an empty log. */
+  /** The epoch of the last entry, or 0 for an empty log. */
   lastEpoch(): Epoch {
     return this.#epochs.lastEpoch() ?? epochOf(0)
   }
@@ -151,20 +151,19 @@ export class QuorumState {
     return this.#isHalted
   }
 
-  /** Whether this node and directory is in the voter set. */
+  /** Whether this node ID and directory ID are in the voter set. */
   isVoter(): boolean {
     return this.voters().has(this.local)
   }
 
-  /** Whether the set in force is committed: no truncation takes it back any more. */
+  /** Whether the latest voter set is committed, so that no truncation can revert it. */
   isVoterSetCommitted(): boolean {
     return this.#voters.isCommitted(this.#highWatermark)
   }
 
   /**
-   * Whether the quorum may depend on this node: it is a voter, or the record that takes it out of the set may
-   * not be committed yet. That record may be in no other log: then nobody else can be elected (Raft thesis
-   * §4.2.2).
+   * Whether the quorum may depend on this node: it is a voter, or the record that removes it may not be committed yet.
+   * If that record is in no other log, no other node can be elected (Raft thesis §4.2.2).
    */
   isNeeded(): boolean {
     if (this.isVoter()) return true
@@ -172,19 +171,22 @@ export class QuorumState {
   }
 
   /**
-   * Whether it may give its vote: it still has all that it ever vouched for. Not only a voter may. A candidate
-   * asks those who are voters by its own log, and the record that says so may not have reached this one.
+   * Whether this node may vote, which requires that it still has everything it acknowledged. It need not consider
+   * itself a voter: a candidate asks the voters in its own log, and the record that adds this node may not have arrived
+   * here yet.
    */
   mayVote(): boolean {
     return !this.#isHalted && !this.isShortOfMark()
   }
 
-  /** Whether it may stand for election. */
+  /** Whether this node may start an election. */
   mayStand(): boolean {
     return this.isNeeded() && this.mayVote()
   }
 
-  /** True until the synced log has passed what the commit mark said was answered. */
+  /**
+   * True until the synced log reaches the commit mark, the end of what this node had acknowledged before it restarted.
+   */
   isShortOfMark(): boolean {
     const mark = this.#mark
     if (mark === undefined) return false
@@ -196,15 +198,17 @@ export class QuorumState {
     return false
   }
 
-  /** Raft §5.4.1: the later last epoch wins, then the longer log. */
+  /**
+   * Whether a candidate's log is at least as up to date as this one. Raft §5.4.1: compare last epochs, then lengths.
+   */
   isUpToDate(lastEpoch: Epoch, lastOffset: Offset): boolean {
     const own = this.lastEpoch()
     return lastEpoch > own || (lastEpoch === own && lastOffset >= this.#logEnd)
   }
 
   /**
-   * The snapshot with which a follower has to begin whose last entry is before `fetchOffset` and of
-   * `lastFetchedEpoch`: this log starts behind the last entry that both can have.
+   * Returns the snapshot that a follower must load, if this log starts after the last entry that both logs can share.
+   * The follower's last entry is just before `fetchOffset` and has `lastFetchedEpoch`.
    */
   snapshotFor(fetchOffset: Offset, lastFetchedEpoch: Epoch): SnapshotId | undefined {
     const { endOffset, epoch } = this.#snapshots.start()
@@ -213,8 +217,8 @@ export class QuorumState {
   }
 
   /**
-   * Compares this log with a follower's, whose last entry is before `fetchOffset` and of `lastFetchedEpoch`.
-   * Undefined when the follower's fits; else the last epoch that both can have, and where it ends here.
+   * Compares this log with a follower's, whose last entry is just before `fetchOffset` and has `lastFetchedEpoch`. If
+   * they diverge, returns the last epoch that both can share and its end offset in this log (KIP-595).
    */
   divergenceOf(
     fetchOffset: Offset,
@@ -227,23 +231,23 @@ export class QuorumState {
     return end
   }
 
-  /** The time-outs as they are now. */
+  /** The effective timeouts. */
   times(): RaftTimes {
     return this.patience.times()
   }
 
-  /** A random time in [from, from + spread). */
+  /** A random duration in [fromMs, fromMs + spreadMs). */
   jitterMs(fromMs: number, spreadMs: number): number {
     return fromMs + this.random.next() * spreadMs
   }
 
-  /** An election timeout: one to two times the setting. */
+  /** A randomized election timeout, between one and two times the effective minimum. */
   electionMs(): number {
     const { electionTimeoutMs } = this.times()
     return this.jitterMs(electionTimeoutMs, electionTimeoutMs)
   }
 
-  /** The leader part of every answer. */
+  /** The current epoch and leader, which every response includes. */
   leaderAnswer(): QuorumLeader {
     const leader = this.#leader
     const endpoint = leader?.endpoint
@@ -254,7 +258,7 @@ export class QuorumState {
     }
   }
 
-  /** A higher epoch was seen: no vote in it yet. */
+  /** Moves to a higher epoch, with no vote and no leader. */
   enterEpoch(epoch: Epoch): void {
     assert(epoch > this.epoch(), `epoch ${epoch} is not above ${this.epoch()}`)
     this.#leader = undefined
@@ -263,7 +267,7 @@ export class QuorumState {
     this.#mustSave = true
   }
 
-  /** Gives the one vote of this epoch. */
+  /** Casts this node's only vote in the current epoch. */
   voteFor(candidate: ReplicaKey): void {
     const { votedFor } = this.#election
     if (votedFor !== undefined) {
@@ -275,8 +279,9 @@ export class QuorumState {
   }
 
   /**
-   * Learns who leads this epoch. It is saved with the next vote or epoch, not by itself: whoever leads
-   * has a majority already, so a restart that forgets this cannot help anybody else to one.
+   * Records the leader of this epoch. This triggers no write, and is persisted only along with a vote or an epoch. That
+   * is safe because the leader already has a majority, so a node that forgets it on restart cannot help another
+   * candidate win.
    */
   followLeader(leader: KnownLeader): void {
     const endpoint = leader.endpoint ?? this.voters().endpointOf(leader.leaderId)
@@ -285,30 +290,30 @@ export class QuorumState {
     this.#election = { ...this.#election, leaderId: leader.leaderId }
   }
 
-  /** Nobody is known to lead any more, in the same epoch. */
+  /** Forgets the leader without changing the epoch. */
   loseLeader(): void {
     this.#leader = undefined
   }
 
-  /** The leader of this epoch said itself that it leads no more, or nobody listens at its address. */
+  /** Records that this epoch's leader has said it no longer leads, or that its address refuses connections. */
   leaderIsGone(): void {
     this.#isLeaderGone = true
   }
 
   /**
-   * Whether hearsay about the leader of this epoch is out of date. A voter then believes only the leader
-   * itself; an observer, to whom a leader never speaks first, believes whoever it asks.
+   * Whether other nodes' claims about this epoch's leader are stale. A voter then believes only the leader itself. An
+   * observer always believes the node that it asks, because a leader never contacts an observer first.
    */
   isLeaderGone(): boolean {
     return this.#isLeaderGone && this.mayStand()
   }
 
-  /** Never votes, leads or acknowledges again. */
+  /** Permanently stops voting, leading and acknowledging. */
   halt(): void {
     this.#isHalted = true
   }
 
-  /** Appends this leader's first entry; returns its offset. */
+  /** Appends the LeaderChange record that starts this leader's epoch, and returns its offset. */
   appendLeaderChange(grantingVoters: readonly ReplicaKey[]): Offset {
     const voters = this.voters().voters.map(({ nodeId, directoryId }) => ({ nodeId, directoryId }))
     this.#epochs.assign(this.epoch(), this.#logEnd)
@@ -324,7 +329,7 @@ export class QuorumState {
     return place.baseOffset
   }
 
-  /** Appends a voter set to this leader's log, which puts it in force; returns the end of the log. */
+  /** Appends a voter set, which takes effect immediately. Returns the new log end offset. */
   appendVoters(set: VoterSet): Offset {
     this.#epochs.assign(this.epoch(), this.#logEnd)
     const place = this.#append(offset(this.#logEnd + 1))
@@ -333,7 +338,7 @@ export class QuorumState {
     return this.#logEnd
   }
 
-  /** Appends records that were proposed to this leader. */
+  /** Appends proposed records as the leader. */
   appendProposal(recordCount: number): void {
     assert(recordCount > 0, 'an empty proposal')
     this.#epochs.assign(this.epoch(), this.#logEnd)
@@ -341,9 +346,9 @@ export class QuorumState {
     this.#log.push({ type: 'append-proposal', ...place, epoch: this.epoch(), recordCount })
   }
 
-  /** Appends what a fetch brought. */
+  /** Appends fetched records as a follower. */
   appendFetched(run: FetchedRun): void {
-    assert(run.baseOffset === this.#logEnd, `a run at ${run.baseOffset} at the end ${this.#logEnd}`)
+    assert(run.baseOffset === this.#logEnd, `fetched records at ${run.baseOffset} do not follow the log end ${this.#logEnd}`)
     for (const entry of run.epochs) {
       assert(entry.epoch <= this.epoch(), `an entry of epoch ${entry.epoch} in ${this.epoch()}`)
       this.#epochs.assign(entry.epoch, entry.startOffset)
@@ -353,7 +358,7 @@ export class QuorumState {
     this.#log.push({ type: 'append-fetched', ...place, endOffset: run.endOffset })
   }
 
-  /** Drops the entries that the leader does not have, by its answer to a diverging fetch. */
+  /** Truncates the entries that the leader does not have, given the diverging epoch in its fetch response. */
   truncateTo(diverging: { readonly epoch: Epoch; readonly endOffset: Offset }): void {
     const own = this.#epochs.endOffsetFor(diverging.epoch, this.#logEnd)
     const agreed =
@@ -372,7 +377,7 @@ export class QuorumState {
     this.#log.push({ type: 'truncate', number, endOffset })
   }
 
-  /** Puts a leader's snapshot in the place of this log, which ends before it or has other entries. */
+  /** Replaces the log with a leader's snapshot. The log either ends before the snapshot or diverges from it. */
   install({ snapshot, voters }: LoadedSnapshot): void {
     const { endOffset } = snapshot
     assert(endOffset > this.#highWatermark, `${endOffset} is not above ${this.#highWatermark}`)
@@ -384,7 +389,7 @@ export class QuorumState {
     this.raiseHighWatermark(endOffset)
   }
 
-  /** Keeps a snapshot of this node, and gives up what it makes superfluous. */
+  /** Adds a snapshot that this node wrote, and deletes the snapshots and log prefix that are no longer needed. */
   keepSnapshot(taken: SnapshotId, bounds: CutBounds): void {
     this.#snapshots.add(taken, bounds)
     const start = this.#snapshots.start()
@@ -395,19 +400,19 @@ export class QuorumState {
     this.#log.push({ type: 'cut-start', number, startOffset: start.endOffset, snapshotsFrom })
   }
 
-  /** The write with this number, and all before it, are durable. */
+  /** Marks the write with this number, and all earlier ones, as durable. */
   synced(number: number): void {
     const done = this.#pendingWrites.filter((write) => write.number <= number)
     this.#pendingWrites = this.#pendingWrites.filter((write) => write.number > number)
     for (const write of done) this.#durableEnd = offset(Math.max(this.#durableEnd, write.endOffset))
   }
 
-  /** Whether every change of the log so far is durable. */
+  /** Whether all log operations so far are durable. */
   isSynced(): boolean {
     return this.#pendingWrites.length === 0
   }
 
-  /** Everything below `to` is committed; what the log does not have yet, or was known, changes nothing. */
+  /** Advances the high watermark to `to`, capped at the log end offset. A lower value is ignored. */
   raiseHighWatermark(to: Offset): void {
     const next = Math.min(to, this.#logEnd)
     if (next <= this.#highWatermark) return
@@ -415,7 +420,7 @@ export class QuorumState {
     this.#hasCommitted = true
   }
 
-  /** Sends a request and returns its number. */
+  /** Queues a request and returns its ID. */
   send(to: Destination, request: RaftRequest): number {
     const requestId = this.#nextRequest++
     this.#sends.push({ requestId, to, request })
@@ -426,12 +431,12 @@ export class QuorumState {
     this.#answers.push(answer)
   }
 
-  /** Answers a request to change the voters. */
+  /** Queues the response to a voter change request. */
   answerChange(requestId: number, outcome: ChangeAnswer['outcome']): void {
     this.#changeAnswers.push({ requestId, outcome })
   }
 
-  /** Takes the work that has gathered since the last call. */
+  /** Returns and clears the effects accumulated since the last call. */
   takeReady(): Ready {
     const { save, committed } = { save: this.#mustSave, committed: this.#hasCommitted }
     const isIdle =
@@ -455,7 +460,10 @@ export class QuorumState {
     return ready
   }
 
-  /** The log ends here now, whatever is still being written; returns the number of the write that makes it so. */
+  /**
+   * Sets the log end offset, and caps pending writes at it. Returns the number of the operation that applies this on
+   * disk.
+   */
   #endAt(endOffset: Offset): number {
     this.#logEnd = endOffset
     this.#durableEnd = offset(Math.min(this.#durableEnd, endOffset))

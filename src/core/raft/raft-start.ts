@@ -1,6 +1,6 @@
 /**
- * The state with which a quorum node starts, and which snapshot its log goes on from (KIP-630). Whoever starts one reads the
- * parts from its disk.
+ * The state that a quorum node starts with, and the choice of the snapshot that its log continues from (KIP-630). The
+ * driver reads the inputs from disk.
  */
 import { offset, type ClusterId, type Epoch, type Offset } from '../../base/id.ts'
 import { type Random } from '../../base/random.ts'
@@ -12,24 +12,24 @@ import { type RaftTimes } from './patience.ts'
 import { logBeginning } from './snapshots.ts'
 import { type VoterSetEntry } from './voter-set.ts'
 
-/** Where the log stands when the node starts. */
+/** The state of the log at startup. */
 export interface RaftLog {
-  /** Where it starts, with the epoch of the entry before. Default: at 0, with all entries. */
+  /** The log start offset, with the epoch of the preceding entry. Default: offset 0. */
   readonly start?: SnapshotId
-  /** The snapshots that are durable here, oldest first. Default: none. */
+  /** The durable local snapshots, oldest first. Default: none. */
   readonly snapshots?: readonly SnapshotId[]
   readonly endOffset: Offset
   readonly epochs: readonly EpochEntry[]
-  /** The set in force at the end of the newest snapshot, as `voterSetAt` places it, and those behind it. */
+  /** The newest snapshot's voter set (see `voterSetAt`), followed by the later ones in the log. */
   readonly voterSets: readonly VoterSetEntry[]
-  /** The end that the commit mark names as answered: a node with a shorter log may not vote. */
+  /** The commit mark: the end of what this node acknowledged. A node with a shorter log may not vote. */
   readonly mark?: { readonly epoch: Epoch; readonly endOffset: Offset }
 }
 
 export interface RaftStart {
   readonly clusterId: ClusterId
   readonly local: ReplicaKey
-  /** Where others reach this node's controller listener. */
+  /** The address of this node's controller listener. */
   readonly localEndpoint?: Endpoint
   readonly saved?: ElectionState
   readonly log: RaftLog
@@ -42,24 +42,24 @@ export interface FoundLog {
   readonly startOffset: Offset
   readonly endOffset: Offset
   readonly epochs: EpochHistory
-  /** Snapshots that are not known to be damaged, oldest first. */
+  /** The snapshots that are not known to be corrupt, oldest first. */
   readonly snapshots: readonly SnapshotId[]
 }
 
-/** The snapshot and log with which a replica begins its life. */
+/** How the stored log relates to the stored snapshots. */
 export type LogStart =
-  /** The entries of the log follow on the newest snapshot; `start` and `snapshots` as in `RaftLog`. */
+  /** The log continues from the newest snapshot. `start` and `snapshots` are as in `RaftLog`. */
   | {
       readonly type: 'whole'
       readonly start: SnapshotId
       readonly snapshots: readonly SnapshotId[]
     }
-  /** The log ends before the newest snapshot or has other entries: an installation was interrupted. */
+  /** The log ends before the newest snapshot or diverges from it, because an installation was interrupted. */
   | { readonly type: 'superseded'; readonly by: SnapshotId }
-  /** No snapshot reaches the log's start. The state has to come from the leader. */
+  /** No snapshot reaches the log start offset, so the state must be fetched from the leader. */
   | { readonly type: 'lost' }
 
-/** Decides which snapshot the log goes on from. */
+/** Chooses the snapshot that the log continues from. */
 export function planStart({ startOffset, endOffset, epochs, snapshots }: FoundLog): LogStart {
   const usable = snapshots.filter((one) => one.endOffset >= startOffset)
   const newest = usable.at(-1)

@@ -1,8 +1,8 @@
 /**
- * The metadata quorum's core: pull-based Raft (KIP-595) with pre-vote (KIP-996), voters by node and
- * directory id (KIP-853) and a known high watermark in fetches (KIP-1166). A pure machine: an event
- * and the time in, `Ready` out. It holds epochs, offsets, voters and fetch positions; never bytes.
- * `engine/quorum` performs what it returns; `sim/raft` does the same under a seed.
+ * The Raft state machine of the metadata quorum: pull-based replication (KIP-595) with pre-vote (KIP-996), voters
+ * identified by node and directory ID (KIP-853), and the high watermark in fetch requests (KIP-1166). It is pure: it
+ * takes an event and the time, and returns a `Ready`. It tracks epochs, offsets and voters, but never holds record
+ * bytes. `engine/quorum` performs the effects, and `sim/raft` does so in the simulator.
  */
 import { unreachable } from '../../base/assert.ts'
 import { offset, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
@@ -23,18 +23,18 @@ import { type Next, type Role, type RoleName } from './roles/role.ts'
 import { Unattached } from './roles/unattached.ts'
 import { type VoterSet } from './voter-set.ts'
 
-/** The state of a node, for operators and for the driver. */
+/** A node's state, for operators and for the driver. */
 export interface RaftStatus {
   readonly role: RoleName
   readonly leader: QuorumLeader
   readonly isVoter: boolean
-  /** Voters in the set in force; 0 before the log names one. */
+  /** The size of the current voter set, or 0 until the log contains one. */
   readonly voterCount: number
   readonly logEndOffset: Offset
   readonly durableEndOffset: Offset
   readonly highWatermark: Offset
   readonly logStartOffset: Offset
-  /** The newest snapshot that is durable here. */
+  /** The newest durable local snapshot. */
   readonly snapshot: SnapshotId | undefined
 }
 
@@ -42,20 +42,20 @@ export interface RaftStatus {
 export class Raft {
   readonly #state: QuorumState
   #role: Role
-  /** The epoch in which this node last stopped following a leader for want of answers. */
+  /** The last epoch in which this node stopped following an unresponsive leader. */
   #silentEpoch: number | undefined
 
-  /** Starts without a leader. The first `tick` is due at once. */
+  /** Starts without a leader. The first `tick` is due immediately. */
   constructor(start: RaftStart, nowMs: number) {
     this.#state = new QuorumState(start)
-    // Early, because a pre-vote disturbs nobody: nodes that have a leader refuse it.
+    // The first election can start early because a pre-vote is not disruptive: nodes that have a leader reject it.
     const spreadMs = start.times.electionTimeoutMs / 2
     const isAlone = this.#state.voters().voters.length === 1
     const electionAtMs = isAlone ? nowMs : nowMs + this.#state.jitterMs(0, spreadMs)
     this.#role = new Unattached(this.#state, electionAtMs)
   }
 
-  /** Does one event. */
+  /** Processes one event, and returns the effects to perform. */
   step(event: RaftEvent, nowMs: number): Ready {
     if (!this.#state.isHalted()) this.#dispatch(event, nowMs)
     else if (event.type === 'request') answerRequest(this.#state, this.#role, event, nowMs)
@@ -64,12 +64,11 @@ export class Raft {
     return this.#state.takeReady()
   }
 
-  /** When `tick` is due next; `Infinity`: only another event can change anything. */
+  /** When the next `tick` is due, or `Infinity` if no timer is pending. */
   nextDeadlineMs(): number {
     return this.#role.nextDeadlineMs()
   }
 
-  /** The node as it is now. */
   status(): RaftStatus {
     return {
       role: this.#role.name,
@@ -84,34 +83,36 @@ export class Raft {
     }
   }
 
-  /** True while this node follows again a leader that it had given up, and that has not answered since: nobody else could be elected. */
+  /**
+   * True while this node is back to following a leader that it had timed out on, because no other node could be
+   * elected, and that leader has not responded since.
+   */
   isLeaderSilent(): boolean {
     const isUnheard = this.#role instanceof Follower && !this.#role.hasFetched()
     return isUnheard && this.#silentEpoch === this.#state.epoch()
   }
 
-  /** The voter set in force at this offset, which is at or above the log's start: a snapshot names it. */
+  /** The voter set to store in a snapshot that ends at `endOffset`, which must not be below the log start offset. */
   votersAt(endOffset: Offset): VoterSet {
     return this.#state.votersAt(endOffset)
   }
 
-  /** Where the voters are reached that this node's log names. */
+  /** The endpoints of the voters in this node's log. */
   voterEndpoints(): readonly Endpoint[] {
     return this.#state.voters().voters.flatMap(({ endpoints }) => endpoints.slice(0, 1))
   }
 
-  /** Where the other voters look for this one; absent for an observer. */
+  /** This node's endpoint in the voter set, which the other voters connect to. Undefined for an observer. */
   recordedEndpoint(): Endpoint | undefined {
     const { local } = this.#state
     return this.#state.isVoter() ? this.#state.voters().endpointOf(local.nodeId) : undefined
   }
 
-  /** Whether it leads this epoch. */
   leads(epoch: Epoch): boolean {
     return this.#role instanceof Leader && this.#state.epoch() === epoch
   }
 
-  /** Set once this leader's LeaderChange is committed: from then on it may decide. */
+  /** Defined once this leader's LeaderChange record is committed. From then on it may act as the controller. */
   activeSince(): { readonly epoch: Epoch; readonly offset: Offset } | undefined {
     if (!(this.#role instanceof Leader)) return undefined
     const start = this.#role.epochStartOffset
@@ -119,22 +120,21 @@ export class Raft {
     return isCommitted ? { epoch: this.#state.epoch(), offset: offset(start + 1) } : undefined
   }
 
-  /** True while it tells the voters that it gave up its leadership. */
+  /** True while this node's EndQuorumEpoch requests are in flight. */
   isResigning(): boolean {
     return this.#role instanceof Resigned && this.#role.isTelling()
   }
 
-  /** True after `halt`. */
   isHalted(): boolean {
     return this.#state.isHalted()
   }
 
-  /** True for a voter that must first fetch past its commit mark. */
+  /** True if this node must fetch up to its commit mark before it may vote. */
   isShortOfMark(): boolean {
     return this.#state.isShortOfMark()
   }
 
-  /** The replicas as this leader sees them; absent where it does not lead. */
+  /** The progress of each replica, for DescribeQuorum. Undefined unless this node leads. */
   describe(nowMs: number):
     | {
         readonly voters: readonly QuorumReplica[]
@@ -193,7 +193,7 @@ export class Raft {
     this.#state.answerChange(requestId, refuse('NOT_CONTROLLER', message))
   }
 
-  /** Every answer says who leads in which epoch, as its sender knows. */
+  /** Every response carries its sender's view of the current epoch and leader. */
   #hear(heard: QuorumLeader, nowMs: number): void {
     const { epoch, leaderId } = heard
     const isNewer = epoch > this.#state.epoch()
@@ -205,14 +205,14 @@ export class Raft {
       this.#enter({ to: 'follower', leader: { leaderId, ...(endpoint && { endpoint }) } }, nowMs)
       return
     }
-    // An epoch without a leader is news for voters only: an observer waits for who wins.
+    // Only voters adopt an epoch that has no leader. An observer waits for the winner.
     if (isNewer && this.#state.isNeeded()) {
       this.#state.enterEpoch(epoch)
       this.#enter({ to: 'unattached', electionAtMs: this.#electionAtMs(nowMs) }, nowMs)
     }
   }
 
-  /** Whether it is worth anything to hear who leads the present epoch. */
+  /** Whether this node should act on a report of who leads the current epoch. */
   #isNews(leaderId: NodeId): boolean {
     const role = this.#role
     if (role instanceof Follower || role instanceof Leader || role instanceof Resigned) return false
@@ -220,7 +220,7 @@ export class Raft {
     return !this.#state.isLeaderGone()
   }
 
-  /** A higher epoch does not make a node wait longer than it would have: else one restless node could hold up all. */
+  /** A higher epoch never postpones a pending election. Otherwise one disruptive node could stall all the others. */
   #electionAtMs(nowMs: number): number {
     const byDefaultMs = nowMs + this.#state.electionMs()
     return this.#role instanceof Unattached

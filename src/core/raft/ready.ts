@@ -1,8 +1,11 @@
 /**
- * The work that the core wants done, in the one order that is safe: save the election state, then the log
- * operations as listed, then answers and sends, then hand over what is committed. The election state
- * is durable before anything leaves the node. Appends need not be: the core counts its own position,
- * and sends a fetch, only after `synced` said so; a leader's entries may leave before its own flush.
+ * The effects that the Raft state machine returns, modelled on `Ready` in etcd-io/raft. They must be performed in this
+ * order: persist the election state, run the log operations, send responses and requests, then publish the high
+ * watermark.
+ *
+ * The election state must be durable before any message is sent. Appends need not be: a node counts its own position,
+ * and sends its next fetch, only after the `synced` event. A leader can therefore replicate entries while it is still
+ * flushing them.
  */
 import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { type Endpoint } from '../api/endpoint.ts'
@@ -13,7 +16,7 @@ import { type VoterAddress } from '../record/control-record.ts'
 import { type ElectionState } from './election-state.ts'
 import { type RaftRequest } from './event.ts'
 
-/** One change of the log or its snapshots. `number` grows by one each; `synced` says how far they are durable. */
+/** One change to the log or its snapshots. `number` is a sequence number, which the `synced` event refers to. */
 export type LogOperation =
   | { readonly type: 'truncate'; readonly number: number; readonly endOffset: Offset }
   | {
@@ -39,20 +42,20 @@ export type LogOperation =
       readonly epoch: Epoch
       readonly voters: readonly VoterAddress[]
     }
-  /** The batches of the fetch response that is being stepped. */
+  /** Append the batches of the fetch response that is being processed. */
   | {
       readonly type: 'append-fetched'
       readonly number: number
       readonly baseOffset: Offset
       readonly endOffset: Offset
     }
-  /** Empty the log, and let it go on behind the leader's snapshot, which is durable. */
+  /** Empty the log and restart it at the end offset of the leader's snapshot, which is already durable. */
   | {
       readonly type: 'install-snapshot'
       readonly number: number
       readonly snapshot: api.SnapshotId
     }
-  /** Let the log start here, then delete the snapshots that end before `snapshotsFrom`. */
+  /** Advance the log start offset, then delete the snapshots that end before `snapshotsFrom`. */
   | {
       readonly type: 'cut-start'
       readonly number: number
@@ -60,7 +63,7 @@ export type LogOperation =
       readonly snapshotsFrom: Offset
     }
 
-/** An answer to a request. */
+/** A response to send to another node. */
 export type RaftAnswer =
   | ({ readonly api: 'vote'; readonly requestId: number } & api.VoteResponse)
   | ({
@@ -72,27 +75,27 @@ export type RaftAnswer =
       api.QuorumFetchResponse,
       'records'
     > & {
-        /** Batches to put into the answer: from here, up to this end of the log. Absent: none. */
+        /** The range of batches that the driver adds to the response, if any. */
         readonly read?: { readonly from: Offset; readonly upTo: Offset; readonly bytesMax: number }
       })
   | ({ readonly api: 'fetch-snapshot'; readonly requestId: number } & Pick<
       api.FetchSnapshotResponse,
       'error' | 'leader'
     > & {
-        /** The piece to put into the answer. Absent: none. */
+        /** The snapshot chunk that the driver adds to the response, if any. */
         readonly read?: SnapshotPiece
       })
 
-/** A piece of a snapshot that a follower asks for. */
+/** Identifies the snapshot chunk that a follower requested. */
 export type SnapshotPiece = Pick<api.FetchSnapshotRequest, 'snapshot' | 'position' | 'bytesMax'>
 
-/** The answer to an operator who asked for a change of the voters. */
+/** The response to an operator's request to add or remove a voter. */
 export interface ChangeAnswer {
   readonly requestId: number
   readonly outcome: Outcome<api.ChangeVotersResponse>
 }
 
-/** Where a request goes: a voter or the leader, or whichever quorum node the settings name. */
+/** The target of a request: a specific node, or any of the bootstrap servers and known voters. */
 export type Destination =
   | { readonly type: 'node'; readonly nodeId: NodeId; readonly endpoint: Endpoint }
   | { readonly type: 'bootstrap' }
@@ -104,21 +107,20 @@ export interface RaftSend {
   readonly request: RaftRequest
 }
 
-/** Everything that one or more steps want done. */
+/** The effects of one or more steps. */
 export interface Ready {
   readonly save?: ElectionState
   readonly log: readonly LogOperation[]
   readonly answers: readonly RaftAnswer[]
   readonly sends: readonly RaftSend[]
   readonly changeAnswers: readonly ChangeAnswer[]
-  /** Set when it moved. */
+  /** Set if the high watermark has advanced. */
   readonly highWatermark?: Offset
 }
 
-/** Nothing to do. */
 export const nothingReady: Ready = { log: [], answers: [], sends: [], changeAnswers: [] }
 
-/** Joins two results, the earlier one first. The later election state replaces the earlier. */
+/** Concatenates the effects of two steps. The later election state and high watermark replace the earlier ones. */
 export function mergeReady(earlier: Ready, later: Ready): Ready {
   const save = later.save ?? earlier.save
   const highWatermark = later.highWatermark ?? earlier.highWatermark

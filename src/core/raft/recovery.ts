@@ -1,21 +1,24 @@
 /**
- * Where a quorum goes on after most of its voters are lost (`sluice quorum recover`). They may have led in epochs, and committed records,
- * of which the one that is left never heard; nodes that come back have those. So it goes on far behind them all, in epoch and
- * offset: to every node its state is a newer snapshot, and no epoch or offset ever means two things.
+ * Chooses the epoch and offset at which a quorum resumes after losing a majority of its voters
+ * (`sluice quorum recover`). The lost voters may have used epochs and committed records that the survivor never saw,
+ * and returning nodes may still have them. So the quorum resumes far beyond both. Every node then treats the recovered
+ * state as a newer snapshot, and no epoch or offset is ever reused.
  */
 import { assert } from '../../base/assert.ts'
 import { epoch, offset, type Epoch, type Offset } from '../../base/id.ts'
 
-/** More elections than a quorum holds while one of its voters hears nothing. */
+/** Exceeds the number of elections that a quorum can hold while one voter is disconnected. */
 const epochStep = 100_000
-/** More records than it commits meanwhile. */
+/** Exceeds the number of records that it can commit in that time. */
 const offsetStep = 1_000_000_000
 const epochMax = 0x7fffffff
 
-/** The first epoch after the loss. Nobody is elected into it, and its number says so. */
+/**
+ * The first epoch after a recovery. It is a multiple of `epochStep`, which marks it as not resulting from an election.
+ */
 export function epochAfterLoss(lastKnown: Epoch): Epoch {
   const next = (Math.floor(lastKnown / epochStep) + 2) * epochStep
-  assert(next < epochMax, `no epochs are left behind ${lastKnown}`)
+  assert(next < epochMax, `no epochs are left after ${lastKnown}`)
   return epoch(next)
 }
 

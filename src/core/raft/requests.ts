@@ -1,7 +1,7 @@
 /**
- * Handles the requests of other quorum nodes: checks whom one is for, learns of a higher epoch,
- * answers, and says which role follows. The order matters: the epoch first, then the decision, so
- * that the answer tells the state that the decision was made in.
+ * Handles requests from other quorum nodes: validates the recipient, adopts a higher epoch, responds, and returns the
+ * next role. The epoch is updated before the decision, so that the response reports the state in which the decision was
+ * made.
  */
 import { unreachable } from '../../base/assert.ts'
 import { type Epoch } from '../../base/id.ts'
@@ -21,7 +21,7 @@ interface IncomingRequest<R> {
   readonly request: R
 }
 
-/** Answers a request, and returns the role that follows from it. */
+/** Responds to a request, and returns the role transition that it causes, if any. */
 export function answerRequest(
   state: QuorumState,
   role: Role,
@@ -50,7 +50,7 @@ export function answerRequest(
   }
 }
 
-/** Why a request is refused whatever its epoch; undefined when it is not. */
+/** Returns the error for a request that is invalid regardless of its epoch. */
 function refusalOf(state: QuorumState, request: RaftRequest): ErrorCode | undefined {
   if (state.isHalted()) return 'KAFKA_STORAGE_ERROR'
   if (request.clusterId !== state.clusterId) return 'INCONSISTENT_CLUSTER_ID'
@@ -84,7 +84,7 @@ function refuse(
   }
 }
 
-/** The next role of a node that has just seen a higher epoch: it stands no later than it would have before. */
+/** The transition after seeing a higher epoch. It never postpones an election that is already pending. */
 function waiting(state: QuorumState, role: Role, nowMs: number): Next {
   const byDefaultMs = nowMs + state.electionMs()
   const electionAtMs =
@@ -125,7 +125,7 @@ function vote(
   return next
 }
 
-/** One vote an epoch, and none in an epoch that has a leader already. */
+/** A node votes once per epoch, and never in an epoch that already has a leader. */
 function mayGrant(
   state: QuorumState,
   role: Role,
@@ -185,7 +185,7 @@ function endEpoch(
   const isNewer = request.leaderEpoch > state.epoch()
   if (isNewer) state.enterEpoch(request.leaderEpoch)
   state.leaderIsGone()
-  // In a newer epoch every role ends: a leader or candidate of an older one has no votes in it.
+  // A newer epoch ends every role, because the votes of an older epoch do not count in it.
   const isConcerned = isNewer || role instanceof Follower || role instanceof Unattached
   const next: Next = isConcerned
     ? { to: 'unattached', electionAtMs: nowMs + successionMs(state, request) }
@@ -195,7 +195,7 @@ function endEpoch(
   return next
 }
 
-/** The first successor stands at once, the others behind it one after the other. */
+/** The first preferred successor starts an election immediately. The others wait longer, in order of rank. */
 function successionMs(state: QuorumState, request: api.EndQuorumEpochRequest): number {
   const rank = request.preferredSuccessors.findIndex((one) => isSameReplica(one, state.local))
   if (rank === 0) return 0

@@ -1,12 +1,11 @@
-/** Decides when a node takes a snapshot of the metadata log, and when the log is large enough to be cut. */
+/** Decides when a node takes a snapshot of the metadata log, and when it trims the log's prefix. */
 
-/** The settings behind these decisions. */
 export interface SnapshotLimits {
-  /** Appended since the last snapshot: `metadata.log.max.record.bytes.between.snapshots`. */
+  /** Bytes appended since the last snapshot: `metadata.log.max.record.bytes.between.snapshots`. */
   readonly bytesMax: number
-  /** Since the last snapshot, 0 for ever: `metadata.log.max.snapshot.interval.ms`. */
+  /** Time since the last snapshot, or 0 for no limit: `metadata.log.max.snapshot.interval.ms`. */
   readonly intervalMs: number
-  /** Size of log and snapshots together: `metadata.max.retention.bytes`. */
+  /** Combined size of the log and snapshots: `metadata.max.retention.bytes`. */
   readonly retentionBytes: number
   /** Age of the oldest records: `metadata.max.retention.ms`. */
   readonly retentionMs: number
@@ -18,17 +17,17 @@ export interface SinceSnapshot {
   readonly ms: number
 }
 
-/** Whether it is time for a snapshot. Without anything new there is never one. */
+/** A snapshot is never due if nothing has been appended since the last one. */
 export function isSnapshotDue(since: SinceSnapshot, limits: SnapshotLimits): boolean {
   return since.bytes > 0 && (since.bytes >= limits.bytesMax || msToSnapshot(since, limits) <= 0)
 }
 
-/** How long until age alone makes a snapshot due. */
+/** The time until the interval alone makes a snapshot due. */
 export function msToSnapshot({ ms }: SinceSnapshot, { intervalMs }: SnapshotLimits): number {
   return intervalMs === 0 ? Infinity : intervalMs - ms
 }
 
-/** Whether the log is so large or so old that what snapshots have made superfluous should go. */
+/** Whether the log exceeds a retention limit, so that the prefix covered by snapshots should be deleted. */
 export function isCutDue(
   log: { readonly bytes: number; readonly oldestMs: number },
   { retentionBytes, retentionMs }: SnapshotLimits,

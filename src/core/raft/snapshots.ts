@@ -1,39 +1,40 @@
 /**
- * The snapshots of the metadata log that one replica has, and where its log starts (KIP-630). A snapshot makes
- * the entries before its end superfluous here; a log that was cut starts at the end of one.
+ * Tracks a replica's metadata snapshots and its log start offset (KIP-630). A snapshot replaces the entries before its
+ * end offset, and a trimmed log starts at the end offset of a snapshot.
  *
- * Two are kept, and the log is cut at the older one. So a damaged snapshot costs nothing, and a follower that is
- * a little behind still gets entries:
+ * Two snapshots are kept, and the log is trimmed at the older one. So one corrupt snapshot loses nothing, and a
+ * follower that lags slightly can still fetch entries:
  *
  *     snapshots          a ─────── b
  *     log        ........[ entries ............
  *
- * Invariants: ends grow from one snapshot to the next; with any of them and the log, the whole state can be had.
+ * Invariants: snapshot end offsets strictly increase, and any kept snapshot plus the log gives the complete state.
  */
 import { assert } from '../../base/assert.ts'
 import { epoch, offset, type Offset } from '../../base/id.ts'
 import { type SnapshotId } from '../api/quorum.ts'
 import { EpochHistory } from '../record/epoch-history.ts'
 
-/** The start of a log that was never cut. */
+/** The start of a log that has never been trimmed. */
 export const logBeginning: SnapshotId = { endOffset: offset(0), epoch: epoch(0) }
 
 const keptCount = 2
 
-/** True when both name the same state. */
 export function isSameSnapshot(left: SnapshotId, right: SnapshotId): boolean {
   return left.endOffset === right.endOffset && left.epoch === right.epoch
 }
 
-/** The bounds of a cut. */
+/** Limits on deleting snapshots and the log prefix. */
 export interface CutBounds {
-  /** False while old nodes are in the cluster, which cannot take a snapshot, and while the log is small. */
+  /** False while the log is within retention, or while the cluster may have old nodes that cannot fetch snapshots. */
   readonly mayCut: boolean
-  /** Followers are taking a snapshot that ends here, and will want the entries behind it. `Infinity`: none is. */
+  /**
+   * The end offset of the oldest snapshot that a follower is downloading, or `Infinity`. That follower will need the
+   * entries after it.
+   */
   readonly neededFrom: number
 }
 
-/** The snapshots of one replica, and the start of its log. */
 export class Snapshots {
   #kept: readonly SnapshotId[]
   #start: SnapshotId
@@ -44,12 +45,12 @@ export class Snapshots {
     this.#kept = kept
   }
 
-  /** Where the log starts, with the epoch of the entry before. */
+  /** The log start offset, with the epoch of the preceding entry. */
   start(): SnapshotId {
     return this.#start
   }
 
-  /** The end of the oldest one that is still needed. */
+  /** The end offset of the oldest snapshot that is still needed. */
   oldestEnd(): Offset {
     return this.#kept[0]?.endOffset ?? offset(0)
   }
@@ -63,11 +64,11 @@ export class Snapshots {
   }
 
   /**
-   * Adds a snapshot that this replica took itself. Older ones that nobody needs are given up, and the log is cut
-   * at the oldest that stays.
+   * Adds a snapshot that this replica took. Drops older ones that are no longer needed, and trims the log at the oldest
+   * remaining one.
    */
   add(taken: SnapshotId, { mayCut, neededFrom }: CutBounds): void {
-    // A leader's snapshot may have come while this one was being written.
+    // A leader's snapshot may have been installed while this one was being written.
     if (taken.endOffset <= (this.newest()?.endOffset ?? this.#start.endOffset)) return
     const all = [...this.#kept, taken]
     this.#kept = all.filter(
@@ -77,7 +78,10 @@ export class Snapshots {
     if (mayCut && oldest !== undefined && this.#kept.length >= keptCount) this.#start = oldest
   }
 
-  /** How many bytes of a leader's snapshot are here. Another leader may have the same one, and goes on there. */
+  /**
+   * How many bytes of a snapshot have been downloaded. The download can resume from a new leader that has the same
+   * snapshot.
+   */
   positionIn(snapshot: SnapshotId): number {
     const loading = this.#loading
     return loading !== undefined && isSameSnapshot(loading.snapshot, snapshot)
@@ -85,12 +89,11 @@ export class Snapshots {
       : 0
   }
 
-  /** Notes how many bytes of a leader's snapshot are here. */
   noteLoaded(snapshot: SnapshotId, position: number): void {
     this.#loading = { snapshot, position }
   }
 
-  /** A leader's snapshot takes the place of the log and of all snapshots. */
+  /** Replaces the log and all snapshots with a leader's snapshot. */
   replaceBy(installed: SnapshotId): void {
     this.#loading = undefined
     this.#start = installed
@@ -99,15 +102,15 @@ export class Snapshots {
 }
 
 /**
- * The epochs of a log that starts at `start`. The entry before the start is gone, but its epoch is known: a
- * follower that stands there is compared by it.
+ * Returns the epoch history of a log that starts at `start`. It keeps the epoch of the deleted entry just before the
+ * start, which is needed to validate a fetch from exactly that offset.
  */
 export function epochsFrom(
   start: SnapshotId,
   log: { readonly epochs: EpochHistory; readonly endOffset: Offset },
 ): EpochHistory {
   if (start.endOffset === 0) return log.epochs
-  assert(start.endOffset <= log.endOffset, `a log that ends at ${log.endOffset} is cut behind that`)
+  assert(start.endOffset <= log.endOffset, `a log that ends at ${log.endOffset} is trimmed beyond its end`)
   const before = { epoch: start.epoch, startOffset: offset(start.endOffset - 1) }
   const rest = new EpochHistory(log.epochs.entries())
   rest.truncateStart(start.endOffset, log.endOffset)

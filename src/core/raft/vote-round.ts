@@ -1,4 +1,7 @@
-/** One round of votes: who was asked, who granted, who refused. Pre-votes and votes differ in a flag only. */
+/**
+ * Sends the Vote requests of one election round and tallies the responses, like Kafka's `EpochElection`. Pre-votes and
+ * votes differ only in a flag.
+ */
 import { type VoteResponse, type ReplicaKey } from '../api/quorum.ts'
 import { type VoterAddress } from '../record/control-record.ts'
 import { type QuorumState } from './quorum-state.ts'
@@ -10,7 +13,7 @@ interface Ballot {
   retryAtMs: number
 }
 
-/** The votes of one round. The node's own is granted from the start, and counts if the node is a voter. */
+/** The node always votes for itself, but that vote counts only if it is a voter. */
 export class VoteRound {
   readonly #state: QuorumState
   readonly #isPreVote: boolean
@@ -30,7 +33,7 @@ export class VoteRound {
       }))
   }
 
-  /** Won with a majority of grants, lost when no majority is possible any more. */
+  /** The round is won with a majority of grants, and lost once a majority is no longer possible. */
   outcome(): 'won' | 'lost' | undefined {
     const majority = this.#state.voters().majorityCount()
     const count = (answer: Ballot['answer']): number =>
@@ -40,7 +43,7 @@ export class VoteRound {
     return own + this.#ballots.length - count('refused') < majority ? 'lost' : undefined
   }
 
-  /** The voters that voted for this node, itself included. */
+  /** The voters that granted their vote, including this node. */
   granting(): readonly ReplicaKey[] {
     const granted = this.#ballots.filter((ballot) => ballot.answer === 'granted')
     return [
@@ -49,14 +52,14 @@ export class VoteRound {
     ]
   }
 
-  /** When somebody is to be asked again. */
+  /** When the next retry is due. */
   nextDeadlineMs(): number {
     return this.#ballots
       .filter((ballot) => ballot.answer === 'none' && ballot.requestId === undefined)
       .reduce((least, ballot) => Math.min(least, ballot.retryAtMs), Infinity)
   }
 
-  /** Asks those that have not answered and are not being asked. */
+  /** Sends a request to each voter that has not responded, has no request in flight, and is not in backoff. */
   ask(nowMs: number): void {
     for (const ballot of this.#ballots) {
       const endpoint = ballot.voter.endpoints[0]
@@ -79,7 +82,7 @@ export class VoteRound {
     }
   }
 
-  /** Counts an answer; one to a request that is not of this round counts nothing. */
+  /** Counts a response. Responses to requests of other rounds are ignored. */
   answered(requestId: number, response: VoteResponse): void {
     const ballot = this.#ballots.find((one) => one.requestId === requestId)
     if (ballot === undefined || ballot.answer !== 'none') return
@@ -87,7 +90,7 @@ export class VoteRound {
     ballot.answer = response.isGranted && isOfThisEpoch ? 'granted' : 'refused'
   }
 
-  /** Takes back the refusal of a voter, who is then asked again. */
+  /** Discards a voter's rejection, so that the voter is asked again. */
   reopen({ nodeId }: ReplicaKey): void {
     const ballot = this.#ballots.find(({ voter }) => voter.nodeId === nodeId)
     if (ballot?.answer !== 'refused') return
@@ -95,7 +98,7 @@ export class VoteRound {
     ballot.requestId = undefined
   }
 
-  /** Nobody answered: asked again after a pause. */
+  /** Schedules a retry after a backoff. */
   unanswered(requestId: number, nowMs: number): void {
     const ballot = this.#ballots.find((one) => one.requestId === requestId)
     if (ballot === undefined || ballot.answer !== 'none') return

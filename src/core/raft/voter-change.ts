@@ -1,10 +1,9 @@
 /**
- * Plans a change of the voters (KIP-853): the next set, or why there is none. Sets that follow each other
- * differ by one voter, so any majority of one shares a voter with any majority of the other. The leader
- * asks here only while no other change is open.
+ * Validates a voter change and computes the next voter set (KIP-853). Consecutive sets differ by one voter, so their
+ * majorities always overlap. The leader calls this only while no other change is pending.
  *
- * A set is in force as soon as it is in a log, so one whose majority is away would stop the quorum for good.
- * Therefore a change is refused unless a majority of the next set keeps up with the leader now.
+ * A voter set takes effect as soon as it is appended, so a set whose majority is unavailable would halt the quorum
+ * permanently. A change is therefore rejected unless a majority of the next set is currently caught up with the leader.
  */
 import { refuse, type Outcome, type Refusal } from '../api/error-code.ts'
 import { type Endpoint } from '../api/endpoint.ts'
@@ -16,9 +15,9 @@ import { isSameReplica, VoterSet } from './voter-set.ts'
 /** A replica of the metadata log as the leader sees it. */
 export interface SeenReplica {
   readonly key: ReplicaKey
-  /** Where the others would reach it; absent without the role controller. */
+  /** The replica's controller endpoint. Absent if the node does not have the controller role. */
   readonly endpoint?: Endpoint
-  /** True when it fetches, and had the whole log a moment ago. */
+  /** True if the replica is fetching and recently had the whole log. */
   readonly keepsUp: boolean
   /** Absent for the leader itself. */
   readonly fetches?: FetchTimes
@@ -28,18 +27,17 @@ export interface SeenReplica {
 interface FetchTimes {
   readonly firstAtMs: number
   readonly lastAtMs: number
-  /** A running node would have fetched again by now. `keepsUp` tolerates a much longer pause. */
+  /** A running node would have fetched again by now. `isCaughtUp` tolerates a much longer pause. */
   readonly isOverdue: boolean
 }
 
-/** The facts from which the next set follows. */
 export interface VoterFacts {
   readonly voters: VoterSet
-  /** The leader itself included. */
+  /** Includes the leader. */
   readonly replicas: readonly SeenReplica[]
 }
 
-/** The set that follows from the change. */
+/** Returns the next voter set, or a rejection. */
 export function planVoterChange(change: VoterChange, facts: VoterFacts): Outcome<VoterSet> {
   const next = change.api === 'add-voter' ? planAdd(change, facts) : planRemove(change, facts)
   if (!next.ok) return next
@@ -114,7 +112,7 @@ function startedAfter({ fetches: later }: SeenReplica, { fetches: earlier }: See
   return later !== undefined && earlier !== undefined && later.firstAtMs > earlier.lastAtMs
 }
 
-/** A node has one vote: two directories of one node could not be told apart by its id. */
+/** A node has at most one vote, because its node ID could not distinguish two of its directories. */
 function refuseSecondVote(present: VoterAddress, chosen: SeenReplica | undefined): Refusal {
   const { nodeId, directoryId } = present
   if (chosen === undefined) return refuse('INVALID_REQUEST', `Node ${nodeId} is already a voter.`)
@@ -153,7 +151,7 @@ function isMeant(change: VoterChange, key: ReplicaKey): boolean {
   return change.directoryId === undefined || change.directoryId === key.directoryId
 }
 
-/** `1, 2 and 3` */
+/** Formats IDs as `1, 2 and 3`. */
 function names(ids: readonly number[]): string {
   const last = ids.at(-1)
   return ids.length < 2 ? String(last) : `${ids.slice(0, -1).join(', ')} and ${last}`

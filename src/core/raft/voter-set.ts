@@ -1,64 +1,65 @@
 /**
- * The voters of the quorum: node id plus directory id, with addresses (KIP-853). They come from the
- * log's control records, take effect when appended, and go back when the log is truncated.
+ * The quorum's voter set and its history. A voter is identified by node ID and directory ID, and has endpoints
+ * (KIP-853). Voter sets come from control records in the log. They take effect when appended, and are reverted when the
+ * log is truncated.
  */
 import { offset, type NodeId, type Offset } from '../../base/id.ts'
 import { type Endpoint } from '../api/endpoint.ts'
 import { type ReplicaKey, type SnapshotId } from '../api/quorum.ts'
 import { type VoterAddress } from '../record/control-record.ts'
 
-/** True when both name the same node and directory. */
 export function isSameReplica(left: ReplicaKey, right: ReplicaKey): boolean {
   return left.nodeId === right.nodeId && left.directoryId === right.directoryId
 }
 
-/** A fixed set of voters. */
+/** An immutable set of voters. */
 export class VoterSet {
-  /** In order of their node ids. */
+  /** Sorted by node ID. */
   readonly voters: readonly VoterAddress[]
 
   constructor(voters: readonly VoterAddress[]) {
     this.voters = [...voters].sort((left, right) => left.nodeId - right.nodeId)
   }
 
-  /** How many voters are more than half of them; 1 for an empty set, so that nobody wins it. */
+  /** The size of a majority. It is 1 for an empty set, so that no election can be won. */
   majorityCount(): number {
     return Math.floor(this.voters.length / 2) + 1
   }
 
-  /** Whether this node and directory is a voter. */
   has(replica: ReplicaKey): boolean {
     return this.voters.some((voter) => isSameReplica(voter, replica))
   }
 
-  /** The voters besides this one. */
+  /** All voters except `replica`. */
   others(replica: ReplicaKey): readonly VoterAddress[] {
     return this.voters.filter((voter) => !isSameReplica(voter, replica))
   }
 
-  /** The voter of this node id. A node has one vote: a new directory gets it only when the old one has lost it. */
+  /** A node ID has at most one voter: a new directory can be added only after the old one is removed. */
   ofNode(nodeId: NodeId): VoterAddress | undefined {
     return this.voters.find((voter) => voter.nodeId === nodeId)
   }
 
-  /** Where the voter of this node id is reached. */
   endpointOf(nodeId: NodeId): Endpoint | undefined {
     return this.ofNode(nodeId)?.endpoints[0]
   }
 }
 
-/** The set that is in force from an offset of the log on. */
+/** A voter set and the offset of its control record. */
 export interface VoterSetEntry {
   readonly offset: Offset
   readonly voters: VoterSet
 }
 
-/** The set that a snapshot names. Where its own record stood does not matter: it counts as the last entry below the end. */
+/**
+ * The history entry for a snapshot's voter set. The original offset does not matter, so it is placed at the snapshot's
+ * last entry.
+ */
 export function voterSetAt({ endOffset }: SnapshotId, voters: VoterSet): VoterSetEntry {
   return { offset: offset(endOffset - 1), voters }
 }
 
-/** Every voter set that the log names. */
+/** All voter sets in the log, like Kafka's `VoterSetHistory`. */
 export class VoterHistory {
   #entries: readonly VoterSetEntry[]
 
@@ -66,33 +67,32 @@ export class VoterHistory {
     this.#entries = entries
   }
 
-  /** The set in force: the last one in the log, committed or not. Empty before the first. */
+  /** The last voter set in the log, committed or not. Empty if there is none. */
   latest(): VoterSet {
     return this.#entries.at(-1)?.voters ?? noVoters
   }
 
-  /** True when the set in force is below `highWatermark`, so that no truncation can take it back. */
+  /** True if the latest voter set is below `highWatermark`, so that no truncation can revert it. */
   isCommitted(highWatermark: Offset): boolean {
     const last = this.#entries.at(-1)
     return last === undefined || last.offset < highWatermark
   }
 
-  /** The set before the one in force. Empty for the first. */
+  /** The voter set before the latest. Empty if there is none. */
   previous(): VoterSet {
     return this.#entries.at(-2)?.voters ?? noVoters
   }
 
-  /** The set in force at `endOffset`: the last one below it. */
+  /** The last voter set below `endOffset`. */
   before(endOffset: Offset): VoterSet {
     return this.#entries.findLast((entry) => entry.offset < endOffset)?.voters ?? noVoters
   }
 
-  /** Sets named by appended control records. */
   append(entries: readonly VoterSetEntry[]): void {
     this.#entries = [...this.#entries, ...entries]
   }
 
-  /** The log now ends at `endOffset`: sets named there or later are gone. */
+  /** Removes the voter sets at or after `endOffset`. */
   truncateTo(endOffset: Offset): void {
     this.#entries = this.#entries.filter((entry) => entry.offset < endOffset)
   }

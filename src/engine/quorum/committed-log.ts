@@ -1,13 +1,13 @@
 /**
- * The committed part of the metadata log: batches in order, and the state of the snapshot that stands for what was
- * before the log. The driver moves it on, the loader and tools read it.
+ * A view of the committed part of the metadata log: its batches, and the snapshot image that replaces the deleted
+ * prefix. The driver advances it; the metadata loader and tools read it.
  */
 import { offset, type Offset } from '../../base/id.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { Bell } from '../runtime/bell.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 
-/** The log for those who only read it. */
+/** The read-only part of `CommittedLog`. */
 export type CommittedReader = Pick<CommittedLog, 'next' | 'read' | 'takeSnapshot'>
 
 const bytesMax = 1024 * 1024
@@ -22,12 +22,12 @@ export class CommittedLog {
     this.#log = log
   }
 
-  /** Everything below it is committed. The log may end earlier: after a restart it is fetched again. */
+  /** Everything below this is committed. After a restart the log may end earlier, until it has been fetched again. */
   highWatermark(): Offset {
     return this.#highWatermark
   }
 
-  /** The log has changed, or more of it is committed. */
+  /** Wakes readers after the log has changed or the high watermark has advanced. */
   advance(highWatermark: Offset | undefined): void {
     if (highWatermark !== undefined && highWatermark > this.#highWatermark) {
       this.#highWatermark = highWatermark
@@ -35,14 +35,14 @@ export class CommittedLog {
     this.#changed.ring()
   }
 
-  /** The log goes on from the state of a snapshot. */
+  /** Makes readers continue from a snapshot's image. */
   goOnFrom(snapshot: MetadataImage | undefined): void {
     if (snapshot === undefined) return
     this.#snapshot = snapshot
     this.advance(snapshot.offset)
   }
 
-  /** The state of the snapshot, if it is beyond `after`. It is given once. */
+  /** Returns the pending snapshot image if it is beyond `after`, and clears it in any case. */
   takeSnapshot(after: Offset): MetadataImage | undefined {
     const snapshot = this.#snapshot
     this.#snapshot = undefined
@@ -50,8 +50,8 @@ export class CommittedLog {
   }
 
   /**
-   * Batches from `after` on, control batches included; waits until there are some. Gives none when `signal` aborts,
-   * and when `takeSnapshot` has what comes next.
+   * Waits for committed batches from `after` on, including control batches. Returns none if `signal` aborts, or if the
+   * reader must call `takeSnapshot` first.
    */
   async next(after: Offset, signal: AbortSignal): Promise<readonly Uint8Array[]> {
     const hasSnapshot = (): boolean => (this.#snapshot?.offset ?? 0) > after
@@ -60,7 +60,7 @@ export class CommittedLog {
     return hasSnapshot() || signal.aborted ? [] : this.read(after)
   }
 
-  /** Batches from `from` on that are there now, or from the start of the log if that is later. */
+  /** Reads committed batches without waiting, starting at `from` or at the log start offset if that is higher. */
   async read(from: Offset): Promise<readonly Uint8Array[]> {
     const first = offset(Math.max(from, this.#log.startOffset()))
     if (first >= this.#end()) return []

@@ -1,6 +1,6 @@
 /**
- * Finds in batches of the metadata log what the core must know of them: offsets, epochs and voter sets. Used
- * on what a fetch brought, which is checked here, and on the own log at start.
+ * Extracts what the Raft state machine needs from metadata log batches: offsets, epochs and voter sets. Used to
+ * validate and describe fetched batches, and to scan the local log at startup.
  */
 import { concatBytes, MalformedBytesError } from '../../base/bytes.ts'
 import { type Epoch, type Offset } from '../../base/id.ts'
@@ -22,14 +22,14 @@ import { type PartitionLog } from '../storage/partition-log.ts'
 
 const scanBytesMax = 1024 * 1024
 
-/** The result of a fetch: the run for the core, and its bytes, a piece for each epoch. */
+/** The batches of a fetch response: their description for the state machine, and their bytes. */
 export interface FetchedBatches {
   readonly run: FetchedRun
-  /** As `PartitionLog.append` takes them: whole batches of one epoch each. */
+  /** One element per epoch, made of complete batches, as `PartitionLog.append` requires. */
   readonly pieces: readonly Uint8Array[]
 }
 
-/** The run in the slices, undefined when there are none, or a sentence that says what is wrong with them. */
+/** Describes fetched batches. Returns undefined if there are none, or an error message if they are invalid. */
 export function describeFetched(
   slices: readonly Uint8Array[],
 ): FetchedBatches | string | undefined {
@@ -62,7 +62,7 @@ export function describeFetched(
   }
 }
 
-/** Every voter set that the own log names from `start` on. */
+/** Reads every voter set in the local log from `start` on. */
 export async function readVoterSets(
   log: PartitionLog,
   start: Offset,

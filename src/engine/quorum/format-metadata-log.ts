@@ -1,6 +1,6 @@
 /**
- * Writes the first batch of a metadata log: the voters control record that names the initial quorum
- * with node ids, directory ids and endpoints. Every initial voter writes the same bytes.
+ * Writes the first batch of a metadata log: the voters control record with the node IDs, directory IDs and endpoints of
+ * the initial quorum. Every initial voter writes the same bytes.
  */
 import { epoch, offset } from '../../base/id.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
@@ -8,7 +8,7 @@ import { encodeControlRecord, type VoterAddress } from '../../core/record/contro
 import { assert } from '../../base/assert.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 
-/** Appends the initial voters to an empty metadata log; durable when it resolves. */
+/** Appends the initial voters to an empty metadata log. Resolves once they are durable. */
 export async function formatMetadataLog(
   log: PartitionLog,
   voters: readonly VoterAddress[],
@@ -16,7 +16,7 @@ export async function formatMetadataLog(
   assert(voters.length > 0, 'a quorum has at least one voter')
   assert(log.endOffset() === 0, 'only an empty metadata log is formatted')
   const ordered = [...voters].sort((left, right) => left.nodeId - right.nodeId)
-  // No clock: all voters write the same bytes, so that their logs agree from the first offset on.
+  // The timestamp is 0 so that all voters write the same bytes, and their logs match from the first offset.
   const record = encodeControlRecord({ type: 'voters', voters: ordered }, 0)
   await log.append(
     encodeBatch({

@@ -1,7 +1,7 @@
 /**
- * Requests of other quorum nodes, and of operators who change the voters, from their arrival to their answer.
- * The core answers when what the answer depends on is saved; a fetch answer gets its batches here, if this
- * node still leads then.
+ * Tracks inbound quorum requests and voter changes until they get a response. A response is released only after the
+ * state that it depends on is persisted. Fetch responses get their batches here, provided that this node is still the
+ * leader.
  */
 import { assert } from '../../base/assert.ts'
 import { type Epoch } from '../../base/id.ts'
@@ -13,10 +13,9 @@ import { type ChangeAnswer, type RaftAnswer, type SnapshotPiece } from '../../co
 import { type LogQuery, type LogRead } from '../storage/log-query.ts'
 import { type SnapshotBytes } from './snapshot-files.ts'
 
-/** Operations of the quorum among its nodes. */
+/** The APIs that quorum nodes call on each other. */
 type PeerApi = RaftRequest['api']
 
-/** How each of them is answered. */
 export type PeerHandlers = {
   readonly [A in PeerApi]: (request: Apis[A]['request']) => Promise<Outcome<Apis[A]['response']>>
 }
@@ -29,20 +28,18 @@ type ChangeHandlers = {
 
 type AnswerTo<A extends PeerApi> = Extract<RaftAnswer, { readonly api: A }>
 
-/** The functions of the driver that answer requests. */
 export interface IncomingParts {
   readonly step: (requestId: number, request: RaftRequest) => void
   readonly change: (requestId: number, change: VoterChange) => void
   readonly leads: (epoch: Epoch) => boolean
-  /** Undefined when the store failed. */
+  /** Resolves to undefined if storage has failed. */
   readonly read: (query: LogQuery) => Promise<LogRead | undefined>
-  /** Undefined when the snapshot is gone, or damaged. */
+  /** Resolves to undefined if the snapshot is deleted or corrupt. */
   readonly readSnapshot: (piece: SnapshotPiece) => Promise<SnapshotBytes | undefined>
 }
 
 const waitingCountMax = 10_000
 
-/** The requests that wait for their answers. */
 export class IncomingRequests {
   readonly #parts: IncomingParts
   readonly #waiting = new Map<number, (answer: RaftAnswer | undefined) => void>()
@@ -54,7 +51,6 @@ export class IncomingRequests {
     this.#parts = parts
   }
 
-  /** One function for each operation. */
   handlers(): PeerHandlers & ChangeHandlers {
     return {
       'add-voter': async (request) => this.#change({ api: 'add-voter', ...request }),
@@ -84,19 +80,19 @@ export class IncomingRequests {
     }
   }
 
-  /** The core's answer may leave. */
+  /** Releases the state machine's response to a peer. */
   answer(answer: RaftAnswer): void {
     this.#waiting.get(answer.requestId)?.(answer)
   }
 
-  /** The core's answer to an operator may leave. */
+  /** Releases the state machine's response to an operator. */
   answerChange({ requestId, outcome }: ChangeAnswer): void {
     this.#changes.get(requestId)?.(outcome)
   }
 
   /**
-   * Answers everybody who waits, since the write that their answers depended on has failed: other nodes with
-   * NOT_READY, operators with UNKNOWN_OUTCOME, because their change may be in other logs.
+   * Fails all pending requests, because the write that their responses depend on has failed. Peers get NOT_READY.
+   * Operators get UNKNOWN_OUTCOME, because their change may already be in other logs.
    */
   abandon(): void {
     for (const resolve of this.#waiting.values()) resolve(undefined)
@@ -105,7 +101,7 @@ export class IncomingRequests {
     for (const resolve of this.#changes.values()) resolve(refuse('UNKNOWN_OUTCOME', message))
   }
 
-  /** Nobody is served any more. */
+  /** Fails all pending and future requests. */
   close(): void {
     this.#isClosed = true
     this.abandon()
@@ -129,7 +125,7 @@ export class IncomingRequests {
     const answer = await answered
     this.#waiting.delete(requestId)
     if (answer === undefined) return notReady
-    assert(isOf(answer, api), `an answer to ${answer.api} for a ${api}`)
+    assert(isOf(answer, api), `a ${answer.api} response to a ${api} request`)
     return { ok: true, value: await finish(answer) }
   }
 
@@ -145,7 +141,7 @@ export class IncomingRequests {
     return outcome
   }
 
-  /** A leader that lost its epoch meanwhile may have another log by now: then it sends none of it. */
+  /** Sends no records if this node has lost leadership in the meantime, because its log may have changed. */
   async #withRecords(answer: AnswerTo<'quorum-fetch'>): Promise<Apis['quorum-fetch']['response']> {
     const { read, error, leader, highWatermark, logStartOffset, diverging, snapshot } = answer
     const place = { highWatermark, logStartOffset }

@@ -1,7 +1,6 @@
 /**
- * Reads the committed metadata log, applies its records to the image and publishes the new image, one for
- * each read. Stops with an error at a record that this build does not know: running on a wrong image would be
- * worse than not running.
+ * Replays the committed metadata log and publishes one new image per read, like Kafka's `MetadataLoader`. It fails on a
+ * record that this build does not know, because running with a wrong image would be worse than stopping.
  */
 import { assert } from '../../base/assert.ts'
 import { type Epoch, type Offset } from '../../base/id.ts'
@@ -23,12 +22,12 @@ import { sleep } from '../runtime/sleep.ts'
 import { type CommittedReader } from './committed-log.ts'
 import { type MetadataPublisher } from './metadata-publisher.ts'
 
-/** After a read of this size the node's other work gets a turn: reads from memory would follow each other without one. */
+/** The loader yields after a read of this size. Reads from memory would otherwise starve the node's other work. */
 const pauseAfterBytes = 64 * 1024
 
 /**
- * Runs until `signal` aborts; rejects with `StorageFault('corrupt')` at a record it cannot apply. Without a clock it
- * never pauses.
+ * Runs until `signal` aborts. Rejects with `StorageFault('corrupt')` on a record that it cannot decode. Without a
+ * clock, it never yields.
  */
 export async function loadMetadata(
   source: Pick<CommittedReader, 'next' | 'takeSnapshot'>,
@@ -39,7 +38,7 @@ export async function loadMetadata(
   while (!signal.aborted) {
     const before = publisher.current()
     const slices = await source.next(before.offset, signal)
-    // Looked at again behind the wait: the log may have begun anew meanwhile.
+    // Check after the wait, because a snapshot may have replaced the log in the meantime.
     const snapshot = source.takeSnapshot(before.offset)
     if (snapshot !== undefined) {
       publisher.publishAnew(snapshot)
@@ -59,20 +58,20 @@ export async function loadMetadata(
   }
 }
 
-/** Records that are missing would make a wrong image, on this node alone. */
+/** A gap would make this node's image silently differ from the others. */
 function assertNoGap([first]: readonly Uint8Array[], after: Offset): void {
   const start = first === undefined ? after : baseOffset(first, 0)
   assert(start <= after, `the metadata log resumes at ${start}, the image ends at ${after}`)
 }
 
-/** Records of one epoch without a gap; a control batch is a run without records that ends at its end. */
+/** Consecutive records of one epoch. A control batch becomes an empty run at its end offset. */
 interface RecordRun {
   readonly offset: Offset
   readonly epoch: Epoch
   readonly records: MetadataRecord[]
 }
 
-/** As few runs as possible: each costs a new image, however little it changes. */
+/** Merges batches into as few runs as possible, because each run allocates a new image however little it changes. */
 function runsIn(slices: readonly Uint8Array[], after: Offset): readonly RecordRun[] {
   const runs: RecordRun[] = []
   for (const bytes of slices) {
@@ -89,7 +88,7 @@ function runsIn(slices: readonly Uint8Array[], after: Offset): readonly RecordRu
       const isNext = last?.epoch === epoch && last.offset + last.records.length === place.offset
       const run: RecordRun = last !== undefined && isNext ? last : { ...place, records: [] }
       if (run !== last) runs.push(run)
-      // One by one: the batch that fences a broker may have more records than fit as arguments of a call.
+      // Push one by one: the batch that fences a broker may have more records than a call can take as arguments.
       for (const record of decodeAll(bytes, at, place)) run.records.push(record)
     })
   }

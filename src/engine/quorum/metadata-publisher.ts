@@ -1,6 +1,6 @@
 /**
- * The newest committed metadata image of this process, and who waits for the next. The loader is its
- * only writer; brokers, the controller and tools read it.
+ * Holds this process's latest committed metadata image, and lets readers wait for the next one. The loader is the only
+ * writer; brokers, the controller and tools read it.
  */
 import { type Offset } from '../../base/id.ts'
 import { mergeDeltas, type MetadataDelta } from '../../core/metadata/delta/delta.ts'
@@ -8,10 +8,10 @@ import { emptyImage } from '../../core/metadata/image/empty.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { Bell } from '../runtime/bell.ts'
 
-/** An image, and what changed since the one that its reader had. */
+/** An image, and what has changed since the reader's previous one. */
 export interface Publication {
   readonly image: MetadataImage
-  /** `reload`: too long ago to say; look at everything. */
+  /** `reload` means that the delta is no longer known, so the reader must process the whole image. */
   readonly delta: MetadataDelta | 'reload'
 }
 
@@ -21,34 +21,32 @@ interface ImageStep {
   readonly delta: MetadataDelta
 }
 
-/** Steps remembered for readers that lag; whoever lags more reloads. */
+/** How many deltas are kept for lagging readers. A reader that lags further gets `reload`. */
 const stepCountMax = 256
 
-/** Hands each image to whoever asks. */
 export class MetadataPublisher {
-  /** Rings after each publication. */
+  /** Notified after each new image. */
   readonly published = new Bell()
   #image: MetadataImage = emptyImage
   readonly #steps: ImageStep[] = []
   #logBytes = 0
 
-  /** The newest image. */
   current(): MetadataImage {
     return this.#image
   }
 
-  /** The newest image once it is beyond `after`; undefined when `signal` aborts first. */
+  /** Waits for an image beyond `after`. Resolves to undefined if `signal` aborts first. */
   async next(after: Offset, signal: AbortSignal): Promise<Publication | undefined> {
     const came = await this.published.until(() => this.#image.offset > after, { signal })
     return came ? { image: this.#image, delta: this.#deltaSince(after) } : undefined
   }
 
-  /** Bytes of the log that went into the images of this process. */
+  /** The total log bytes that this process has applied to its images. */
   logBytes(): number {
     return this.#logBytes
   }
 
-  /** For the loader: the image that follows the current one, what it changed, and from how many bytes of the log. */
+  /** Publishes the next image, with its delta and the number of log bytes applied. Called by the loader. */
   publish(image: MetadataImage, delta: MetadataDelta, logBytes = 0): void {
     this.#logBytes += logBytes
     this.#steps.push({ from: this.#image.offset, to: image.offset, delta })
@@ -57,7 +55,7 @@ export class MetadataPublisher {
     this.published.ring()
   }
 
-  /** For the loader: an image that does not follow from the current one. Every reader looks at all of it. */
+  /** Publishes an image that does not derive from the current one, so every reader reloads. Called by the loader. */
   publishAnew(image: MetadataImage): void {
     this.#steps.length = 0
     this.#image = image

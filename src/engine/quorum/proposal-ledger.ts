@@ -1,15 +1,18 @@
 /**
- * The batches that this leader appended and does not know the fate of yet. A batch is committed when
- * the high watermark passes it under the leadership that appended it; when that ends first, its fate
- * is unknown: another leader may commit it or not.
+ * Tracks the batches that this leader has appended but not yet committed. A batch is committed when the high watermark
+ * passes it in the epoch that appended it. If leadership ends first, the outcome is unknown: the next leader may or may
+ * not commit it.
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
 
-/** A batch that was appended, and its fate. */
+/** An appended batch and its outcome. */
 export interface Proposed {
-  /** Offset of its first record. */
+  /** The offset of the first record. */
   readonly baseOffset: Offset
-  /** True when committed; false when its fate is unknown: this node lost its leadership or its store. */
+  /**
+   * True if the batch is committed. False if the outcome is unknown, because this node lost leadership or its storage
+   * failed.
+   */
   readonly committed: Promise<boolean>
 }
 
@@ -22,17 +25,16 @@ interface Open {
 
 const bytesMax = 16 * 1024 * 1024
 
-/** Open proposals, in order of their offsets. */
+/** The uncommitted proposals, in offset order. */
 export class ProposalLedger {
   #open: Open[] = []
   #bytes = 0
 
-  /** Whether another one may be added. */
   hasRoom(): boolean {
     return this.#bytes < bytesMax
   }
 
-  /** Adds one; resolves when its fate is known, or cannot be known. */
+  /** Resolves to true once the batch is committed, or to false if its outcome is unknown. */
   async add(batch: {
     readonly epoch: Epoch
     readonly endOffset: Offset
@@ -44,7 +46,7 @@ export class ProposalLedger {
     })
   }
 
-  /** Resolves the proposals whose fate is known now. */
+  /** Resolves the proposals that are now committed or whose epoch has ended. */
   settle(highWatermark: Offset, leads: (epoch: Epoch) => boolean): void {
     for (let first = this.#open[0]; first !== undefined; first = this.#open[0]) {
       const isLed = leads(first.epoch)
@@ -55,7 +57,7 @@ export class ProposalLedger {
     }
   }
 
-  /** None of their fates can be known here any more. */
+  /** Resolves all proposals as unknown. */
   abandon(): void {
     for (const { resolve } of this.#open) resolve(false)
     this.#open = []

@@ -1,6 +1,6 @@
 /**
- * The channels of the quorum: one for each address, apart from those that carry records, so that no
- * bulk transfer delays a vote. Turns what the core wants sent into requests, and answers into events.
+ * The quorum's network client, like Kafka's `KafkaNetworkChannel`. It sends the state machine's outbound requests and
+ * returns their results. It keeps one dedicated channel per address, so that bulk data transfers never delay a vote.
  */
 import { unreachable } from '../../base/assert.ts'
 import { type ClusterId, type NodeId } from '../../base/id.ts'
@@ -21,7 +21,7 @@ import { type Channel, type Transport } from '../ports/transport.ts'
 import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { describeFetched } from './fetched-run.ts'
 
-/** The answer to a request, or that none came. */
+/** A response, or the fact that none arrived. */
 export type Reception =
   | {
       readonly type: 'answer'
@@ -30,60 +30,61 @@ export type Reception =
     }
   | { readonly type: 'none'; readonly isRefused: boolean; readonly refusal?: ItemError }
 
-/** Why a request was refused: by the other node's quorum, or by its listener. */
+/** Why the peer's quorum or its listener rejected a request. */
 type Reason = ItemError | TransportFault
 
 interface QuorumAddress {
   readonly host: string
   readonly port: number
-  /** Absent for an address of the settings: that is a controller's listener. */
+  /** Absent for a bootstrap server, which is always a controller listener. */
   readonly listener?: string
 }
 
-/** How the channels are made. */
 export interface QuorumChannelsOptions {
   readonly transport: Transport
   readonly telemetry: Telemetry
   readonly clusterId: ClusterId
   readonly clientId: string
-  /** `host:port` each: where an observer asks who leads, beside the voters that it knows. */
+  /**
+   * The `host:port` addresses that an observer polls to discover the leader, in addition to the voters that it knows.
+   */
   readonly bootstrapServers: readonly string[]
   readonly voterEndpoints: () => readonly QuorumAddress[]
   readonly requestTimeoutMs: number
-  /** Takes a piece of a leader's snapshot. */
+  /** Handles one chunk of a leader's snapshot. */
   readonly receivePiece: (
     request: FetchSnapshotRequest,
     response: FetchSnapshotResponse,
   ) => Promise<SnapshotAnswer>
   readonly clock: Clock
   readonly nodeId: NodeId
-  /** Whether the voter set names this node and directory. */
+  /** Whether this node ID and directory ID are in the voter set. */
   readonly isVoter: () => boolean
-  /** Told when the quorum that answers is none that this node can belong to; may be told again. */
+  /** Called, possibly repeatedly, when this node cannot join the quorum that it has reached. */
   readonly onRefused: (refusal: QuorumRefusal) => void
 }
 
-/** Why a quorum wants nothing to do with this node. */
+/** Why this node cannot join a quorum. */
 export interface QuorumRefusal {
   readonly code: 'WRONG_CLUSTER_ID' | 'DUPLICATE_NODE_ID'
-  /** One sentence for people. */
+  /** A message for the operator. */
   readonly message: string
 }
 
 /**
- * The quorum may name this node as the leader for a while after its own restart, until it elects another:
- * only after this time the leader must be a namesake.
+ * After this node restarts, the quorum may report it as the leader until it elects another. Only after this long must
+ * the leader be a different node with the same ID.
  */
 const namesakeMsMax = 5000
 
-/** These answers are how nodes learn of a leader or an epoch: they are no trouble, however often they come. */
+/** These errors are how nodes learn of a new leader or epoch, so they never cause a warning. */
 const ofElections: readonly string[] = [
   'NOT_LEADER_OR_FOLLOWER',
   'FENCED_LEADER_EPOCH',
   'UNKNOWN_LEADER_EPOCH',
 ]
 
-/** The answers of the quorum carry a code and no sentence. */
+/** Quorum responses carry only an error code, so the messages are added here. */
 const reasons: Readonly<Partial<Record<ErrorCode, string>>> = {
   INCONSISTENT_CLUSTER_ID:
     'That node belongs to another cluster: correct the address, or format all nodes with the same cluster ID.',
@@ -97,12 +98,11 @@ const reasons: Readonly<Partial<Record<ErrorCode, string>>> = {
 
 const nobody: Reception = { type: 'none', isRefused: false }
 
-/** Sends the requests of one quorum node. */
 export class QuorumChannels {
   readonly #options: QuorumChannelsOptions
   readonly #bootstrap: readonly QuorumAddress[]
   readonly #channels = new Map<string, Channel>()
-  /** Addresses whose last request got no answer, with the reason. */
+  /** The addresses whose last request got no response, with the cause. */
   readonly #silent = new Map<string, TransportFault>()
   readonly #refusals = new Map<RaftRequest['api'], RefusalWatch>()
   #nextBootstrap = 0
@@ -113,7 +113,6 @@ export class QuorumChannels {
     this.#bootstrap = options.bootstrapServers.flatMap(parseAddress)
   }
 
-  /** The answer to a request, or that there is none. */
   async request(send: RaftSend, signal: AbortSignal): Promise<Reception> {
     const address = this.#addressOf(send.to)
     if (address === undefined) return nobody
@@ -134,12 +133,12 @@ export class QuorumChannels {
     }
   }
 
-  /** The addresses, `host:port`, whose last request got no answer. */
+  /** The `host:port` addresses whose last request got no response. */
   silent(): readonly string[] {
     return [...this.#silent.keys()]
   }
 
-  /** Why one of them does not trust this node, or this node it, in a sentence. */
+  /** The error message, if one of those addresses failed because either side does not trust the other. */
   distrust(): string | undefined {
     return [...this.#silent.values()].find(({ code }) => code === 'untrusted')?.message
   }
@@ -201,8 +200,8 @@ export class QuorumChannels {
   }
 
   /**
-   * A node of the same id from another directory leads: this one would wait for ever, because it takes the
-   * leader for itself.
+   * Detects a leader that has this node's ID but another directory. This node would otherwise wait indefinitely,
+   * because it mistakes that leader for itself.
    */
   #lookForNamesake(leaderId: NodeId | undefined): void {
     const { clock, nodeId, isVoter, onRefused } = this.#options
@@ -216,11 +215,11 @@ export class QuorumChannels {
     onRefused({ code: 'DUPLICATE_NODE_ID', message })
   }
 
-  /** Takes the answer to a request, with its refusal if it was one. */
+  /** Records whether a request was rejected, so that persistent rejections are logged. */
   #watch(api: RaftRequest['api'], address: QuorumAddress, refusal: Reason | undefined): void {
     const watch = this.#refusals.get(api) ?? new RefusalWatch(this.#options, api)
     this.#refusals.set(api, watch)
-    // Fetches are one row whoever gets them: a follower that is refused soon asks another node.
+    // All fetches are tracked together, because a rejected follower soon tries another node.
     const subject = api === 'quorum-fetch' ? '' : nameOf(address)
     if (refusal === undefined) watch.passed(subject)
     else if (!ofElections.includes(refusal.code))
@@ -276,7 +275,10 @@ function refusalIn(reception: Reception): Reason | undefined {
   return { code, message: reasons[code] ?? 'That node returned only the error code.' }
 }
 
-/** A refusal counts as no answer. Throws for missing rights, which a node that starts names as why it waits. */
+/**
+ * Treats a rejection as no response. Throws on an authorization failure, so that a starting node reports it as its
+ * reason for waiting.
+ */
 function unanswered({ code, message }: Refusal): Reception {
   if (code !== 'CLUSTER_AUTHORIZATION_FAILED')
     return { type: 'none', isRefused: false, refusal: { code, message } }
@@ -287,7 +289,10 @@ function answer(response: RaftResponse): Reception {
   return { type: 'answer', response, pieces: [] }
 }
 
-/** The parts of `host:port`, IPv6 in brackets; nothing for what is no address (the settings are checked before). */
+/**
+ * Parses `host:port`, with IPv6 in brackets. Returns nothing for an invalid address; the settings are validated
+ * earlier.
+ */
 function parseAddress(text: string): readonly QuorumAddress[] {
   const match = /^\[?([^\]]+?)\]?:(\d+)$/.exec(text.trim())
   const [, host, port] = match ?? []

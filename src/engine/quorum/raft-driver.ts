@@ -1,15 +1,14 @@
 /**
- * The quorum node of this process: gives the core its events, performs what it returns, and serves
- * the controller, the metadata loader and other quorum nodes. Every event is stepped at once, in one
- * synchronous run; what the steps want done is merged while an earlier `Ready` is being performed,
- * so that one flush serves all that came meanwhile.
+ * Drives this process's Raft state machine: feeds it events, performs its effects, and serves the controller, the
+ * metadata loader and other quorum nodes. Each event is stepped synchronously when it arrives. Effects that accumulate
+ * while an earlier `Ready` is being performed are merged, so that one flush serves them all.
  *
  * Invariants:
- * - Nothing leaves the node before the election state that it depends on is durable.
- * - `highWatermark()` moves only after the log operations that came with it were begun: below it the
- *   log never changes.
- * - After a storage fault nothing is written, voted, led or acknowledged in this life. A life ends with
- *   the process, or with the reopening of a directory that was full: both start from what is durable.
+ * - No message is sent before the election state that it depends on is durable.
+ * - `highWatermark()` advances only after the log operations of the same `Ready` have started, so the log never changes
+ *   below it.
+ * - After a storage fault, the current incarnation never writes, votes, leads or acknowledges again. A new incarnation
+ *   starts from the durable state, after a process restart or when a full directory reopens.
  */
 import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
@@ -44,25 +43,25 @@ import { type SnapshotFiles } from './snapshot-files.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { Wakeup } from './wakeup.ts'
 
-/** Operations that a quorum node answers. */
+/** The APIs that a quorum node serves. */
 export type QuorumApi = AnsweredBy<'voter' | 'quorum-leader'>
 
 export interface OpenQuorum extends QuorumMember {
   readonly ports: Ports
   readonly snapshots: SnapshotFiles
-  /** The directory of the log: when it was full and is open again, the quorum node starts again by itself. */
+  /** The log's directory. If it fills up and later reopens, the quorum node restarts automatically. */
   readonly directory?: Pick<LogDirectory, 'state' | 'stateChanged'>
-  /** Told once when this node takes part no more: its store failed for good, or a defect was found. */
+  /** Called once if this node stops participating, after a permanent storage failure or a bug. */
   readonly onFailure?: (cause: unknown) => void
 }
 
-/** The quorum's leader, as far as this node knows. */
+/** The quorum leader, as far as this node knows. */
 export interface Leadership {
   readonly epoch: Epoch
   readonly leaderId?: NodeId
   readonly leaderEndpoint?: Endpoint
   readonly isLeader: boolean
-  /** The leader has stopped answering. Requests still go to it, but people are told that no controller is active. */
+  /** The leader has stopped responding. Requests still go to it, but status output reports no active controller. */
   readonly isSilent?: true
 }
 
@@ -70,7 +69,9 @@ type Handlers = {
   readonly [A in QuorumApi]: (request: Apis[A]['request']) => Promise<Outcome<Apis[A]['response']>>
 }
 
-/** One run of the core, until its store fails. What arrives for an earlier life is ignored. */
+/**
+ * One instance of the state machine, which lasts until storage fails. Events for an earlier incarnation are ignored.
+ */
 interface CoreLife {
   readonly number: number
   readonly raft: Raft
@@ -87,11 +88,10 @@ const readyCountMax = 100_000
 const fullNoticeMs = 200
 
 /**
- * Takes part in the metadata quorum: as a voter when the voter set names this node and directory, else as an
- * observer.
+ * A member of the metadata quorum: a voter if its node ID and directory ID are in the voter set, otherwise an observer.
  */
 export class Quorum {
-  /** Rings after each change of `leadership()` and of `activeSince()`. */
+  /** Notified after each change of `leadership()` or `activeSince()`. */
   readonly leadershipChanged = new Bell()
   readonly #options: OpenQuorum
   readonly #lifecycle: Lifecycle
@@ -99,7 +99,7 @@ export class Quorum {
   readonly #mailbox: Mailbox<QueuedReady>
   readonly #wakeup: Wakeup
   readonly #proposals = new ProposalLedger()
-  /** The committed part of the log, for its readers. */
+  /** The committed part of the log. */
   readonly committed: CommittedReader
   readonly #committed: CommittedLog
   readonly #receiver: SnapshotReceiver
@@ -166,8 +166,8 @@ export class Quorum {
   }
 
   /**
-   * Starts taking part. Rejects with `StorageFault('corrupt')` for a voter that has lost its vote, and for a
-   * sole one that has lost what it answered for.
+   * Joins the quorum. Rejects with `StorageFault('corrupt')` if a voter has lost its election state, or if a sole voter
+   * has lost records that it acknowledged.
    */
   static async open(options: OpenQuorum): Promise<Quorum> {
     const start = await readStart(options)
@@ -177,7 +177,7 @@ export class Quorum {
     return quorum
   }
 
-  /** Answers a request of another quorum node. */
+  /** Handles a request to this quorum node. */
   async handle<A extends QuorumApi>(
     api: A,
     request: Apis[A]['request'],
@@ -185,10 +185,13 @@ export class Quorum {
     return this.#handlers[api](request)
   }
 
-  /** The quorum's leader. It is told only once that is saved: after a crash this node would not know it. */
+  /**
+   * The current leader. An epoch is reported only once it is persisted, because a crash would otherwise make this node
+   * forget it.
+   */
   leadership(): Leadership {
     const { raft } = this.#life
-    // While the disk is full this node still knows whom it followed; brokers go on talking to that one.
+    // While the disk is full, report the last known leader so that the broker can keep sending it requests.
     const leader = this.#formerLeader ?? raft.status().leader
     if (leader.epoch > this.#savedEpoch) return { epoch: this.#savedEpoch, isLeader: false }
     const silent = raft.isLeaderSilent() && ({ isSilent: true } as const)
@@ -196,31 +199,31 @@ export class Quorum {
   }
 
   /**
-   * Set while this node leads and its own LeaderChange is committed: the epoch, and the offset behind
-   * that LeaderChange. An image at that offset holds everything that earlier epochs committed.
+   * Defined while this node leads and its LeaderChange record is committed. Holds the epoch and the offset after that
+   * record. An image at that offset includes everything that earlier epochs committed.
    */
   activeSince(): { readonly epoch: Epoch; readonly offset: Offset } | undefined {
     return this.#life.raft.activeSince()
   }
 
-  /** Everything below it is committed, and in this node's log. */
+  /** Everything below this offset is committed and in the local log. */
   highWatermark(): Offset {
     return this.#committed.highWatermark()
   }
 
-  /** Addresses of quorum nodes, `host:port`, whose last request got no answer. */
+  /** The `host:port` addresses of quorum nodes whose last request got no response. */
   silent(): readonly string[] {
     return this.#channels.silent()
   }
 
-  /** Why one of them and this node have no encrypted connection, in a sentence. */
+  /** The error message, if one of those nodes and this node do not trust each other. */
   distrust(): string | undefined {
     return this.#channels.distrust()
   }
 
   /**
-   * The address at which the metadata log has this voter, where that is not its own: the other voters look
-   * for it there.
+   * This voter's address in the metadata log, if it differs from its actual listener. The other voters connect to the
+   * recorded address.
    */
   recordedElsewhere(): string | undefined {
     const { controllerListener: own } = this.#options
@@ -230,34 +233,34 @@ export class Quorum {
     return isHere ? undefined : `${recorded.host}:${recorded.port}`
   }
 
-  /** Why this node takes no part now: its store has failed, or is full. */
+  /** Set while this node is not participating, because its storage has failed or is full. */
   failure(): { readonly cause: unknown } | undefined {
     return this.#failure
   }
 
-  /** The nodes that vote or follow the log, as this one sees them; undefined unless it leads. */
+  /** The voters and observers. Undefined unless this node leads. */
   replicas(): ReturnType<Raft['describe']> {
     return this.#life.raft.describe(this.#options.ports.clock.nowMs())
   }
 
-  /** The first offset of the log. */
+  /** The log start offset. */
   startOffset(): Offset {
     return this.#life.raft.status().logStartOffset
   }
 
-  /** Where the next record goes, if this node leads. */
+  /** The log end offset, where the leader appends the next record. */
   endOffset(): Offset {
     return this.#life.raft.status().logEndOffset
   }
 
-  /** False while so much is uncommitted that `propose` is refused. */
+  /** False while `propose` would be rejected because too much data is uncommitted. */
   hasRoom(): boolean {
     return this.#proposals.hasRoom()
   }
 
   /**
-   * Appends records (encoded values) as one atomic batch under `epoch`. Undefined: refused, because
-   * this node does not lead that epoch or too much is uncommitted; nothing happened.
+   * Appends encoded record values as one atomic batch in `epoch`. Returns undefined, and appends nothing, if this node
+   * does not lead that epoch or too much data is uncommitted.
    */
   propose(batch: {
     readonly epoch: Epoch
@@ -278,22 +281,24 @@ export class Quorum {
     return { baseOffset, committed }
   }
 
-  /** The voter set in force at the end of a snapshot that is to be written. */
+  /** The voter set to store in a snapshot that ends at `endOffset`. */
   votersAt(endOffset: Offset): VoterSet {
     return this.#life.raft.votersAt(endOffset)
   }
 
-  /** A snapshot of this node is durable: what it makes superfluous may go, the log only if `mayCut`. */
+  /**
+   * Reports a durable local snapshot. Older snapshots may then be deleted, and the log prefix too if `mayTrim` is set.
+   */
   snapshotTaken(snapshot: SnapshotId, mayCut: boolean): void {
     this.#step({ type: 'snapshot-taken', snapshot, mayCut })
   }
 
-  /** Why the quorum that answers refuses this node, as last heard; `leadershipChanged` rings with it. */
+  /** The latest reason why this node cannot join the quorum. `leadershipChanged` is notified when it is set. */
   refusal(): QuorumRefusal | undefined {
     return this.#refusal
   }
 
-  /** Gives up leadership, naming successors; resolves when the voters have heard of it, or do not answer. */
+  /** Steps down and names the preferred successors. Resolves once the voters have responded or timed out. */
   async resign(): Promise<void> {
     const { clock } = this.#options.ports
     const ms = this.#options.settings['controller.quorum.request.timeout.ms']
@@ -304,7 +309,7 @@ export class Quorum {
     })
   }
 
-  /** Stops at once. A second call does nothing. */
+  /** Stops immediately. Idempotent. */
   async close(): Promise<void> {
     this.#wakeup.close()
     this.#proposals.abandon()
@@ -314,12 +319,12 @@ export class Quorum {
     this.leadershipChanged.ring()
   }
 
-  /** When nothing is being performed any more: whoever owns the log may close it then. */
+  /** Waits until no effect is in progress, after which the log's owner may close it. */
   async #settled(): Promise<void> {
     try {
       await this.#mailbox.idle()
     } catch (cause) {
-      assert(this.#failure !== undefined || cause instanceof StorageFault, 'an untold failure')
+      assert(this.#failure !== undefined || cause instanceof StorageFault, 'an unreported failure')
     }
   }
 
@@ -357,7 +362,7 @@ export class Quorum {
     return { number, raft: new Raft(start.raft, clock.nowMs()), performer }
   }
 
-  /** The one place where the core moves: synchronous, and everything that follows from it is queued in order. */
+  /** Every event goes through here. The step is synchronous, and its effects are queued in order. */
   #step(event: RaftEvent, pieces: readonly Uint8Array[] = []): void {
     if (this.#lifecycle.isClosing) return
     const life = this.#life
@@ -368,14 +373,14 @@ export class Quorum {
     }
     if (ready !== nothingReady) {
       const isQueued = this.#mailbox.post({ life, ready })
-      assert(isQueued || this.#failure !== undefined, 'the quorum has more to do than it can hold')
+      assert(isQueued || this.#failure !== undefined, 'the quorum mailbox is full')
     }
     this.#settle()
     this.#wakeup.at(life.raft.nextDeadlineMs())
     this.#stepped.ring()
   }
 
-  /** Steps the core; one that finds a defect in itself decides nothing more. */
+  /** Steps the state machine. If it throws, the node stops participating. */
   #stepCore(event: RaftEvent): Ready {
     try {
       return this.#life.raft.step(event, this.#options.ports.clock.nowMs())
@@ -408,14 +413,14 @@ export class Quorum {
     }
     if (this.#failure !== undefined || life !== this.#life) return
     if (ready.save !== undefined) this.#savedEpoch = ready.save.epoch
-    // Also after a change of the log alone: after a restart it catches up with the high watermark from below.
+    // Advance on a log change too: after a restart, the log catches up to the high watermark from below.
     if (ready.highWatermark !== undefined || ready.log.length > 0) {
       this.#committed.advance(ready.highWatermark)
     }
     this.#settle()
   }
 
-  /** Tells whoever waits for leadership or for a proposal what became of it. */
+  /** Completes proposals whose outcome is now known, and reports any leadership change. */
   #settle(): void {
     const { raft } = this.#life
     const active = raft.activeSince()
@@ -432,7 +437,7 @@ export class Quorum {
     this.leadershipChanged.ring()
   }
 
-  /** The store is never trusted again in this life: what it did with the last write is unknown. */
+  /** Halts this incarnation. Storage cannot be trusted any more, because the outcome of the last write is unknown. */
   #fail(cause: unknown): void {
     if (this.#failure !== undefined || this.#lifecycle.isClosing) return
     this.#failure = { cause }
@@ -443,7 +448,7 @@ export class Quorum {
     this.#options.ports.telemetry.log('error', 'quorum-stopped', { nodeId, cause })
     this.#step({ type: 'halt' })
     this.#proposals.abandon()
-    // Their answers may have been behind the write that failed.
+    // Their responses may have been queued behind the failed write.
     this.#incoming.abandon()
     this.#lifecycle.spawn('quorum-recovery', async (signal) => {
       if (cause instanceof StorageFault && (await this.#awaitFreeSpace(signal))) {
@@ -463,7 +468,7 @@ export class Quorum {
     return directory.state() === 'online' && !signal.aborted
   }
 
-  /** Begins a new life, as a new process would: from what the reopened log and the election state say. */
+  /** Starts a new incarnation from the reopened log and the election state, as a new process would. */
   async #restart(): Promise<void> {
     const { identity, onFailure } = this.#options
     const { nodeId } = identity
@@ -471,7 +476,7 @@ export class Quorum {
     try {
       start = await readStart(this.#options)
     } catch (cause) {
-      // There is room, but what is there cannot be read: nobody else would ever hear of it.
+      // There is free space again, but the stored state is unreadable. Nothing else would report this failure.
       if (!this.#lifecycle.isClosing) onFailure?.(cause)
       return
     }

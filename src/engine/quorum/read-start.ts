@@ -1,6 +1,6 @@
 /**
- * Reads the state with which the core starts: this node's place in the quorum, its saved election state, its
- * newest snapshot, and its log. `checkStart` decides whether that state is enough to take part.
+ * Reads the state that the Raft state machine starts with: this node's identity, its election state, its newest
+ * snapshot and its log. `checkStart` verifies that this state is safe to join the quorum with.
  */
 import { epoch, offset, type ClusterId, type DirectoryId, type NodeId } from '../../base/id.ts'
 import { seededRandom } from '../../base/random.ts'
@@ -20,7 +20,7 @@ import { type PartitionLog } from '../storage/partition-log.ts'
 import { readVoterSets } from './fetched-run.ts'
 import { type SnapshotFiles } from './snapshot-files.ts'
 
-/** One node's part in the quorum, and where it keeps it. */
+/** A node's identity in the quorum, and its storage. */
 export interface QuorumMember {
   readonly ports: { readonly entropy: Entropy; readonly telemetry: Telemetry }
   readonly identity: {
@@ -32,21 +32,20 @@ export interface QuorumMember {
   readonly snapshots: SnapshotFiles
   readonly election: ElectionStore
   readonly settings: Settings
-  /** Where this node's controller listener is reached; absent without the role controller. */
+  /** The address of this node's controller listener. Undefined if the node does not have the controller role. */
   readonly controllerListener: Endpoint | undefined
 }
 
-/** The state with which a life of the quorum begins. */
 export interface FoundStart {
   readonly raft: RaftStart
-  /** The state of the newest snapshot; absent without one. */
+  /** The image in the newest snapshot, if there is one. */
   readonly image: MetadataImage | undefined
 }
 
 const retryMs = 50
 const fetchBytesMax = 1024 * 1024
 
-/** Reads log and election state, at the start of the process and of each later life. */
+/** Reads the log and the election state. Called at process start, and again for each later incarnation. */
 export async function readStart(options: QuorumMember): Promise<FoundStart> {
   const { identity, election, settings, controllerListener, ports } = options
   const { clusterId, nodeId, directoryId } = identity
@@ -83,8 +82,8 @@ async function readLog(
   })
   const marked = log.markedEnd()
   if (plan.type === 'lost') {
-    // Records that this node acknowledged are gone: it must not vote before it has them again. The log stays as it is
-    // until the leader's state is here.
+    // Records that this node acknowledged are gone, so it must not vote until it has them again. The log on disk is
+    // left untouched until the leader's state arrives.
     ports.telemetry.log('error', 'metadata-state-lost', { logStartOffset: log.startOffset() })
     if (isOnlyAddress(options)) {
       const message =
@@ -119,13 +118,13 @@ async function readLog(
   }
 }
 
-/** Whether this node knows nobody but itself to ask for the state that it has lost. */
+/** Whether this node is the only bootstrap server, so that it has no other node to fetch lost state from. */
 function isOnlyAddress({ settings, controllerListener: own }: QuorumMember): boolean {
   const servers = settings['controller.quorum.bootstrap.servers']
   return own !== undefined && servers.every((one) => one === `${own.host}:${own.port}`)
 }
 
-/** The newest snapshot that is sound, and the names of those that are not known to be damaged. */
+/** Returns the newest intact snapshot, and the IDs of all that are not known to be corrupt. */
 async function readNewest({ snapshots, ports }: QuorumMember): Promise<{
   readonly sound: readonly SnapshotId[]
   readonly newest: { readonly id: SnapshotId; readonly contents: SnapshotContents } | undefined
@@ -144,8 +143,8 @@ async function readNewest({ snapshots, ports }: QuorumMember): Promise<{
 }
 
 /**
- * Throws `StorageFault('corrupt')` for a controller that has lost its vote, and for a sole voter that has lost
- * what it answered for.
+ * Throws `StorageFault('corrupt')` if a controller has lost its election state, or if a sole voter has lost records
+ * that it acknowledged.
  */
 export function checkStart(
   { saved, log, local, localEndpoint }: RaftStart,
@@ -156,7 +155,8 @@ export function checkStart(
   const { isVoter, voterCount } = raft.status()
   const isAlone = isVoter && voterCount === 1
   const isController = isVoter || localEndpoint !== undefined
-  // Its epoch is saved before a record of that epoch can arrive: it may have voted, and could vote for another now.
+  // An epoch is saved before any record of that epoch can arrive, so the file must have been lost. The node may have
+  // voted, and could now vote again.
   const hasForgotten = saved === undefined && ((log.epochs.at(-1) ?? log.start)?.epoch ?? 0) > 0
   if (isController && !isAlone && hasForgotten) {
     const message =

@@ -1,7 +1,7 @@
 /**
- * Performs what the core wants done, in its order: election state saved, log changed, and only then
- * answers and requests. Appends are begun, not waited for: the core hears of them by `synced`, in
- * order, and counts them only then. A truncation is waited for, and waits for the appends before it.
+ * Performs the effects of a `Ready` in order: persist the election state, change the log, then send responses and
+ * requests. Appends are started but not awaited; the state machine counts them only when `synced` reports them, in
+ * order. A truncation is awaited, and first waits for earlier appends.
  */
 import { assert, present, unreachable } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/id.ts'
@@ -21,25 +21,24 @@ import { type ElectionStore } from '../storage/election-store.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { type SnapshotFiles } from './snapshot-files.ts'
 
-/** The parts that the performer uses and calls. */
 export interface PerformerParts {
   readonly clock: Clock
   readonly election: ElectionStore
   readonly log: PartitionLog
   readonly snapshots: SnapshotFiles
   readonly lifecycle: Lifecycle
-  /** The log operation with this number and all before it are durable. */
+  /** Called when the log operation with this number, and all earlier ones, are durable. */
   readonly onSynced: (number: number) => void
-  /** The log goes on from this snapshot, which was received. */
+  /** Called after a downloaded snapshot has replaced the log. */
   readonly onInstalled: (snapshot: SnapshotId) => Promise<void>
-  /** The store failed. */
+  /** Called when storage fails. */
   readonly onFault: (cause: unknown) => void
   readonly onAnswer: (answer: RaftAnswer) => void
   readonly onChangeAnswer: (answer: ChangeAnswer) => void
   readonly onSend: (send: RaftSend) => void
 }
 
-/** Performs one `Ready` after the other. */
+/** The caller must wait for each `perform` call before it makes the next. */
 export class ReadyPerformer {
   readonly #parts: PerformerParts
   readonly #pieces = new Map<number, readonly Uint8Array[]>()
@@ -50,18 +49,18 @@ export class ReadyPerformer {
     this.#parts = parts
   }
 
-  /** Keeps the bytes of an append until its turn comes. */
+  /** Holds the bytes of an append until its operation is performed. */
   keep(number: number, pieces: readonly Uint8Array[]): void {
     this.#pieces.set(number, pieces)
   }
 
-  /** After this nothing is written any more; answers and requests still leave. */
+  /** Stops all further writes. Responses and requests are still sent. */
   stopWriting(): void {
     this.#hasFailed = true
     this.#pieces.clear()
   }
 
-  /** Rejects with the fault of the store; what follows in `ready` has not been done then. */
+  /** Rejects with the storage fault, in which case the rest of `ready` has not been performed. */
   async perform(ready: Ready): Promise<void> {
     if (!this.#hasFailed) {
       if (ready.save !== undefined) await this.#parts.election.save(ready.save)
@@ -100,7 +99,7 @@ export class ReadyPerformer {
       return
     }
     const pieces = this.#bytesOf(operation)
-    // The state before the log was lost, and the leader has all entries: the log begins anew.
+    // This node lost its snapshots and the leader still has the whole log, so the local log restarts at offset 0.
     if (operation.baseOffset === 0 && log.startOffset() > 0) await log.restartAt(offset(0))
     this.#mustEndAt(operation.baseOffset)
     const written = Promise.all(pieces.map(async (piece) => log.append(piece)))
@@ -111,10 +110,10 @@ export class ReadyPerformer {
 
   #mustEndAt(offset: Offset): void {
     const end = this.#parts.log.endOffset()
-    assert(end === offset, `the metadata log ends at ${end}, the quorum thinks ${offset}`)
+    assert(end === offset, `the metadata log ends at ${end}, but the quorum expects ${offset}`)
   }
 
-  /** Finishes work when all before it is done, without holding up what comes after, and reports it. */
+  /** Runs `work` after all earlier operations have finished, without blocking the caller, then reports it as synced. */
   #inOrder(number: number, work: () => Promise<void>): void {
     const { lifecycle, onSynced, onFault } = this.#parts
     const before = this.#appended

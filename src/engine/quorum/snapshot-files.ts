@@ -1,9 +1,9 @@
 /**
- * The snapshots in a metadata directory: files in `DIR/snapshots`, named by the end offset and its epoch.
+ * Reads and writes the snapshot files in `DIR/snapshots`. Each is named after its end offset and epoch:
  *
  *     00000000000000007228-0000000003.snapshot
  *
- * A file gets this name when all of it is durable, so a snapshot is whole or not there.
+ * A file gets this name only once it is fully durable, so a snapshot either is complete or does not exist.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { epoch, offset, type Offset } from '../../base/id.ts'
@@ -26,7 +26,7 @@ import { type Telemetry } from '../ports/telemetry.ts'
 import { Bell } from '../runtime/bell.ts'
 import { Turns } from '../runtime/turns.ts'
 
-/** Bytes of one read: what a follower gets at once. */
+/** The size of one read, and of one FetchSnapshot response. */
 const pieceBytesMax = 256 * 1024
 const unfinished = '.part'
 const namePattern = /^(\d{20})-(\d{10})\.snapshot$/
@@ -37,23 +37,23 @@ export interface SnapshotFilesParts {
   readonly telemetry: Telemetry
 }
 
-/** The folder of the snapshots in a metadata directory. */
+/** The name of the snapshot directory inside a metadata directory. */
 export const snapshotFolder = 'snapshots'
 
-/** The snapshot whose file has this name; undefined when it is no snapshot. */
+/** Parses a snapshot file name. Returns undefined for any other name. */
 export function snapshotIdOf(name: string): SnapshotId | undefined {
   const [, end, last] = namePattern.exec(name) ?? []
   if (end === undefined) return undefined
   return { endOffset: offset(Number(end)), epoch: epoch(Number(last)) }
 }
 
-/** A piece of a snapshot, whole batches. */
+/** A chunk of a snapshot, made of complete batches. */
 export interface SnapshotBytes {
   readonly sizeBytes: number
   readonly bytes: Uint8Array
 }
 
-/** A snapshot that is being written. It is not there before `finish` resolves. */
+/** Writes one snapshot. It becomes visible only when `finish` resolves. */
 export class SnapshotWriter {
   readonly #files: FileStore
   readonly #path: string
@@ -75,7 +75,7 @@ export class SnapshotWriter {
     )
   }
 
-  /** Bytes so far. */
+  /** The number of bytes written so far. */
   length(): number {
     return this.#length
   }
@@ -85,7 +85,7 @@ export class SnapshotWriter {
     this.#length += bytes.length
   }
 
-  /** Makes it durable under its name. */
+  /** Syncs the file and renames it to its final name. */
   async finish(): Promise<void> {
     await this.#file.sync()
     await this.#file.close()
@@ -93,7 +93,7 @@ export class SnapshotWriter {
     await this.#files.syncDirectory(directoryOf(this.#path))
   }
 
-  /** Gives it up, also after a failed write. */
+  /** Deletes the partial file. Safe to call after a failed write. */
   async abandon(): Promise<void> {
     await this.#file.close()
     await this.#files.remove(`${this.#path}${unfinished}`)
@@ -101,7 +101,7 @@ export class SnapshotWriter {
 }
 
 export class SnapshotFiles {
-  /** Rings when a damaged snapshot was found: a node that has its state writes it anew. */
+  /** Notified when a corrupt snapshot is found, so that the node writes a new one from its image. */
   readonly damaged = new Bell()
   readonly #parts: SnapshotFilesParts
   readonly #files: FileStore
@@ -114,7 +114,7 @@ export class SnapshotFiles {
     this.#directory = path
   }
 
-  /** Opens the folder in a metadata directory, or makes it, and removes what a crash left unfinished. */
+  /** Opens or creates the snapshot directory, and removes partial files left by a crash. */
   static async open(parts: SnapshotFilesParts, metadataDirectory: string): Promise<SnapshotFiles> {
     const { files } = parts
     const path = `${metadataDirectory}/${snapshotFolder}`
@@ -125,12 +125,12 @@ export class SnapshotFiles {
     return new SnapshotFiles(parts, path)
   }
 
-  /** The snapshots in a folder, for tools that only read. */
+  /** Opens an existing snapshot directory without changing it, for read-only tools. */
   static at(parts: SnapshotFilesParts, folder: string): SnapshotFiles {
     return new SnapshotFiles(parts, folder)
   }
 
-  /** The names of all, oldest first. */
+  /** Lists all snapshots, oldest first. */
   async list(): Promise<readonly SnapshotId[]> {
     return (await this.#files.list(this.#directory)).flatMap((name) => snapshotIdOf(name) ?? [])
   }
@@ -139,7 +139,7 @@ export class SnapshotFiles {
     return SnapshotWriter.create(this.#files, this.pathOf(id))
   }
 
-  /** The state that it keeps. Rejects with `StorageFault('corrupt')`, which names the file, when it is damaged. */
+  /** Reads a whole snapshot. If it is corrupt, rejects with a `StorageFault('corrupt')` that names the file. */
   async read(id: SnapshotId): Promise<SnapshotContents> {
     const reader = new SnapshotReader(id)
     const turns = new Turns(this.#parts.clock)
@@ -155,7 +155,7 @@ export class SnapshotFiles {
     }
   }
 
-  /** Whole batches from `position` on. Rejects as `read` does, or with `not-found`. */
+  /** Reads complete batches from byte `position` on. Rejects like `read`, or with `not-found`. */
   async piece(
     id: SnapshotId,
     { position, bytesMax }: { readonly position: number; readonly bytesMax: number },
@@ -164,7 +164,7 @@ export class SnapshotFiles {
     try {
       const sizeBytes = await file.size()
       let bytes = await file.read(position, Math.min(bytesMax, pieceBytesMax))
-      // A batch with one big record may be longer.
+      // A batch with one large record may exceed the chunk size.
       const first = bytes.length < batchHeaderBytes ? 0 : batchBytes(bytes, 0)
       if (first > bytes.length && position + first <= sizeBytes) {
         bytes = await file.read(position, first)
@@ -175,7 +175,7 @@ export class SnapshotFiles {
     }
   }
 
-  /** As `piece`, for a follower; undefined when the snapshot cannot be read. */
+  /** Like `readChunk`, for a follower's request. Resolves to undefined if the snapshot cannot be read. */
   async serve(read: SnapshotPiece): Promise<SnapshotBytes | undefined> {
     try {
       return await this.piece(read.snapshot, read)
@@ -186,12 +186,12 @@ export class SnapshotFiles {
     }
   }
 
-  /** How many damaged snapshots this process has found. */
+  /** How many times this process has found a corrupt snapshot. */
   damagedCount(): number {
     return this.#damagedCount
   }
 
-  /** Deletes those that end before `from`. */
+  /** Deletes the snapshots that end before `from`. */
   async deleteBefore(from: Offset): Promise<void> {
     for (const id of await this.list()) {
       if (id.endOffset < from) await this.#files.remove(this.pathOf(id))

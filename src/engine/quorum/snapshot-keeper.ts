@@ -1,7 +1,7 @@
 /**
- * Writes a snapshot of the committed image whenever enough was appended since the last one, and then lets the
- * quorum cut the log. The image never changes, so writing it holds up nobody: records are encoded a few hundred at a
- * time, with everything else in between.
+ * Writes a snapshot of the committed image whenever one is due, and then lets the quorum trim the log. The counterpart
+ * of Kafka's `SnapshotGenerator`. The image is immutable, so writing it blocks nothing: records are encoded one small
+ * batch at a time, and other work runs in between.
  */
 import { Ages } from '../../base/ages.ts'
 import { encodeSnapshot } from '../../core/metadata/snapshot/snapshot-bytes.ts'
@@ -44,9 +44,9 @@ export interface TakenSnapshot {
   readonly atMs: number
 }
 
-/** Pause after a disk took no snapshot. */
+/** The backoff after a failed snapshot write. */
 const retryMs = 60_000
-/** `SteadyTime` has to see the clock every few minutes to notice a jump. */
+/** `SteadyTime` must read the clock every few minutes to detect a jump. */
 const waitMsMax = 300_000
 
 export class SnapshotKeeper {
@@ -95,7 +95,7 @@ export class SnapshotKeeper {
     await Bell.any([metadata.published, files.damaged], { signal, timeout })
   }
 
-  /** False when the disk did not take it; the quorum goes on without. */
+  /** Returns false if the write failed. The quorum continues without the snapshot. */
   async #take(image: MetadataImage): Promise<boolean> {
     const { clock, telemetry, quorum } = this.#parts
     const id = { endOffset: image.offset, epoch: image.epoch }
@@ -139,8 +139,8 @@ export class SnapshotKeeper {
   }
 
   /**
-   * The timestamp of the first batch that has one. The batch that `format` writes has 0, and the first segment may begin with records below
-   * the log start offset, so the segment's own timestamp is of no use.
+   * The timestamp of the first batch that has one. The segment's own timestamp is of no use: the batch that `format`
+   * writes has timestamp 0, and the first segment may begin below the log start offset.
    */
   async #oldestTimestampMs(): Promise<number | undefined> {
     const { log, metadata } = this.#parts
@@ -150,12 +150,12 @@ export class SnapshotKeeper {
       return batch && maxTimestampMs(batch, 0)
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
-      return undefined // the size limit still applies
+      return undefined // The size limit still applies.
     }
   }
 }
 
-/** -1 stands for no limit. */
+/** -1 means no limit. */
 function limit(value: number): number {
   return value < 0 ? Infinity : value
 }

@@ -1,7 +1,7 @@
 /**
- * Gathers a leader's snapshot piece by piece: each piece is checked, applied to an image and written to a file,
- * which gets its name when the last one is there. The core asks for the pieces in order and goes on after an
- * interruption; what it asks for anew begins anew here.
+ * Downloads a leader's snapshot. Each chunk is verified, applied to an image and appended to a file, which gets its
+ * final name after the last chunk. The state machine requests chunks in order and resumes after an interruption. A
+ * request from position 0 restarts the download.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import {
@@ -34,7 +34,7 @@ export interface ReceiverParts {
 
 export class SnapshotReceiver {
   readonly #parts: ReceiverParts
-  /** The core may have given up waiting for the answer to one piece, and ask for the next. */
+  /** Serializes chunks, because the state machine may time out on one response and request a chunk again. */
   readonly #turns = new Gate({ widthMax: 1, queueCountMax: 100 })
   #gathering: Gathering | undefined
   #last: { readonly id: SnapshotId; readonly image: MetadataImage } | undefined
@@ -43,7 +43,7 @@ export class SnapshotReceiver {
     this.#parts = parts
   }
 
-  /** Takes the answer to a request for a piece. */
+  /** Handles one FetchSnapshot response. */
   async receive(
     request: FetchSnapshotRequest,
     response: FetchSnapshotResponse,
@@ -79,8 +79,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * The state of a snapshot that was received. That is mostly the last one; but the late answer of an earlier leader may have
-   * brought another since.
+   * Returns the image of a downloaded snapshot. It is usually the last download, but a late response from an earlier
+   * leader may have completed another since.
    */
   async takeImage(id: SnapshotId): Promise<MetadataImage> {
     const last = this.#last
@@ -89,14 +89,14 @@ export class SnapshotReceiver {
     return (await this.#parts.files.read(id)).image
   }
 
-  /** Gives up what is unfinished. */
+  /** Discards any partial download. */
   async close(): Promise<void> {
     const gathering = this.#gathering
     this.#gathering = undefined
     await gathering?.writer.abandon()
   }
 
-  /** Undefined when the pieces before `position` are not here. */
+  /** Returns undefined if the bytes before `position` have not been downloaded. */
   async #at(id: SnapshotId, position: number): Promise<Gathering | undefined> {
     const open = this.#gathering
     const isNext =

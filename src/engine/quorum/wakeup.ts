@@ -1,14 +1,14 @@
 /**
- * One timer for the core's next deadline. Deadlines mostly move later (each fetch pushes the silence
- * out), so a timer that is armed early is left alone: it fires, finds nothing due and is armed again.
- * That costs a timer a second where re-arming would cost one an event.
+ * A single timer for the Raft state machine's next deadline. Deadlines mostly move later, since each fetch extends the
+ * fetch timeout. A timer that is now too early is therefore left alone: it fires, finds nothing due, and is set again.
+ * That costs about one timer per second instead of one per event.
  */
 import { type Clock, type Timer } from '../ports/clock.ts'
 
-/** Deadlines are never closer than this: an idle node must not spin. */
+/** The minimum delay, so that an idle node never spins. */
 const pauseMsMin = 1
 
-/** Wakes its owner at the earliest deadline that it was told of. */
+/** Calls `wake` at the earliest deadline that has been set. */
 export class Wakeup {
   readonly #clock: Clock
   readonly #wake: () => void
@@ -20,7 +20,7 @@ export class Wakeup {
     this.#wake = wake
   }
 
-  /** The next deadline is at `atMs`; `Infinity`: there is none. */
+  /** Sets the next deadline. `Infinity` means that there is none. */
   at(atMs: number): void {
     if (this.#isClosed || atMs === Infinity) return
     if (this.#armed !== undefined && this.#armed.atMs <= atMs) return
@@ -33,7 +33,7 @@ export class Wakeup {
     this.#armed = { atMs, timer }
   }
 
-  /** Wakes nobody any more. */
+  /** Cancels the timer permanently. */
   close(): void {
     this.#isClosed = true
     this.#armed?.timer.cancel()

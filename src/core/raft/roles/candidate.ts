@@ -1,11 +1,13 @@
-/** Stands in a new epoch, with its own vote saved before anybody is asked. */
+/**
+ * The candidate role: increments the epoch, votes for itself, and requests votes from the other voters. Its own vote is
+ * persisted before any request is sent.
+ */
 import { epoch as epochOf } from '../../../base/id.ts'
 import { type RaftResponse } from '../event.ts'
 import { type QuorumState } from '../quorum-state.ts'
 import { VoteRound } from '../vote-round.ts'
 import { type Next, type Role } from './role.ts'
 
-/** Collects votes. */
 export class Candidate implements Role {
   readonly name = 'candidate'
   readonly #state: QuorumState
@@ -29,7 +31,7 @@ export class Candidate implements Role {
     const outcome = this.#round.outcome()
     if (outcome === 'won') return { to: 'leader', grantingVoters: this.#round.granting() }
     if (outcome === 'lost' && !this.#isLost) {
-      // Two stood at once. A short random pause decides who is first the next time.
+      // The vote was split. A short random backoff decides which node goes first next time.
       this.#isLost = true
       const pauseMs = this.#state.jitterMs(0, this.#state.times().electionTimeoutMs / 2)
       this.#endsAtMs = Math.min(this.#endsAtMs, nowMs + pauseMs)

@@ -1,10 +1,10 @@
 /**
- * Pulls from the leader: one fetch at a time, always from the synced end of the log, so that the fetch
- * position is the acknowledgement. Voters and observers alike; only a voter stands when the leader is
- * silent for the fetch timeout, or sooner when nobody listens at its address any more.
+ * The follower role, for voters and observers. It sends one fetch at a time, always from the synced end of the log, so
+ * that the fetch offset serves as the acknowledgement. A voter starts an election if the leader does not respond within
+ * the fetch timeout, or sooner if the leader's address refuses connections.
  *
- * A leader whose log starts behind this one's end names a snapshot. That is taken piece by piece, put in the
- * place of the log, and the fetches go on from its end.
+ * If the leader's log starts after this log's end, the leader responds with a snapshot ID. The follower downloads that
+ * snapshot in chunks, replaces its log with it, and resumes fetching from its end offset.
  */
 import { type Offset } from '../../../base/id.ts'
 import { type ErrorCode } from '../../api/error-code.ts'
@@ -13,21 +13,20 @@ import { type FetchAnswer, type RaftResponse, type SnapshotAnswer } from '../eve
 import { type KnownLeader, type QuorumState } from '../quorum-state.ts'
 import { type Next, type Role } from './role.ts'
 
-/** Refused connections, this many and this far apart, are evidence that the leader's process is gone. */
+/** This many refused connections, this far apart, are evidence that the leader's process is gone. */
 const refusedCountMax = 2
 const refusedPauseMs = 100
 
-/** Follows one leader. */
 export class Follower implements Role {
   readonly name = 'follower'
   readonly #state: QuorumState
-  /** In [1, 1.25), of the fetch time-out: spread over nodes, so that they do not all stand at once. */
+  /** Jitter factor in [1, 1.25) for the fetch timeout, so that followers do not all start an election at once. */
   readonly #spread: number
   readonly #sinceMs: number
   #silentAtMs: number
   #requestId: number | undefined
   #fetchOffset: Offset | undefined
-  /** The snapshot that the leader named, until this node has it. */
+  /** The snapshot that is being downloaded. */
   #snapshot: SnapshotId | undefined
   #fetchAtMs = -Infinity
   #failureCount = 0
@@ -53,7 +52,7 @@ export class Follower implements Role {
         ? { to: 'prospective' }
         : { to: 'unattached', electionAtMs: nowMs }
     }
-    // Only what is synced is fetched behind: an unsynced end would acknowledge what a crash takes back.
+    // Fetch only once the log is synced. An unsynced fetch offset would acknowledge records that a crash could lose.
     if (this.#requestId === undefined && nowMs >= this.#fetchAtMs && this.#state.isSynced()) {
       this.#fetch()
     }
@@ -80,7 +79,7 @@ export class Follower implements Role {
     this.#requestId = undefined
     this.#failureCount += 1
     if (!isRefused) {
-      // The first loss is tried again at once: a killed leader then refuses, which is evidence.
+      // Retry the first failure immediately: if the leader was killed, the refused connection reveals that quickly.
       this.#fetchAtMs = this.#failureCount === 1 ? nowMs : nowMs + this.#state.times().retryMs
       return undefined
     }
@@ -93,19 +92,19 @@ export class Follower implements Role {
   }
 
   /**
-   * A follower refuses pre-votes while its leader is alive: not before its first fetch was answered, nor
-   * after the leader's port refused a connection.
+   * A follower rejects pre-votes while it believes that its leader is alive. It grants them before its first successful
+   * fetch, and after the leader has refused a connection.
    */
   grantsPreVote(): boolean {
     return !this.#hasFetched || this.#refusedCount > 0
   }
 
-  /** Whether the leader has answered since this node began to follow it. */
+  /** Whether the leader has responded successfully since this node started following it. */
   hasFetched(): boolean {
     return this.#hasFetched
   }
 
-  /** The leader spoke up (BeginQuorumEpoch): no need to wait out a pause. */
+  /** Cancels the retry backoff. Called when the leader sends BeginQuorumEpoch. */
   hurry(nowMs: number): void {
     this.#fetchAtMs = Math.min(this.#fetchAtMs, nowMs)
   }
@@ -151,7 +150,7 @@ export class Follower implements Role {
 
   #take(response: FetchAnswer): void {
     if (response.diverging !== undefined) {
-      // The high watermark of this answer says nothing yet: the log may still differ below it.
+      // Ignore this response's high watermark, because the logs may still diverge below it.
       this.#state.truncateTo(response.diverging)
       return
     }
@@ -172,10 +171,10 @@ export class Follower implements Role {
   }
 
   #refused(error: ErrorCode, nowMs: number): Next {
-    // The next fetch says which snapshot to take now, if any.
+    // The next fetch response will name the snapshot to download, if one is still needed.
     this.#snapshot = undefined
     if (error === 'NOT_LEADER_OR_FOLLOWER') {
-      // It has resigned, or restarted, in this very epoch: nobody leads it any more.
+      // The leader has resigned or restarted within this epoch, so the epoch no longer has a leader.
       this.#state.leaderIsGone()
       const { electionTimeoutMs } = this.#state.times()
       const pauseMs = this.#state.jitterMs(electionTimeoutMs / 10, electionTimeoutMs / 2)

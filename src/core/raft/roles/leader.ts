@@ -1,13 +1,13 @@
 /**
- * Leads one epoch: appends, answers fetches, and commits what a majority has synced. A fetch from an
- * offset acknowledges everything below it. Without fetches of a majority it resigns (check-quorum).
+ * The leader role: appends records, serves fetches, and commits what a majority has synced. A fetch acknowledges
+ * everything below its fetch offset. The leader resigns if a majority stops fetching (check quorum).
  *
  * Invariants:
- * - Its own position counts up to what it has synced, not what it has appended.
+ * - The leader's own position counts only up to what it has synced, not what it has appended.
  * - It commits only through an entry of its own epoch.
- * - It changes the voters only when an entry of its own epoch and the last change are committed. Else two
- *   leaders could have sets in force whose majorities have no voter in common.
- * - Once a set without it is committed it resigns; until then it leads, and does not count itself.
+ * - It changes the voter set only after an entry of its own epoch and the previous change are committed. Otherwise two
+ *   leaders could use voter sets whose majorities do not overlap.
+ * - A leader that is being removed keeps leading, without counting itself, and resigns once the removal is committed.
  */
 import { assert } from '../../../base/assert.ts'
 import { offset, type Offset } from '../../../base/id.ts'
@@ -33,15 +33,15 @@ interface VoterProgress {
   endOffset: Offset
   readonly firstFetchAtMs: number
   lastFetchAtMs: number
-  /** End of the leader's log at that fetch; absent before the first. */
+  /** The leader's log end offset at this replica's last fetch. Undefined before its first fetch. */
   endThen: Offset | undefined
   caughtUpAtMs: number
   hasCaughtUp: boolean
-  /** Where a controller says that it is reached. */
+  /** The controller endpoint that the replica reports in its fetches. */
   endpoint: Endpoint | undefined
-  /** The snapshot that it takes; absent while it fetches entries. */
+  /** The snapshot that the replica is downloading. Undefined while it fetches records. */
   loading: SnapshotId | undefined
-  /** Highest `metadata.version` that it says it can read; absent before it has said so. */
+  /** The highest `metadata.version` that the replica supports. Undefined until it has reported one. */
   metadataVersionMax: number | undefined
 }
 
@@ -51,7 +51,7 @@ interface Announcement {
   requestId: number | undefined
 }
 
-/** A change of the voters that is not committed yet. */
+/** A voter change that is not committed yet. */
 interface OpenChange {
   readonly requestId: number
   readonly endOffset: Offset
@@ -59,13 +59,12 @@ interface OpenChange {
 
 /** Observers that have not fetched for this long are forgotten. */
 const observerLifeMs = 60_000
-/** A leader goes on for so many fetch time-outs without a majority. */
+/** The leader resigns after this many fetch timeouts without fetches from a majority. */
 const silentTimeoutCount = 1.5
 
-/** The leader of one epoch. */
 export class Leader implements Role {
   readonly name = 'leader'
-  /** Offset of its LeaderChange: the first entry of its epoch. */
+  /** The offset of the LeaderChange record, which is the first entry of this epoch. */
   readonly epochStartOffset: Offset
   readonly #state: QuorumState
   readonly #electedAtMs: number
@@ -115,7 +114,7 @@ export class Leader implements Role {
     return this.unanswered(requestId, false, nowMs)
   }
 
-  /** Answered or not: announced again unless the voter fetches meanwhile. */
+  /** BeginQuorumEpoch is resent, whether or not it got a response, unless the voter fetches in the meantime. */
   unanswered(requestId: number, _isRefused: boolean, nowMs: number): Next {
     const one = this.#announcements.find((candidate) => candidate.requestId === requestId)
     if (one === undefined) return undefined
@@ -128,7 +127,7 @@ export class Leader implements Role {
     return false
   }
 
-  /** Changes the voters by one, or refuses. A change is answered when it is committed. */
+  /** Adds or removes one voter. Responds when the change is committed, or immediately if it is rejected. */
   changeVoters(requestId: number, change: VoterChange, nowMs: number): void {
     const planned = this.#planChange(change, nowMs)
     if (!planned.ok) {
@@ -139,7 +138,7 @@ export class Leader implements Role {
     this.#announcements = this.#announcementsTo(planned.value)
   }
 
-  /** Takes the offsets of a fetch as an acknowledgement, and answers it now or parks it. */
+  /** Treats the fetch offset as an acknowledgement, then responds or delays the fetch. */
   fetch(requestId: number, request: QuorumFetchRequest, nowMs: number): void {
     const { fetchOffset, lastFetchedEpoch, replica } = request
     this.#progressOf(replica, nowMs).metadataVersionMax = request.metadataVersionMax
@@ -171,7 +170,7 @@ export class Leader implements Role {
     for (const earlier of this.#parked.park(waiting)) this.#answer(earlier)
   }
 
-  /** Answers with a piece of a snapshot. It counts as a sign of life, as a fetch does. */
+  /** Responds with a chunk of a snapshot. Like a fetch, the request counts toward check quorum. */
   fetchSnapshot(requestId: number, request: FetchSnapshotRequest, nowMs: number): void {
     const { snapshot, position, bytesMax, replica } = request
     const progress = this.#progressOf(replica, nowMs)
@@ -187,7 +186,7 @@ export class Leader implements Role {
     })
   }
 
-  /** Where the first of the snapshots ends that followers are taking now; `Infinity`: none is taken. */
+  /** The end offset of the oldest snapshot that a follower is downloading, or `Infinity` if there is none. */
   snapshotNeededFrom(nowMs: number): number {
     const sinceMs = nowMs - this.#silentMsMax()
     return this.#replicas
@@ -195,7 +194,7 @@ export class Leader implements Role {
       .reduce((least, { loading }) => Math.min(least, loading?.endOffset ?? Infinity), Infinity)
   }
 
-  /** Ends the term; the furthest voters are named first. */
+  /** Steps down, listing the voters with the longest logs first as preferred successors. */
   resign(): Next {
     const voters = this.#voterProgress().filter((one) => !isSameReplica(one.key, this.#state.local))
     const successors = [...voters]
@@ -204,7 +203,7 @@ export class Leader implements Role {
     return { to: 'resigned', successors }
   }
 
-  /** Tells all who wait that this node leads no more. Called when the role has ended. */
+  /** Fails the pending voter change and all delayed fetches. Called after the role has ended. */
   release(): void {
     if (this.#change !== undefined) {
       const message =
@@ -223,7 +222,7 @@ export class Leader implements Role {
     }
   }
 
-  /** The replicas as the leader sees them. */
+  /** The progress of each replica, for DescribeQuorum. */
   describe(nowMs: number): {
     readonly voters: readonly QuorumReplica[]
     readonly observers: readonly QuorumReplica[]
@@ -257,7 +256,8 @@ export class Leader implements Role {
     }
     const { local } = this.#state
     const sinceMs = nowMs - this.#silentMsMax()
-    // A long poll, then a round trip and a sync, which must fit in an election timeout too.
+    // A live replica fetches again after one long poll plus a round trip and a sync, which must fit in an election
+    // timeout.
     const { fetchWaitMsMax, electionTimeoutMs } = this.#state.times()
     const others = this.#replicas.map((one) => ({
       key: one.key,
@@ -285,7 +285,8 @@ export class Leader implements Role {
   #note(progress: VoterProgress, request: QuorumFetchRequest, nowMs: number): void {
     const { fetchOffset, endpoint } = request
     const logEnd = this.#state.logEnd()
-    // On a busy log it is always a little behind; having what there was at its last fetch is keeping up.
+    // On a busy log a replica always lags a little. It is caught up if it has reached the log end as of its previous
+    // fetch.
     const hadAllThen = progress.endThen !== undefined && fetchOffset >= progress.endThen
     if (fetchOffset === logEnd || hadAllThen) {
       progress.caughtUpAtMs = fetchOffset === logEnd ? nowMs : progress.lastFetchAtMs
@@ -293,7 +294,7 @@ export class Leader implements Role {
     }
     progress.lastFetchAtMs = nowMs
     progress.endThen = logEnd
-    // Exactly what it says, also when that is less: a copied message may only make it look slow.
+    // Accept the offset even if it is lower than before. A duplicated message can only make the replica look slower.
     progress.endOffset = fetchOffset
     progress.endpoint = endpoint
     progress.loading = undefined
@@ -309,7 +310,7 @@ export class Leader implements Role {
     )
   }
 
-  /** Every voter, the leader itself included; those that have not fetched in this epoch stand at 0. */
+  /** The progress of every voter, including the leader. Voters that have not fetched in this epoch are at offset 0. */
   #voterProgress(): readonly VoterProgress[] {
     return this.#state.voters().voters.map((voter) => {
       const key = { nodeId: voter.nodeId, directoryId: voter.directoryId }
@@ -346,7 +347,7 @@ export class Leader implements Role {
     return added
   }
 
-  /** Until when the fetches so far prove a majority (KIP-595; never over with a single voter, KAFKA-16144). */
+  /** When the leader must resign unless more fetches arrive (KIP-595). A single voter never times out (KAFKA-16144). */
   #quorumUntilMs(): number {
     const others = this.#voterProgress().filter((one) => !isSameReplica(one.key, this.#state.local))
     const needed = this.#state.voters().majorityCount() - (this.#state.isVoter() ? 1 : 0)
@@ -359,7 +360,7 @@ export class Leader implements Role {
     return this.#state.times().fetchTimeoutMs * silentTimeoutCount
   }
 
-  /** One for each voter besides this node; those that are under way go on. */
+  /** Returns the BeginQuorumEpoch state of each other voter, keeping any existing state. */
   #announcementsTo(voters: VoterSet): readonly Announcement[] {
     return voters.others(this.#state.local).map(({ nodeId, directoryId }) => {
       const key = { nodeId, directoryId }
@@ -372,7 +373,10 @@ export class Leader implements Role {
     return this.#state.times().fetchTimeoutMs / 2
   }
 
-  /** When to announce this leader to a voter: at once in a new term, later only if the voter does not fetch. */
+  /**
+   * When to send BeginQuorumEpoch to a voter: immediately after the election, and later only if the voter stops
+   * fetching.
+   */
   #announceAtMs(one: Announcement): number {
     const progress = this.#replicas.find((candidate) => isSameReplica(candidate.key, one.key))
     if (progress === undefined) return one.dueAtMs

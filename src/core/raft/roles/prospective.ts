@@ -1,7 +1,7 @@
 /**
- * Asks whether an election could be won, without raising the epoch (KIP-996): a node that was cut off
- * and comes back disturbs nobody. Lost or late, it goes back to the leader that it knew, unless that
- * one is known to be gone.
+ * The prospective role: requests pre-votes without incrementing the epoch (KIP-996), so that a node returning from a
+ * network partition does not disrupt the quorum. If the round is lost or times out, the node follows its former leader
+ * again, unless that leader is known to be gone.
  */
 import { type NodeId } from '../../../base/id.ts'
 import { type ReplicaKey } from '../../api/quorum.ts'
@@ -10,7 +10,6 @@ import { type KnownLeader, type QuorumState } from '../quorum-state.ts'
 import { VoteRound } from '../vote-round.ts'
 import { type Next, type Role } from './role.ts'
 
-/** Collects pre-votes. */
 export class Prospective implements Role {
   readonly name = 'prospective'
   readonly #state: QuorumState
@@ -18,7 +17,7 @@ export class Prospective implements Role {
   readonly #endsAtMs: number
   readonly #formerLeader: KnownLeader | undefined
 
-  /** `formerLeader`: whom to follow again when the round is lost. */
+  /** `formerLeader` is the leader to follow again if the round is lost. */
   constructor(state: QuorumState, nowMs: number, formerLeader: KnownLeader | undefined) {
     this.#state = state
     this.#round = new VoteRound(state, true)
@@ -54,14 +53,17 @@ export class Prospective implements Role {
   }
 
   /**
-   * A voter with an older log asks for pre-votes. It cannot win this node's, and it has given up the leader by now for whose
-   * sake it may have refused its own.
+   * Called when a voter with an older log requests a pre-vote. That voter cannot win this node's vote. But it has
+   * evidently lost its leader too, so if it rejected this node's pre-vote earlier, it may grant it now.
    */
   askAgain(voter: ReplicaKey): void {
     this.#round.reopen(voter)
   }
 
-  /** Whether it gave this leader up already: that others still follow it is no news, their votes are. */
+  /**
+   * Whether this is the leader that the node timed out on. Reports that others still follow it are ignored; only their
+   * votes matter.
+   */
   gaveUp(leaderId: NodeId): boolean {
     return this.#formerLeader?.leaderId === leaderId
   }

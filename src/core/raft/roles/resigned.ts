@@ -1,12 +1,12 @@
 /**
- * Led this epoch, and gave it up: no majority fetched, or it was told to. It names the voters that
- * are furthest, so that the best of them stands at once, and never leads this epoch again.
+ * The resigned role: the node led this epoch and stepped down, because check quorum failed or on request. It sends
+ * EndQuorumEpoch with the most up-to-date voters as preferred successors, so that the best one starts an election
+ * immediately. It never leads this epoch again.
  */
 import { type ReplicaKey } from '../../api/quorum.ts'
 import { type QuorumState } from '../quorum-state.ts'
 import { type Next, type Role } from './role.ts'
 
-/** Tells the voters that they are without a leader. */
 export class Resigned implements Role {
   readonly name = 'resigned'
   readonly #state: QuorumState
@@ -15,7 +15,7 @@ export class Resigned implements Role {
 
   constructor(state: QuorumState, nowMs: number, successors: readonly ReplicaKey[]) {
     this.#state = state
-    // Twice the usual: those who were named go first.
+    // Wait one extra election timeout, so that the preferred successors go first.
     this.#standsAtMs = nowMs + state.times().electionTimeoutMs + state.electionMs()
     state.loseLeader()
     for (const voter of state.voters().others(state.local)) this.#tell(voter.nodeId, successors)
@@ -27,7 +27,7 @@ export class Resigned implements Role {
 
   act(nowMs: number): Next {
     if (this.#state.isHalted()) return undefined
-    // Removed from the quorum, it stands no more: it looks for the next leader as soon as the others know.
+    // A removed voter will not run again, so it looks for the next leader as soon as the others have been notified.
     const isDone = !this.#state.isNeeded() && !this.isTelling()
     return isDone || nowMs >= this.#standsAtMs
       ? { to: 'unattached', electionAtMs: nowMs }
@@ -48,7 +48,7 @@ export class Resigned implements Role {
     return true
   }
 
-  /** Whether some voter has yet to say that it heard. */
+  /** Whether any EndQuorumEpoch request is still in flight. */
   isTelling(): boolean {
     return this.#waiting.size > 0
   }

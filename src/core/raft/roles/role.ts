@@ -1,19 +1,24 @@
 /**
- * The interface that the six roles have in common. A role holds what is true only while it lasts; it never changes
- * the node's role itself but returns where to go, and `raft.ts` goes there.
+ * The interface of the six Raft roles, like Kafka's `EpochState`. A role holds only the state that ends with it. It
+ * never changes the node's role itself: it returns a transition, and `raft.ts` performs it.
  *
- *                        nobody leads for a while
- *   unattached ─────────────────────────────────────▶ prospective ──pre-votes──▶ candidate ──votes──▶ leader
- *       ▲  ▲            leader silent or gone              ▲ │                      │                   │
- *       │  └──── refused, higher epoch ◀── follower ───────┘ └── lost ──▶ …        lost                 │
- *       │                                     ▲                                                         │
- *       └──────────── a leader is heard of ───┘          resigned ◀── no majority fetches, or told to ──┘
+ *     from          to            when
+ *     unattached    prospective   the election timeout expires
+ *     follower      prospective   the fetch timeout expires (an observer becomes unattached)
+ *     follower      unattached    the leader has resigned or refuses connections
+ *     prospective   candidate     a majority grants pre-votes
+ *     prospective   follower      the round fails (unattached, if there is no former leader)
+ *     candidate     leader        a majority grants votes
+ *     candidate     prospective   the election fails
+ *     leader        resigned      check quorum fails, the leader is removed, or it is asked to resign
+ *     resigned      unattached    its election timeout expires
+ *     any           unattached    the node sees a higher epoch without a leader
+ *     any           follower      the node learns of a new leader
  */
 import { type ReplicaKey } from '../../api/quorum.ts'
 import { type RaftResponse } from '../event.ts'
 import { type KnownLeader } from '../quorum-state.ts'
 
-/** Name of a role. */
 export type RoleName =
   | 'unattached'
   | 'prospective'
@@ -22,7 +27,7 @@ export type RoleName =
   | 'follower'
   | 'resigned'
 
-/** Where a role wants to go. */
+/** The role to change to, or undefined to stay in the current one. */
 export type Next =
   | { readonly to: 'unattached'; readonly electionAtMs: number }
   | { readonly to: 'prospective' }
@@ -32,17 +37,16 @@ export type Next =
   | { readonly to: 'resigned'; readonly successors: readonly ReplicaKey[] }
   | undefined
 
-/** One role. */
 export interface Role {
   readonly name: RoleName
-  /** When time alone makes it act next; `Infinity`: never. */
+  /** When the role's next timer expires, or `Infinity` if it has none. */
   readonly nextDeadlineMs: () => number
-  /** Does what is due. Called after every event; returning a next role ends this one. */
+  /** Performs any work that is due. Called after every event. Returning a transition ends the role. */
   readonly act: (nowMs: number) => Next
-  /** Takes the answer to a request that it sent; others it ignores. */
+  /** Handles the response to one of the role's own requests, and ignores any other. */
   readonly answered: (requestId: number, response: RaftResponse, nowMs: number) => Next
-  /** A request that it sent will get no answer. */
+  /** Handles a request that failed without a response. */
   readonly unanswered: (requestId: number, isRefused: boolean, nowMs: number) => Next
-  /** Whether a pre-vote for an up-to-date log is granted: not while a leader is alive as far as known. */
+  /** Whether to grant a pre-vote to an up-to-date candidate. False while the node believes that a leader is alive. */
   readonly grantsPreVote: () => boolean
 }

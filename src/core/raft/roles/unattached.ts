@@ -1,12 +1,11 @@
 /**
- * No leader is known. A voter waits for its election time; an observer, and a voter that is short of
- * its commit mark, ask whichever quorum node answers who leads.
+ * The unattached role: no leader is known. A voter waits for its election timeout. An observer, or a voter that is
+ * below its commit mark, polls the quorum nodes to discover the leader.
  */
 import { offset } from '../../../base/id.ts'
 import { type QuorumState } from '../quorum-state.ts'
 import { type Next, type Role } from './role.ts'
 
-/** Waits for a leader or an election. */
 export class Unattached implements Role {
   readonly name = 'unattached'
   readonly electionAtMs: number
@@ -35,7 +34,7 @@ export class Unattached implements Role {
     return undefined
   }
 
-  /** `raft.ts` reads off every answer who leads; here only the next try is timed. */
+  /** `raft.ts` reads the leader from every response, so this only allows the next attempt. */
   answered(requestId: number): Next {
     if (requestId === this.#requestId) this.#requestId = undefined
     return undefined
@@ -50,7 +49,7 @@ export class Unattached implements Role {
     return true
   }
 
-  /** A fetch at the very start of the log: it cannot diverge, and it waits for nothing. */
+  /** Sends a fetch from offset 0 without a wait, which cannot diverge and returns immediately. */
   #discover(nowMs: number): void {
     this.#discoverAtMs = nowMs + this.#state.times().retryMs
     this.#requestId = this.#state.send(

@@ -1,4 +1,7 @@
-/** Builds one core for the unit tests: three voters, times that are easy to add up, no chance. */
+/**
+ * Builds a Raft node and its requests for unit tests. By default there are three voters, round timeouts and no
+ * randomness.
+ */
 import {
   clusterId,
   directoryId,
@@ -18,12 +21,12 @@ import { VoterSet } from '../../../../src/core/raft/voter-set.ts'
 
 const cluster = clusterId('unitunitunitunitunitun')
 
-/** Key of the replica of this node id. */
+/** The replica key of a node ID. */
 export function key(id: number): ReplicaKey {
   return { nodeId: nodeId(id), directoryId: directoryId(String(id).padStart(22, '0')) }
 }
 
-/** A set of the voters 1 to `count`. */
+/** The voter set with node IDs 1 to `count`. */
 export function votersUpTo(count: number): VoterSet {
   return new VoterSet(
     Array.from({ length: count }, (_, index) => ({
@@ -33,10 +36,10 @@ export function votersUpTo(count: number): VoterSet {
   )
 }
 
-/** Random numbers that are always in the middle: an election time is 750 ms, the first one 125 ms. */
+/** Always returns 0.5, so the election timeout is 750 ms and the first election starts at 125 ms. */
 const middle: Random = { next: () => 0.5, below: () => 0, chance: () => false, fork: () => middle }
 
-/** A node that starts at time 0 with the bootstrap record only. */
+/** A node that starts at time 0 with only the bootstrap record in its log. */
 export function startNode(
   id: number,
   changes: Partial<RaftStart> & { readonly voterCount?: number } = {},
@@ -65,7 +68,7 @@ export function startNode(
   )
 }
 
-/** A vote request of a candidate with this log. */
+/** A Vote request from a candidate whose log ends at `last`. */
 export function voteRequest(what: {
   readonly from: number
   readonly to: number
@@ -85,7 +88,7 @@ export function voteRequest(what: {
   }
 }
 
-/** A fetch of a replica that stands behind an entry of `lastEpoch`. */
+/** A fetch from offset `at`, by a replica whose last entry has `lastEpoch`. */
 export function fetchRequest(
   what: { readonly from: number; readonly at: number; readonly epoch: number } & Partial<
     Pick<QuorumFetchRequest, 'waitMsMax'>
@@ -104,7 +107,7 @@ export function fetchRequest(
   }
 }
 
-/** Steps a request and gives the answer that came at once, if any. */
+/** Delivers a request and returns the immediate response, if any. */
 export function ask(
   raft: Raft,
   request: RaftRequest,
@@ -113,7 +116,7 @@ export function ask(
   return raft.step({ type: 'request', requestId: 1, request }, nowMs).answers[0]
 }
 
-/** Makes the node the leader of epoch 1 at 127 ms; its LeaderChange, at offset 1, is synced. */
+/** Makes the node the leader of epoch 1 at 127 ms, and syncs its LeaderChange record at offset 1. */
 export function elect(raft: Raft): void {
   const grantAll = (asked: Ready, sent: number, nowMs: number): Ready => {
     const response = { api: 'vote' as const, leader: { epoch: epoch(sent) }, isGranted: true }
@@ -127,7 +130,7 @@ export function elect(raft: Raft): void {
   raft.step({ type: 'synced', number: 1 }, 128)
 }
 
-/** The request by which a leader tells the others of its epoch. */
+/** A BeginQuorumEpoch request. */
 export function beginRequest(what: {
   readonly from: number
   readonly to: number
@@ -142,7 +145,7 @@ export function beginRequest(what: {
   }
 }
 
-/** A run of one epoch. */
+/** A fetched range with a single epoch. */
 export function runOf(
   epochNumber: number,
   from: number,

@@ -1,4 +1,4 @@
-/** What `add-voter 3` does while the leader still remembers an earlier directory of node 3. */
+/** Tests `add-voter 3` while the leader still remembers an earlier directory of node 3. */
 import { expect, test } from 'vitest'
 import { directoryId } from '../../../../src/base/id.ts'
 import { ask, elect, fetchRequest, key, startNode } from './quorum-under-test.ts'
@@ -13,7 +13,7 @@ const times = {
   fetchBytesMax: 1000,
 }
 
-/** Plays fetches such as `old@200`, or `new@900:behind`. Says which directory is added, or returns the error. */
+/** Delivers fetches such as `old@200` or `new@900:behind`, then returns the added directory or the error. */
 function addVoter(fetches: string, nowMs: number): string {
   const raft = startNode(1, { voterCount: 2, times })
   elect(raft)
@@ -38,7 +38,7 @@ test.each([
   ['the new directory is behind', 'old@200 new@3000:behind', 3100, /^OPERATION_NOT_ATTEMPTED/],
   ['the new directory has not fetched yet', 'old@200', 3100, /^OPERATION_NOT_ATTEMPTED/],
   ['the old directory may be in a long poll', 'old@200 new@300', 400, /^OPERATION_NOT_ATTEMPTED/],
-])('add-voter never adds a dead directory, nor asks to choose: %s', (_, fetches, nowMs, result) => {
+])("add-voter never adds a dead directory or asks the operator to choose: %s", (_, fetches, nowMs, result) => {
   expect(addVoter(fetches, nowMs)).toMatch(result)
 })
 

@@ -1,3 +1,4 @@
+/** Tests adding and removing voters in a running, simulated quorum. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
@@ -5,7 +6,7 @@ import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { type ChangeVotersResponse } from '../../../../src/core/api/quorum.ts'
 import { QuorumStage } from './quorum-stage.ts'
 
-/** Asks the active node as long as the answer is that it is too early. */
+/** Sends a voter change to the leader, retrying while it returns OPERATION_NOT_ATTEMPTED. */
 async function change(
   stage: QuorumStage,
   api: 'add-voter' | 'remove-voter',
@@ -18,11 +19,11 @@ async function change(
     if (outcome?.ok === false && outcome.code !== 'OPERATION_NOT_ATTEMPTED') break
     if (outcome?.ok !== true) await stage.pass(100)
   }
-  if (outcome?.ok !== true) throw new Error(outcome?.message ?? 'no answer')
+  if (outcome?.ok !== true) throw new Error(outcome?.message ?? 'no response')
   return outcome.value.voters.map((voter) => voter.nodeId)
 }
 
-test('a controller takes the place of a dead voter, without a restart, and is counted on from then on', async () => {
+test("an observer replaces a dead voter without a restart, and then counts toward the majority", async () => {
   const stage = new QuorumStage({ voters: 3, spares: 1, observers: 1 })
   await stage.play(async () => {
     const dead = await stage.elected()
@@ -31,7 +32,7 @@ test('a controller takes the place of a dead voter, without a restart, and is co
     const others = [1, 2, 3].filter((id) => id !== dead.id)
     expect(await change(stage, 'remove-voter', dead.id)).toEqual(others)
     expect(await change(stage, 'add-voter', 4)).toEqual([...others, 4])
-    // With one of the first voters gone as well, the new one decides.
+    // With a second original voter gone, the majority depends on the new one.
     stage.stop(await stage.elected())
     await stage.until(() => stage.active() !== undefined)
     expect(await stage.propose('after')?.committed).toBe(true)
@@ -39,7 +40,7 @@ test('a controller takes the place of a dead voter, without a restart, and is co
   })
 })
 
-test('a leader that is taken out of the quorum hands over and follows', async () => {
+test("a removed leader resigns and becomes an observer", async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const former = await stage.elected()

@@ -1,4 +1,7 @@
-/** Quorum nodes on simulated machines: real storage, real driver, simulated network. */
+/**
+ * A test fixture that runs quorum nodes on simulated hosts, with the real storage engine and driver and a simulated
+ * network.
+ */
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { clusterId, directoryId, nodeId, offset } from '../../../../src/base/id.ts'
@@ -29,12 +32,12 @@ import { idOf, settingsWith } from '../../../golden/controller/clerk.ts'
 const cluster = clusterId(idOf('cluster'))
 const path = '/metadata'
 
-/** One machine with its quorum node while it runs. */
+/** One host, and its quorum node while that is running. */
 export interface StagedNode {
   readonly id: number
-  /** Named by the first record of the log. */
+  /** Whether the node is in the initial voter set. */
   readonly isVoter: boolean
-  /** A voter, or one that can become a voter. */
+  /** Whether the node is a voter or can become one. */
   readonly isController: boolean
   readonly machine: SimMachine
   quorum: Quorum | undefined
@@ -44,13 +47,13 @@ export interface StagedNode {
   failure: unknown
 }
 
-/** Some voters, then controllers that are none, then observers. */
+/** Nodes are numbered in this order: voters, spare controllers, broker-only observers. */
 export class QuorumStage {
   readonly sim: SimScheduler
   readonly network: SimNetwork
   readonly nodes: readonly StagedNode[]
   readonly defects: unknown[] = []
-  /** Requests answered so far, by operation. */
+  /** The number of requests served so far, by API. */
   readonly served = new Map<string, number>()
   readonly #settings: Settings
   readonly #outside: SimMachine
@@ -59,7 +62,7 @@ export class QuorumStage {
     readonly voters: number
     readonly spares?: number
     readonly observers?: number
-    /** The voters that all nodes are configured to ask; default: all. */
+    /** The node IDs of the bootstrap servers. Default: all voters. */
     readonly bootstrap?: readonly number[]
     readonly seed?: number
   }) {
@@ -88,7 +91,7 @@ export class QuorumStage {
     this.#settings = settingsWith({ 'controller.quorum.bootstrap.servers': servers })
   }
 
-  /** Formats and starts all nodes, then plays `work` inside the simulation. */
+  /** Formats and starts all nodes, then runs `work` inside the simulation. */
   async play(work: () => Promise<void>): Promise<void> {
     await this.sim.run(
       async () => {
@@ -101,7 +104,7 @@ export class QuorumStage {
     if (this.defects.length > 0) throw present(this.defects[0], 'the first defect')
   }
 
-  /** Starts the process of a node. */
+  /** Starts a node's process. */
   async start(node: StagedNode): Promise<void> {
     const ports = this.#portsOf(node)
     const identity = { clusterId: cluster, nodeId: nodeId(node.id) }
@@ -142,7 +145,7 @@ export class QuorumStage {
     })
   }
 
-  /** Ends a process as `kill -9` does, or a machine as a power loss does. */
+  /** Kills a node's process like `kill -9`, or cuts the power to its host. */
   stop(node: StagedNode, how: 'kill' | 'power-loss' = 'kill'): void {
     node.quorum = undefined
     if (how === 'kill') {
@@ -153,7 +156,7 @@ export class QuorumStage {
     node.machine.powerOff()
   }
 
-  /** Changes a byte in the middle of a snapshot of a running node. */
+  /** Flips a bit in the middle of a running node's snapshot. */
   async damage(node: StagedNode, id: SnapshotId): Promise<void> {
     const name = present(node.snapshots, 'the snapshots').pathOf(id)
     const file = await present(node.files, 'the files').open(name, { mode: 'write' })
@@ -164,12 +167,12 @@ export class QuorumStage {
     await file.close()
   }
 
-  /** Lets virtual time pass. */
+  /** Advances virtual time. */
   async pass(ms: number): Promise<void> {
     await sleep(this.#clock(), ms)
   }
 
-  /** Waits until something holds; returns how long it took. */
+  /** Waits until a condition holds, and returns how long that took. */
   async until(holds: () => boolean, limitMs = 20_000): Promise<number> {
     const fromMs = this.sim.nowMs()
     while (!holds()) {
@@ -179,18 +182,18 @@ export class QuorumStage {
     return this.sim.nowMs() - fromMs
   }
 
-  /** The node that leads and may decide. */
+  /** The leader, once its LeaderChange record is committed. */
   active(): StagedNode | undefined {
     return this.nodes.find((node) => node.quorum?.activeSince() !== undefined)
   }
 
-  /** Waits until a node leads and may decide. */
+  /** Waits for an active leader. */
   async elected(): Promise<StagedNode> {
     await this.until(() => this.active() !== undefined)
     return present(this.active(), 'the active node')
   }
 
-  /** Proposes one record at the active node. */
+  /** Proposes one record on the active leader. */
   propose(text: string): ReturnType<Quorum['propose']> {
     const quorum = present(this.active()?.quorum, 'the active quorum node')
     return quorum.propose({ epoch: quorum.leadership().epoch, records: [utf8(text)] })
@@ -212,7 +215,10 @@ export class QuorumStage {
     return found
   }
 
-  /** Waits until all running nodes have committed as far as the active one, and compares. */
+  /**
+   * Waits until all running nodes have committed the leader's whole log, checks that they agree, and returns the
+   * records.
+   */
   async agreed(): Promise<readonly string[]> {
     const running = this.nodes.filter((node) => node.quorum !== undefined)
     const upTo = (): number => this.active()?.log?.endOffset() ?? Infinity

@@ -1,10 +1,11 @@
+/** Tests the quorum driver on a simulated cluster: elections, failover, power loss and disk faults. */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch } from '../../../../src/base/id.ts'
 import { QuorumStage } from './quorum-stage.ts'
 
-test('three voters elect one of them and commit what it is proposed, everywhere', async () => {
+test("three voters elect a leader, and its proposals commit on every node", async () => {
   const stage = new QuorumStage({ voters: 3, observers: 1 })
   await stage.play(async () => {
     await stage.elected()
@@ -17,7 +18,7 @@ test('three voters elect one of them and commit what it is proposed, everywhere'
   })
 })
 
-test('a sole voter commits by itself', async () => {
+test("a sole voter commits on its own", async () => {
   const stage = new QuorumStage({ voters: 1 })
   await stage.play(async () => {
     await stage.elected()
@@ -26,7 +27,7 @@ test('a sole voter commits by itself', async () => {
   })
 })
 
-test('when the leader is killed another one is active in well under a second', async () => {
+test("a killed leader is replaced in under a second", async () => {
   const pauses: number[] = []
   for (let seed = 1; seed <= 10; seed++) {
     const stage = new QuorumStage({ voters: 3, observers: 1, seed })
@@ -44,7 +45,7 @@ test('when the leader is killed another one is active in well under a second', a
   expect(Math.max(...pauses)).toBeLessThan(1000)
 })
 
-test('an observer finds the next leader although the only address that it was given is gone', async () => {
+test("an observer finds the next leader even if its only bootstrap server is down", async () => {
   const stage = new QuorumStage({ voters: 3, observers: 1, bootstrap: [1] })
   await stage.play(async () => {
     while ((await stage.elected()).id !== 1) await stage.active()?.quorum?.resign()
@@ -57,7 +58,7 @@ test('an observer finds the next leader although the only address that it was gi
   })
 })
 
-test('a power loss of all nodes keeps what was committed', async () => {
+test("committed records survive a power loss on all nodes", async () => {
   const stage = new QuorumStage({ voters: 3, observers: 1 })
   await stage.play(async () => {
     await stage.elected()
@@ -71,7 +72,7 @@ test('a power loss of all nodes keeps what was committed', async () => {
   })
 })
 
-test('a leader that resigns is followed by another at once', async () => {
+test("a leader that resigns is replaced immediately", async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const former = await stage.elected()
@@ -85,7 +86,7 @@ test('a leader that resigns is followed by another at once', async () => {
   })
 })
 
-test('a proposal under another epoch, or at a node that does not lead, is refused', async () => {
+test("a proposal for another epoch or on a non-leader is rejected", async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const leader = await stage.elected()
@@ -97,7 +98,7 @@ test('a proposal under another epoch, or at a node that does not lead, is refuse
   })
 })
 
-test('a cut-off leader resigns, and what it could not commit is unknown', async () => {
+test("a partitioned leader resigns, and its uncommitted proposals have an unknown outcome", async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const leader = await stage.elected()
@@ -116,7 +117,7 @@ test('a cut-off leader resigns, and what it could not commit is unknown', async 
   })
 })
 
-test('a node whose store fails takes part no more, says so, and the others go on', async () => {
+test("a node whose storage fails stops and reports it, and the others continue", async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const leader = await stage.elected()
@@ -135,7 +136,7 @@ test('a node whose store fails takes part no more, says so, and the others go on
   })
 })
 
-test('a node whose disk was full takes part again when there is room, with all that was committed', async () => {
+test("a node whose disk was full rejoins with all committed records once space is free", async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const leader = await stage.elected()
@@ -152,7 +153,7 @@ test('a node whose disk was full takes part again when there is room, with all t
   })
 })
 
-test('a sole voter whose disk was full leads again when there is room', async () => {
+test("a sole voter whose disk was full leads again once space is free", async () => {
   const stage = new QuorumStage({ voters: 1 })
   await stage.play(async () => {
     const only = await stage.elected()
@@ -166,7 +167,7 @@ test('a sole voter whose disk was full leads again when there is room', async ()
   })
 })
 
-test('a voter whose disk was full and cannot be read when there is room leads again or says that it failed', async () => {
+test("a read error while recovering from a full disk ends in leadership or a reported failure", async () => {
   for (let readCount = 0; readCount < 40; readCount++) {
     const stage = new QuorumStage({ voters: 1 })
     await stage.play(async () => {
@@ -180,7 +181,7 @@ test('a voter whose disk was full and cannot be read when there is room leads ag
   }
 })
 
-test('an idle quorum exchanges a fetch for each follower and wait, and nothing else', async () => {
+test("an idle quorum sends only one fetch per follower per wait interval", async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     await stage.elected()
@@ -195,7 +196,7 @@ test('an idle quorum exchanges a fetch for each follower and wait, and nothing e
   })
 })
 
-test('the leader describes its quorum, the others refuse', async () => {
+test("only the leader serves DescribeQuorum", async () => {
   const stage = new QuorumStage({ voters: 3, observers: 1 })
   await stage.play(async () => {
     const leader = await stage.elected()

@@ -1,3 +1,4 @@
+/** Tests snapshot download and recovery from corrupt snapshots on a simulated quorum. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type Offset } from '../../../../src/base/id.ts'
@@ -8,7 +9,7 @@ import { SnapshotReceiver } from '../../../../src/engine/quorum/snapshot-receive
 import { SimMachine } from '../../../../src/sim/sim-machine.ts'
 import { QuorumStage, type StagedNode } from './quorum-stage.ts'
 
-/** Writes a snapshot of all that a node knows to be committed, as its keeper does. */
+/** Writes a snapshot at a node's high watermark, as `SnapshotGenerator` would. */
 async function snapshot(node: StagedNode): Promise<SnapshotId> {
   const quorum = present(node.quorum, `node ${node.id}`)
   const { epoch } = quorum.leadership()
@@ -26,7 +27,7 @@ async function commit(stage: QuorumStage, ...texts: readonly string[]): Promise<
   for (const text of texts) expect(await stage.propose(text)?.committed).toBe(true)
 }
 
-/** Two snapshots at the leader, with records before, between and behind them: its log starts at the first. */
+/** Takes two snapshots on the leader, with records before, between and after them. Its log then starts at the first. */
 async function cutLeader(stage: QuorumStage): Promise<{
   readonly leader: StagedNode
   readonly taken: readonly [SnapshotId, SnapshotId]
@@ -45,7 +46,7 @@ function stateOf(node: StagedNode): readonly (Offset | undefined)[] {
   return [node.log?.startOffset(), node.quorum?.committed.takeSnapshot(0 as Offset)?.offset]
 }
 
-test('a node whose log ends before the leader starts takes the newest snapshot and goes on from there', async () => {
+test("a node behind the leader’s log start offset downloads the newest snapshot and resumes there", async () => {
   const stage = new QuorumStage({ voters: 3, observers: 1 })
   await stage.play(async () => {
     await stage.elected()
@@ -65,13 +66,13 @@ test('a node whose log ends before the leader starts takes the newest snapshot a
       expect(stateOf(node)).toEqual([taken[1].endOffset, taken[1].endOffset])
       expect(await stage.committedAt(node)).toEqual(['d'])
     }
-    // It is a voter like the others: with the second one gone, it makes the majority.
+    // The restored voter stays healthy as the quorum commits more records.
     await commit(stage, 'e')
     expect(voter.failure).toBeUndefined()
   })
 })
 
-test('a start takes the newest snapshot, and the one before it when that is damaged', async () => {
+test("a node starts from the newest snapshot, or from the previous one if that is corrupt", async () => {
   const stage = new QuorumStage({ voters: 1 })
   await stage.play(async () => {
     const { leader, taken } = await cutLeader(stage)
@@ -88,7 +89,7 @@ test('a start takes the newest snapshot, and the one before it when that is dama
   })
 })
 
-test('a sole voter whose snapshots are all damaged does not start, and says why', async () => {
+test("a sole voter whose snapshots are all corrupt fails to start and says why", async () => {
   const stage = new QuorumStage({ voters: 1 })
   await stage.play(async () => {
     const { leader, taken } = await cutLeader(stage)
@@ -98,7 +99,7 @@ test('a sole voter whose snapshots are all damaged does not start, and says why'
   })
 })
 
-test('a voter whose snapshots are all damaged takes the state from the leader', async () => {
+test("a voter whose snapshots are all corrupt fetches its state from the leader", async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const { leader, taken } = await cutLeader(stage)
@@ -113,7 +114,7 @@ test('a voter whose snapshots are all damaged takes the state from the leader', 
   })
 })
 
-test('the state that is installed is that of the named snapshot, though a late answer brought another since', async () => {
+test("the requested snapshot is installed even if a late response completed another one", async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const { leader, taken } = await cutLeader(stage)

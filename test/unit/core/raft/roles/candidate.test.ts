@@ -1,3 +1,4 @@
+/** Tests the candidate role. */
 import { expect, test } from 'vitest'
 import { epoch } from '../../../../../src/base/id.ts'
 import { ask, beginRequest, key, startNode, voteRequest } from '../quorum-under-test.ts'
@@ -11,18 +12,18 @@ function candidate(): ReturnType<typeof startNode> {
   return node
 }
 
-test('a candidate refuses its vote to another of the same epoch', () => {
+test("a candidate rejects another candidate of the same epoch", () => {
   const answer = ask(candidate(), voteRequest({ from: 2, to: 1, epoch: 1, last: [0, 9] }), 130)
   expect(answer).toMatchObject({ isGranted: false })
 })
 
-test('a candidate follows whoever won its epoch', () => {
+test("a candidate follows the winner of its epoch", () => {
   const node = candidate()
   ask(node, beginRequest({ from: 2, to: 1, epoch: epoch(1) }), 130)
   expect(node.status()).toMatchObject({ role: 'follower', leader: { leaderId: 2 } })
 })
 
-test('a candidate that was refused by all tries again soon, with a pre-vote and in its epoch', () => {
+test("a candidate that lost retries soon with a pre-vote, without bumping the epoch", () => {
   const node = candidate()
   const response = { api: 'vote' as const, leader: { epoch: epoch(1) }, isGranted: false }
   node.step({ type: 'response', requestId: 3, response }, 130)
@@ -35,7 +36,7 @@ test('a candidate that was refused by all tries again soon, with a pre-vote and 
   ])
 })
 
-test('a grant that was meant for the pre-vote is no vote', () => {
+test("a late pre-vote grant does not count as a vote", () => {
   const node = candidate()
   const response = { api: 'vote' as const, leader: { epoch: epoch(0) }, isGranted: true }
   node.step({ type: 'response', requestId: 2, response }, 130)

@@ -1,3 +1,4 @@
+/** Tests the follower role, for voters and observers. */
 import { expect, test } from 'vitest'
 import { epoch, nodeId, offset } from '../../../../../src/base/id.ts'
 import { type FetchAnswer } from '../../../../../src/core/raft/event.ts'
@@ -23,7 +24,7 @@ function answer(
   }
 }
 
-test('the high watermark is taken only as far as the log goes', () => {
+test("the high watermark is capped at the log end offset", () => {
   const node = follower()
   const response = answer({ run: runOf(1, 1, 5), highWatermark: offset(9) })
   expect(node.step({ type: 'response', requestId: 1, response }, 10).highWatermark).toBe(5)
@@ -34,12 +35,12 @@ test('a batch that does not continue the log is not appended', () => {
   expect(follower().step({ type: 'response', requestId: 1, response }, 10).log).toEqual([])
 })
 
-test('an answer to an earlier fetch is nothing', () => {
+test("a response to a stale fetch is ignored", () => {
   const response = answer({ run: runOf(1, 1, 5) })
   expect(follower().step({ type: 'response', requestId: 77, response }, 10).log).toEqual([])
 })
 
-test('silence for the fetch timeout makes a voter stand and an observer look around', () => {
+test("after the fetch timeout a voter starts a pre-vote and an observer rediscovers the leader", () => {
   const voter = follower()
   expect(voter.step({ type: 'tick' }, 1124).sends).toEqual([])
   voter.step({ type: 'tick' }, 1125)
@@ -53,11 +54,11 @@ test('silence for the fetch timeout makes a voter stand and an observer look aro
   expect(sends.map((send) => send.to)).toEqual([{ type: 'bootstrap' }])
 })
 
-test('a leader that was given up too early is waited for twice as long the next time', () => {
+test("the fetch timeout doubles after a failed pre-vote", () => {
   const node = follower()
   node.step({ type: 'tick' }, 1125)
   expect(node.status().role).toBe('prospective')
-  node.step({ type: 'tick' }, 1875) // nobody has answered: it goes back
+  node.step({ type: 'tick' }, 1875) // No voter has responded, so it follows the leader again.
   expect(node.status().role).toBe('follower')
   node.step({ type: 'tick' }, 1875 + 2249)
   expect(node.status().role).toBe('follower')
@@ -65,14 +66,14 @@ test('a leader that was given up too early is waited for twice as long the next 
   expect(node.status().role).toBe('prospective')
 })
 
-test('each answered fetch is a sign of life', () => {
+test("each fetch response resets the fetch timeout", () => {
   const node = follower()
   node.step({ type: 'response', requestId: 1, response: answer() }, 1000)
   node.step({ type: 'tick' }, 2124)
   expect(node.status().role).toBe('follower')
 })
 
-test('a leader that says that it leads no more is not waited for', () => {
+test("a follower does not wait for the fetch timeout after NOT_LEADER_OR_FOLLOWER", () => {
   const node = follower()
   const response = answer({ error: 'NOT_LEADER_OR_FOLLOWER', leader: { epoch: epoch(1) } })
   node.step({ type: 'response', requestId: 1, response }, 10)
@@ -80,7 +81,7 @@ test('a leader that says that it leads no more is not waited for', () => {
   expect(node.nextDeadlineMs()).toBeLessThan(10 + 500)
 })
 
-test('a voter set takes effect when it is appended and goes with a truncation', () => {
+test("a voter set takes effect when it is appended and is reverted by truncation", () => {
   const observer = startNode(2, { log: { endOffset: offset(0), epochs: [], voterSets: [] } })
   observer.step({ type: 'tick' }, 0)
   const leader = { epoch: epoch(1), leaderId: nodeId(1), leaderEndpoint: endpoint }

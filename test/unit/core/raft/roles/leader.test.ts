@@ -1,3 +1,4 @@
+/** Tests the leader role: the commit rule, fetch handling and check quorum. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../../src/base/id.ts'
 import { ask, elect, fetchRequest, key, startNode, voteRequest } from '../quorum-under-test.ts'
@@ -9,7 +10,7 @@ function leader(voterCount = 3): ReturnType<typeof startNode> {
   return node
 }
 
-test('nothing commits before an entry of the own epoch is on a majority', () => {
+test("nothing commits until a majority has an entry of the leader’s epoch", () => {
   const node = leader()
   ask(node, fetchRequest({ from: 2, at: 1, epoch: 1, lastEpoch: 0 }), 200)
   expect(node.status().highWatermark).toBe(0)
@@ -19,7 +20,7 @@ test('nothing commits before an entry of the own epoch is on a majority', () => 
   expect(node.activeSince()).toEqual({ epoch: 1, offset: 2 })
 })
 
-test('an own entry counts only when it is synced', () => {
+test("the leader counts its own entries only once they are synced", () => {
   const node = leader()
   node.step({ type: 'propose', epoch: epoch(1), recordCount: 3 }, 200)
   ask(node, fetchRequest({ from: 2, at: 5, epoch: 1 }), 201)
@@ -28,22 +29,22 @@ test('an own entry counts only when it is synced', () => {
   expect(node.status().highWatermark).toBe(5)
 })
 
-test('a proposal under another epoch is not appended', () => {
+test("a proposal for another epoch is not appended", () => {
   expect(leader().step({ type: 'propose', epoch: epoch(2), recordCount: 1 }, 200).log).toEqual([])
 })
 
-test('an observer fetches but its position commits nothing', () => {
+test("an observer’s fetch offset does not count toward a commit", () => {
   const node = leader()
   ask(node, fetchRequest({ from: 9, at: 2, epoch: 1 }), 200)
   expect(node.status().highWatermark).toBe(0)
   expect(node.describe(210)?.observers).toEqual([
     { ...key(9), logEndOffset: 2, lagMs: 10, lastFetchMs: 10 },
   ])
-  // A minute later it is taken for gone.
+  // The observer expires after a minute.
   expect(node.describe(60_201)?.observers).toEqual([])
 })
 
-test('a parked fetch is answered by a higher high watermark than its own', () => {
+test("a delayed fetch completes when the high watermark passes the one that it knows", () => {
   const node = leader()
   ask(node, fetchRequest({ from: 9, at: 2, epoch: 1 }), 200)
   const request = fetchRequest({ from: 2, at: 2, epoch: 1, highWatermark: 2 })
@@ -51,7 +52,7 @@ test('a parked fetch is answered by a higher high watermark than its own', () =>
   expect(answers).toMatchObject([{ requestId: 1, highWatermark: 2 }])
 })
 
-test('a fetch of an older or a newer epoch is refused', () => {
+test("a fetch with an older or newer epoch is rejected", () => {
   const node = leader()
   expect(ask(node, fetchRequest({ from: 2, at: 1, epoch: 0 }), 200)).toMatchObject({
     error: 'FENCED_LEADER_EPOCH',
@@ -62,12 +63,12 @@ test('a fetch of an older or a newer epoch is refused', () => {
   )
 })
 
-test('a fetch that does not fit the log is told where both still agree', () => {
+test("a diverging fetch gets the last common epoch and its end offset", () => {
   const answer = ask(leader(), fetchRequest({ from: 2, at: 9, epoch: 1 }), 200)
   expect(answer).toMatchObject({ diverging: { epoch: 1, endOffset: 2 } })
 })
 
-test('with five voters the fetches of two others keep the leader in office', () => {
+test("with five voters, check quorum needs fetches from two others", () => {
   const node = leader(5)
   const second = fetchRequest({ from: 2, at: 1, epoch: 1, lastEpoch: 0 })
   node.step({ type: 'request', requestId: 1, request: second }, 1000)
@@ -77,7 +78,7 @@ test('with five voters the fetches of two others keep the leader in office', () 
   expect(node.status().role).toBe('resigned')
 })
 
-test('a leader makes itself known again to a voter that does not fetch', () => {
+test("the leader resends BeginQuorumEpoch to a voter that does not fetch", () => {
   const node = leader()
   node.step({ type: 'no-answer', requestId: 5, isRefused: true }, 200)
   ask(node, fetchRequest({ from: 3, at: 2, epoch: 1 }), 200)
@@ -86,7 +87,7 @@ test('a leader makes itself known again to a voter that does not fetch', () => {
   ])
 })
 
-test('a vote for a higher epoch ends the term, and whoever waits is told', () => {
+test("a vote request for a higher epoch ends the leadership and fails delayed fetches", () => {
   const node = leader()
   ask(node, fetchRequest({ from: 3, at: 2, epoch: 1 }), 200)
   node.step(
@@ -106,7 +107,7 @@ test('a vote for a higher epoch ends the term, and whoever waits is told', () =>
   ])
 })
 
-test('a follower that takes a snapshot keeps its leader in office, as one that fetches does', () => {
+test("snapshot requests count toward check quorum like fetches", () => {
   const node = leader()
   const { clusterId } = fetchRequest({ from: 2, at: 2, epoch: 1 })
   for (let nowMs = 500; nowMs <= 5000; nowMs += 500) {

@@ -1,3 +1,4 @@
+/** Tests the resigned role. */
 import { expect, test } from 'vitest'
 import { epoch } from '../../../../../src/base/id.ts'
 import { ask, elect, fetchRequest, startNode, voteRequest } from '../quorum-under-test.ts'
@@ -9,7 +10,7 @@ function resigned(): ReturnType<typeof startNode> {
   return node
 }
 
-test('who has resigned tells every voter, and is done when all have answered or are lost', () => {
+test("a resigned leader notifies every voter, and is done once each request completes or fails", () => {
   const node = resigned()
   expect(node.isResigning()).toBe(true)
   const response = { api: 'end-quorum-epoch' as const, leader: { epoch: epoch(1) } }
@@ -19,7 +20,7 @@ test('who has resigned tells every voter, and is done when all have answered or 
   expect(node.isResigning()).toBe(false)
 })
 
-test('it answers fetches of its epoch with no leader, and appends nothing', () => {
+test("a resigned leader rejects fetches and appends nothing", () => {
   const node = resigned()
   expect(ask(node, fetchRequest({ from: 2, at: 2, epoch: 1 }), 201)).toMatchObject({
     error: 'NOT_LEADER_OR_FOLLOWER',
@@ -28,7 +29,7 @@ test('it answers fetches of its epoch with no leader, and appends nothing', () =
   expect(node.step({ type: 'propose', epoch: epoch(1), recordCount: 1 }, 202).log).toEqual([])
 })
 
-test('it grants pre-votes, and a vote in a higher epoch only', () => {
+test("a resigned leader grants pre-votes, but votes only in a higher epoch", () => {
   const node = resigned()
   const asked = { from: 2, to: 1, last: [1, 2] } as const
   expect(ask(node, voteRequest({ ...asked, epoch: 1, isPreVote: true }), 201)).toMatchObject({
@@ -38,7 +39,7 @@ test('it grants pre-votes, and a vote in a higher epoch only', () => {
   expect(ask(node, voteRequest({ ...asked, epoch: 2 }), 203)).toMatchObject({ isGranted: true })
 })
 
-test('it stands again only after the others had their time', () => {
+test("a resigned leader delays its own election so that the others go first", () => {
   const node = resigned()
   node.step({ type: 'tick' }, 1449)
   expect(node.status().role).toBe('resigned')
