@@ -1,8 +1,8 @@
 /**
- * The controller's machine. `decide` looks at the image and returns records; `replay` applies the appended
- * ones and is the only writer. The image here is ahead of the committed one by the records that are appended
- * and not yet committed; when the role is lost, this object is dropped. `engine/controller` appends, waits
- * for the commit and answers.
+ * The controller's state machine, the counterpart of Kafka's `QuorumController`. `decide` reads the image and returns
+ * records; `replay` applies appended records and is the only writer. The image here includes records that are appended
+ * but not yet committed, so this object is discarded when the node loses leadership. `engine/controller` appends, waits
+ * for the commit and responds.
  */
 import { type BrokerEpoch, type ClusterId, type NodeId } from '../../base/id.ts'
 import { type Apis } from '../api/apis.ts'
@@ -33,7 +33,7 @@ import { decideMoreReplicas } from './topics/more-replicas.ts'
 import { decideCreateTopics } from './topics/create.ts'
 import { decideTakeOverSchemas } from './topics/take-over-schemas.ts'
 
-/** The operations that the active controller serves. */
+/** The APIs that the active controller serves. */
 export type ControllerApi = AnsweredBy<'active-controller'>
 
 type DecisionFacts = SoftFacts & { readonly clusterId: ClusterId }
@@ -71,7 +71,7 @@ const deciders: Deciders = {
   'allocate-producer-ids': decideAllocateProducerIds,
 }
 
-/** The machine of one term as active controller. */
+/** The controller's state during one leader term. */
 export class Controller {
   readonly #viewer: ConfigViewer
   readonly #facts: DecisionFacts
@@ -87,12 +87,12 @@ export class Controller {
     this.#facts = options.facts
   }
 
-  /** The committed image with all appended records on top. */
+  /** The committed image with all appended records applied. */
   image(): MetadataImage {
     return this.#image
   }
 
-  /** Decides on a request; changes nothing. */
+  /** Decides on a request without changing state. */
   decide<A extends ControllerApi>(
     api: A,
     request: Apis[A]['request'],
@@ -100,7 +100,7 @@ export class Controller {
     return deciders[api](this.#view(), request, this.#facts)
   }
 
-  /** Decides to fence a broker that fell silent. */
+  /** Decides to fence an unresponsive broker. */
   decideFence(silent: {
     readonly brokerId: NodeId
     readonly brokerEpoch: BrokerEpoch
@@ -108,22 +108,22 @@ export class Controller {
     return decideFence(this.#view(), silent)
   }
 
-  /** Decides to move leaderships back to their preferred replicas. */
+  /** Decides on one step of automatic preferred leader election. */
   decideRebalance(): ReturnType<typeof decideRebalance> {
     return decideRebalance(this.#view(), this.#facts)
   }
 
-  /** Decides to give the topics of coordinators more replicas. */
+  /** Decides to add replicas to internal topics that are below their configured replication factor. */
   decideMoreReplicas(): ReturnType<typeof decideMoreReplicas> {
     return decideMoreReplicas(this.#view(), this.#facts)
   }
 
-  /** Decides the first records of a cluster. */
+  /** Decides the bootstrap records of a new cluster. */
   decideBootstrap(first: readonly MetadataRecord[]): ReturnType<typeof decideBootstrap> {
     return decideBootstrap(this.#view(), first)
   }
 
-  /** Applies records that were appended at `at`. Nothing else changes the image. */
+  /** Applies records that were appended at `at`. This is the only method that changes the image. */
   replay(records: readonly MetadataRecord[], at: LogPosition): void {
     this.#image = applyRecords(this.#image, records, at).image
   }

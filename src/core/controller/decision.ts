@@ -1,7 +1,7 @@
 /**
- * The input and the result of the controller's decisions. Deciders are pure functions of a `ClusterView` that
- * return metadata records, by the rules of every machine (`core/term`). With a `Draft` one decision builds on
- * its own earlier records, through the code that will replay them.
+ * The input and result types of the controller's decisions. A decider is a pure function of a `ClusterView` that
+ * returns metadata records, following the rules in `core/state-machine`. A `Draft` lets a decision see the effect of
+ * its own earlier records, using the same code that will replay them.
  */
 import { type ConfigViewer } from '../config/effective-config.ts'
 import { applyRecords } from '../metadata/delta/apply.ts'
@@ -10,23 +10,23 @@ import { type MetadataRecord } from '../metadata/records/record.ts'
 import { type Decision as MachineDecision } from '../term/machine.ts'
 import { type LogReports } from './election/log-reports.ts'
 
-/** The records and the answer, or a refusal. */
+/** The records to append and the response, or a rejection. */
 export type Decision<T> = MachineDecision<MetadataRecord, T>
 
-/** The input of a decision: an image and the settings of the node that decides. */
+/** The input of a decision: an image and the settings of the deciding node. */
 export interface ClusterView {
   readonly image: MetadataImage
   readonly viewer: ConfigViewer
-  /** Absent where only an image is at hand: then logs are known only from registrations. */
+  /** Absent when the caller has only an image. Elections then know logs only from broker registrations. */
   readonly logReports?: LogReports | undefined
 }
 
-/** An image that is ahead of the log by the records of one decision. */
+/** Collects the records of one decision, and provides the image that results from them. */
 export class Draft {
   readonly #base: ClusterView
   readonly #records: MetadataRecord[] = []
   #image: MetadataImage
-  /** How many of the records are in the image. */
+  /** How many of the records have been applied to the image. */
   #appliedCount = 0
 
   constructor(view: ClusterView) {
@@ -35,8 +35,8 @@ export class Draft {
   }
 
   /**
-   * The image with all records so far. Each call after an `add` copies the partition lists of the changed topics,
-   * so a loop over partitions takes one view before it begins.
+   * Returns the image with all records so far applied. Each call after an `add` copies the partition lists of the
+   * changed topics, so a loop over partitions should take one view before it starts.
    */
   view(): ClusterView {
     if (this.#appliedCount < this.#records.length) {
@@ -47,12 +47,10 @@ export class Draft {
     return { ...this.#base, image: this.#image }
   }
 
-  /** All records so far. */
   records(): readonly MetadataRecord[] {
     return this.#records
   }
 
-  /** Adds records to the decision. */
   add(records: readonly MetadataRecord[]): void {
     for (const record of records) this.#records.push(record)
   }

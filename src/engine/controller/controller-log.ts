@@ -1,6 +1,6 @@
 /**
- * The functions of the quorum that the controller uses (`Quorum` of `engine/quorum` has them), and the
- * metadata log as a `Term` uses it.
+ * The part of the quorum's interface that the controller needs (`Quorum` in `engine/quorum` implements it), and an
+ * adapter that presents the metadata log to a `LeaderTerm`.
  */
 import { present } from '../../base/assert.ts'
 import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
@@ -10,30 +10,30 @@ import { type Bell } from '../runtime/bell.ts'
 import { type LedLog } from '../term/led-log.ts'
 import { notController } from './not-controller.ts'
 
-/** The replicated log on which the controller decides. */
+/** The metadata log, as the controller sees it. */
 export interface ControllerLog {
-  /** Rings after each change of `leadership()` and `activeSince()`. */
+  /** Notified after each change of `leadership()` or `activeSince()`. */
   readonly leadershipChanged: Bell
   readonly leadership: () => {
     readonly epoch: Epoch
     readonly leaderId?: NodeId
     readonly isLeader: boolean
   }
-  /** The epoch in which this node may decide, and the offset that its image must have reached first. */
+  /** The epoch in which this node may act as the controller, and the offset that its image must reach first. */
   readonly activeSince: () => { readonly epoch: Epoch; readonly offset: Offset } | undefined
-  /** Gives up leadership; resolves when `activeSince()` is undefined. */
+  /** Steps down as leader. Resolves once `activeSince()` is undefined. */
   readonly resign: () => Promise<void>
-  /** The nodes that vote or follow the log, as this one sees them; undefined unless it leads. */
+  /** The voters and observers. Undefined unless this node leads. */
   readonly replicas: () => Pick<DescribeQuorumResponse, 'voters' | 'observers'> | undefined
-  /** The first offset that is still there. */
+  /** The log start offset. */
   readonly startOffset: () => Offset
-  /** Where the next record goes: beyond the last proposal when the voters have changed since. */
+  /** The log end offset. It is beyond the last proposal if a voter change was appended since. */
   readonly endOffset: () => Offset
-  /** False while so much is uncommitted that `propose` would refuse. */
+  /** False while `propose` would be rejected because too much data is uncommitted. */
   readonly hasRoom: () => boolean
   /**
-   * Appends one atomic batch; undefined when refused. `committed` is false when nobody here can know whether
-   * it was committed.
+   * Appends one atomic batch, or returns undefined if it is rejected. `committed` resolves to false if this node cannot
+   * know the outcome.
    */
   readonly propose: (batch: {
     readonly epoch: Epoch
@@ -41,7 +41,7 @@ export interface ControllerLog {
   }) => { readonly baseOffset: Offset; readonly committed: Promise<boolean> } | undefined
 }
 
-/** The metadata log while this node leads it in `epoch`. */
+/** Adapts the metadata log for one epoch of this node's leadership. */
 export function metadataLog(quorum: ControllerLog, epoch: Epoch): LedLog {
   const isLed = (): boolean => quorum.activeSince()?.epoch === epoch
   const refusal = (): Refusal | undefined => {

@@ -1,8 +1,7 @@
 /**
- * The controller of one node: takes the role when the quorum gives it, answers requests while it has it, and
- * drops its state when the role is gone. While active it also watches for brokers that fell silent or
- * crashed, and gives preferred replicas their leadership back. `core/controller` decides, `term.ts` appends
- * and answers.
+ * Runs the controller on one node. It becomes active when the node leads the quorum, serves requests, and discards its
+ * state when it loses leadership. While active, it also fences unresponsive brokers and rebalances leaders.
+ * `core/controller` makes the decisions, and `controller-term.ts` appends them and responds.
  */
 import { topicId, type ClusterId, type Epoch, type NodeId } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -28,10 +27,10 @@ import { SilenceWatch } from './silence-watch.ts'
 import { notController } from './not-controller.ts'
 import { ControllerTerm } from './term.ts'
 
-/** A held heartbeat is answered so long before its caller stops waiting. */
+/** A delayed heartbeat is completed this long before its deadline. */
 const answerMarginMs = 200
 
-/** A broker gets its leaderships back after so long in service. */
+/** A broker gets its leaderships back after it has been unfenced for this long. */
 const settledAfterMs = 2000
 
 /** How long a requested unclean election waits for brokers to report their logs. */
@@ -45,9 +44,9 @@ export interface ControllerOptions {
   readonly clusterId: ClusterId
   readonly quorum: ControllerLog
   readonly metadata: Pick<MetadataPublisher, 'current' | 'published'>
-  /** The first records of a new cluster. */
+  /** The bootstrap records of a new cluster. */
   readonly firstRecords: readonly MetadataRecord[]
-  /** Called when background work failed: the node should stop. */
+  /** Called when a background task fails. The node should then stop. */
   readonly onFailure?: FailureHandler
 }
 
@@ -61,7 +60,7 @@ export class ControllerRuntime {
     this.#lifecycle = new Lifecycle(options.ports.telemetry, options.onFailure)
   }
 
-  /** Begins to follow the quorum and to take the role when it gives it. */
+  /** Starts watching the quorum, and activates the controller whenever this node leads. */
   start(): void {
     this.#lifecycle.spawn('controller-role', async (signal) => this.#followRole(signal))
   }
@@ -71,7 +70,10 @@ export class ControllerRuntime {
     return this.#term?.term.isOn() === true
   }
 
-  /** Answers a request: NOT_CONTROLLER without the role, UNKNOWN_OUTCOME when the role was lost before the commit. */
+  /**
+   * Handles a request. Fails with NOT_CONTROLLER if this node is not active, and with UNKNOWN_OUTCOME if it loses
+   * leadership before the commit.
+   */
   async handle<A extends ControllerApi>(
     api: A,
     request: Apis[A]['request'],
@@ -95,7 +97,7 @@ export class ControllerRuntime {
     return outcome
   }
 
-  /** Gives up the role here and waits for background work. */
+  /** Deactivates the controller and waits for its background tasks. */
   async close(): Promise<void> {
     this.#endTerm()
     await this.#lifecycle.close()
@@ -117,7 +119,10 @@ export class ControllerRuntime {
       await sleep(this.#options.ports.clock, logReportsPauseMs, term.signal)
   }
 
-  /** Holds back the answer to a heartbeat when there is no news: as long as its connection lives, the broker does. */
+  /**
+   * Long-polls a heartbeat that has nothing to report. While the request is held, its open connection shows that the
+   * broker is alive.
+   */
   async #hold(
     { term, heartbeats }: ActiveTerm,
     request: BrokerHeartbeatRequest,
@@ -150,7 +155,7 @@ export class ControllerRuntime {
       const since = quorum.activeSince()
       if (since?.epoch !== this.#term?.term.epoch) {
         this.#endTerm()
-        // First the image must have everything that earlier controllers committed.
+        // The image must first include everything that earlier controllers committed.
         const hasAll = (): boolean =>
           since === undefined ||
           metadata.current().offset >= since.offset ||
@@ -161,8 +166,7 @@ export class ControllerRuntime {
         }
         continue
       }
-      // Nobody knows whether a batch was committed, which ended the term: a leader that cannot decide must
-      // not stay leader.
+      // The term ended because a batch's outcome is unknown. A leader that cannot act as the controller must resign.
       if (this.#term?.term.signal.aborted === true) {
         await quorum.resign()
         this.#endTerm()
@@ -228,7 +232,7 @@ export class ControllerRuntime {
     })
   }
 
-  // Looks only when the metadata changed or a broker is not settled yet, so an idle cluster costs nothing.
+  // Scans partitions only if the metadata has changed or a broker is not stable yet, so an idle cluster costs nothing.
   async #rebalance(term: ControllerTerm): Promise<void> {
     const { ports, settings, nodeId } = this.#options
     const intervalMs = settings['leader.imbalance.check.interval.ms']
@@ -247,7 +251,7 @@ export class ControllerRuntime {
     }
   }
 
-  /** Brokers that came get replicas of the topics of coordinators, one a partition at a time. */
+  /** Adds replicas of internal topics to newly joined brokers, one per partition at a time. */
   async #addReplicas(term: ControllerTerm): Promise<void> {
     const { ports, settings } = this.#options
     const intervalMs = settings['leader.imbalance.check.interval.ms']
@@ -270,7 +274,7 @@ interface ActiveTerm {
   readonly heartbeats: Heartbeats
 }
 
-/** The voters, and the followers that say where a voter would be reached: brokers do not. */
+/** The voters, plus the observers that report a controller endpoint. Broker-only nodes do not report one. */
 function controllersOf(quorum: ControllerLog): readonly FollowingController[] {
   const { voters = [], observers = [] } = quorum.replicas() ?? {}
   return [
@@ -281,8 +285,8 @@ function controllersOf(quorum: ControllerLog): readonly FollowingController[] {
   ]
 }
 
-// Notes that a broker is alive: any request of its present registration says so. A heartbeat also tells its
-// applied offset.
+// Renews a broker's session on any request from its current registration. A heartbeat also carries the broker's applied
+// offset.
 function hear(active: ActiveTerm, request: Apis[ControllerApi]['request'], nowMs: number): void {
   if (!('brokerEpoch' in request)) return
   const broker = active.term.controller.image().brokers.get(request.brokerId)

@@ -1,35 +1,34 @@
 /**
- * Finds out whether a silent broker's process is gone. The kernel of a running host refuses a connection at
- * once when no process listens, which tells a crash from a pause, a lost network or a slow broker long before
- * the session ends. Two refusals are needed, some time apart. A time-out, a reset after accept or a name that
- * does not resolve counts as silence, which ends with the session.
+ * Probes whether an unresponsive broker's process is gone. A running host refuses a connection immediately if no
+ * process is listening, which distinguishes a crash from a pause, a network partition or a slow broker long before the
+ * session expires. Two refused connections, some time apart, count as evidence. A timeout, a reset after accept or a
+ * DNS failure does not, and leaves the broker to its session timeout.
  */
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Transport } from '../ports/transport.ts'
 import { sleep } from '../runtime/sleep.ts'
 
-/** After so much silence evidence is looked for. */
+/** Probing starts after a broker has had no heartbeat in flight for this long. */
 export const evidenceSilenceMs = 300
 
 /** Pause between the two probes. */
 const probePauseMs = 100
 
-/** A probe that takes longer is no evidence. */
+/** A probe that times out is not evidence. */
 const probeTimeoutMs = 250
 
-/** The broker to probe, and the means. */
 export interface EvidenceHunt {
   readonly clock: Clock
   readonly transport: Transport
-  /** The address at which other brokers reach it. */
+  /** The broker's inter-broker listener. */
   readonly endpoint: Pick<Endpoint, 'host' | 'port'>
-  /** Whether the broker is still silent; called before each conclusion. */
+  /** Whether the broker is still unresponsive. Checked before each probe and before the result. */
   readonly isSilent: () => boolean
   readonly signal: AbortSignal
 }
 
-/** True when both probes were refused while the broker stayed silent. */
+/** Resolves to true if both connections were refused and the broker stayed unresponsive. */
 export async function findCrashEvidence(hunt: EvidenceHunt): Promise<boolean> {
   if (!(await isRefused(hunt))) return false
   await sleep(hunt.clock, probePauseMs, hunt.signal)

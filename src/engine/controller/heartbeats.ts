@@ -1,6 +1,7 @@
 /**
- * Knows when each broker was last heard of, in one term of the active controller. A new controller grants
- * every broker in service a fresh session, because it cannot know what the one before it heard.
+ * Tracks broker sessions during one term of the active controller, like Kafka's `BrokerHeartbeatManager`. A new
+ * controller gives every unfenced broker a fresh session, because it does not know when the previous controller last
+ * heard from them.
  */
 import { type BrokerEpoch, type IncarnationId, type NodeId, type Offset } from '../../base/id.ts'
 import { type BrokerHeartbeatRequest, type LeaderlessLog } from '../../core/api/broker-heartbeat.ts'
@@ -8,37 +9,37 @@ import { type LogReports } from '../../core/controller/election/log-reports.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../core/metadata/image/image.ts'
 import { Bell } from '../runtime/bell.ts'
 
-/** The contact with one registration of a broker. */
+/** The session of one broker registration. */
 export interface BrokerSession {
   readonly epoch: BrokerEpoch
   heardAtMs: number
-  /** How many of its heartbeats the controller holds now: while there is one, the connection lives. */
+  /** How many of the broker's heartbeats the controller is holding. While there is one, the connection is alive. */
   heldCount: number
-  /** When a heartbeat of it was last held, or last arrived. */
+  /** When a heartbeat last arrived or was last held. */
   presentAtMs: number
-  /** The offset up to which it had applied the metadata log. */
+  /** The offset up to which the broker has applied the metadata log. */
   appliedOffset: Offset | undefined
-  /** When it came into service, if it is. */
+  /** When the broker was unfenced. Undefined while it is fenced. */
   activeSinceMs: number | undefined
-  /** Its reports on partitions without a leader. */
+  /** The broker's log reports for leaderless partitions. */
   logs: Map<string, LeaderlessLog> | 'unsupported'
 }
 
 const processCountMax = 8
 
 export class Heartbeats {
-  /** Rings when a session ends, so that held heartbeats of it are answered. */
+  /** Notified when a session ends, so that its held heartbeats complete. */
   readonly ended = new Bell()
   readonly #sessionMs: number
   readonly #sessions = new Map<NodeId, BrokerSession>()
-  /** The last processes of each broker that were seen registered, oldest first. */
+  /** The most recent registered incarnations of each broker, oldest first. */
   readonly #processes = new Map<NodeId, readonly IncarnationId[]>()
 
   constructor(options: { readonly sessionMs: number }) {
     this.#sessionMs = options.sessionMs
   }
 
-  /** Notes that a broker was heard of. */
+  /** Renews a broker's session. */
   hear(
     from: { readonly id: NodeId; readonly epoch: BrokerEpoch },
     nowMs: number,
@@ -51,7 +52,7 @@ export class Heartbeats {
     if (appliedOffset !== undefined) session.appliedOffset = appliedOffset
   }
 
-  /** Keeps the log reports of a heartbeat. One without any says that the earlier ones are obsolete. */
+  /** Stores a heartbeat's log reports. An empty list clears the earlier ones. */
   noteLogs({ brokerId, brokerEpoch, leaderless }: BrokerHeartbeatRequest): void {
     const session = this.#sessions.get(brokerId)
     if (session?.epoch !== brokerEpoch) return
@@ -71,7 +72,7 @@ export class Heartbeats {
     return session.logs.get(`${place.topicId}/${place.partition}`) ?? 'pending'
   }
 
-  /** Notes that a heartbeat of the broker is held until the returned function is called. */
+  /** Marks a heartbeat as held until the returned function is called. */
   hold(
     from: { readonly id: NodeId; readonly epoch: BrokerEpoch },
     nowMs: number,
@@ -85,25 +86,25 @@ export class Heartbeats {
     }
   }
 
-  /** Notes the process of a registration that another one may be about to replace. */
+  /** Remembers the incarnation of a registration that may be about to be replaced. */
   remember({ id, incarnationId }: BrokerRegistration): void {
     if (this.wasRegistered(id, incarnationId)) return
     const known = this.#processes.get(id) ?? []
     this.#processes.set(id, [...known, incarnationId].slice(-processCountMax))
   }
 
-  /** True for a process that `remember` has noted. */
+  /** True for an incarnation that was passed to `rememberIncarnation`. */
   wasRegistered(id: NodeId, incarnationId: IncarnationId): boolean {
     return this.#processes.get(id)?.includes(incarnationId) === true
   }
 
-  /** Ends a session: the broker was fenced for silence or has left. */
+  /** Ends the session of a broker that was fenced as unresponsive or has shut down. */
   end(id: NodeId): void {
     this.#sessions.delete(id)
     this.ended.ring()
   }
 
-  /** Follows the image: each broker in service gets a session, and one out of service begins anew to settle. */
+  /** Syncs with the image: each unfenced broker gets a session, and each fenced broker's active time is reset. */
   observe(image: MetadataImage, nowMs: number): void {
     for (const broker of image.brokers.values()) {
       if (broker.isFenced) {
@@ -116,7 +117,7 @@ export class Heartbeats {
     }
   }
 
-  /** Called after this process stood still: no broker could be heard meanwhile, so none was silent. */
+  /** Extends all sessions after this process has stalled, because it could not receive heartbeats during that time. */
   forgive(stallMs: number): void {
     for (const session of this.#sessions.values()) {
       session.heardAtMs += stallMs
@@ -124,20 +125,20 @@ export class Heartbeats {
     }
   }
 
-  /** How long the registration has been silent; 0 without a session. */
+  /** The time since the registration's last request, or 0 if it has no session. */
   silenceMs(broker: Pick<BrokerRegistration, 'id' | 'epoch'>, nowMs: number): number {
     const session = this.#sessions.get(broker.id)
     return session?.epoch === broker.epoch ? nowMs - session.heardAtMs : 0
   }
 
-  /** How long the registration has had no heartbeat under way here; 0 while one is held, and without a session. */
+  /** How long the registration has had no heartbeat in flight. 0 while one is held, or if it has no session. */
   absenceMs(broker: Pick<BrokerRegistration, 'id' | 'epoch'>, nowMs: number): number {
     const session = this.#sessions.get(broker.id)
     if (session?.epoch !== broker.epoch || session.heldCount > 0) return 0
     return nowMs - session.presentAtMs
   }
 
-  /** True when the broker was heard of within the session time. */
+  /** True if the broker has made contact within the session timeout. */
   isAlive(id: NodeId, nowMs: number): boolean {
     const session = this.#sessions.get(id)
     return session !== undefined && nowMs - session.heardAtMs < this.#sessionMs
@@ -148,13 +149,13 @@ export class Heartbeats {
     return this.#sessions.get(id)?.appliedOffset
   }
 
-  /** True when the broker has been in service for `forMs`. */
+  /** True if the broker has been unfenced for at least `forMs`. */
   isSettled(id: NodeId, nowMs: number, forMs: number): boolean {
     const activeSinceMs = this.#sessions.get(id)?.activeSinceMs
     return activeSinceMs !== undefined && nowMs - activeSinceMs >= forMs
   }
 
-  // A newer epoch is another process: requests of the older one no longer count.
+  // Gets or creates a session. Returns undefined for a stale broker epoch, which belongs to an earlier incarnation.
   #sessionOf(
     broker: { readonly id: NodeId; readonly epoch: BrokerEpoch },
     nowMs: number,

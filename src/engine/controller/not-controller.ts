@@ -1,8 +1,8 @@
-/** The answer of a node that is not the active controller. */
+/** Builds the NOT_CONTROLLER error of a node that is not the active controller. */
 import { type NodeId } from '../../base/id.ts'
 import { refuse, type Refusal } from '../../core/api/error-code.ts'
 
-/** Refuses and names the active controller. */
+/** The message names the active controller, if it is known. */
 export function notController(log: {
   readonly leadership: () => { readonly leaderId?: NodeId }
 }): Refusal {

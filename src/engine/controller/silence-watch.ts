@@ -1,7 +1,7 @@
 /**
- * Looks for brokers in service that fell silent. When no heartbeat of a broker was held or arrived for 300
- * ms, it looks for evidence of a crash; after the session time silence alone is enough to fence it. It wakes
- * when the next of these is due, a few times a second at most.
+ * Fences unresponsive brokers. After 300 ms without a heartbeat in flight, it probes the broker for evidence of a
+ * crash. After the session timeout, it fences the broker without evidence. It wakes when the next of these is due,
+ * usually a few times a second.
  */
 import { findListener } from '../../base/listener-name.ts'
 import { type BrokerRegistration } from '../../core/metadata/image/image.ts'
@@ -16,11 +16,10 @@ import { evidenceSilenceMs, findCrashEvidence } from './crash-evidence.ts'
 import { type Heartbeats } from './heartbeats.ts'
 import { type ControllerTerm } from './term.ts'
 
-/** Longest and shortest sleep between two looks. */
 const lookMsMax = 250
 const lookMsMin = 10
 
-/** When a look comes so much later than planned, this process stood still, not the brokers. */
+/** If a check runs this much later than scheduled, this process has stalled and the brokers are not to blame. */
 const stallMsMin = 100
 
 export interface SilenceWatchOptions {
@@ -30,7 +29,7 @@ export interface SilenceWatchOptions {
   readonly settings: Settings
   readonly term: ControllerTerm
   readonly heartbeats: Heartbeats
-  /** Runs the searches for evidence. */
+  /** Runs the crash probes. */
   readonly lifecycle: Lifecycle
 }
 
@@ -54,7 +53,7 @@ export class SilenceWatch {
     }
   }
 
-  // Returns how long to wait until the next look.
+  // Returns the delay until the next check.
   async #look(): Promise<number> {
     const { clock, term, heartbeats, settings } = this.#options
     const sessionMs = settings['broker.session.timeout.ms']

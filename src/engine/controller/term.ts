@@ -1,6 +1,6 @@
 /**
- * One term as active controller: the loop of `engine/term` with the controller's machine on the metadata log.
- * Each decision is a batch of its own, since an image is published for each.
+ * One term as active controller: a `LeaderTerm` that runs the controller's state machine on the metadata log. Each
+ * decision is appended as a separate batch, because an image is published for each.
  */
 import { type Epoch } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -48,7 +48,7 @@ export class ControllerTerm {
     })
   }
 
-  /** The quorum's epoch in which this term began. */
+  /** The quorum epoch of this term. */
   get epoch(): Epoch {
     return this.#term.epoch
   }
@@ -62,12 +62,12 @@ export class ControllerTerm {
     return this.#controller
   }
 
-  /** True while this node may decide. */
+  /** True while this node may make decisions. */
   isOn(): boolean {
     return this.#term.isOn()
   }
 
-  /** Ends the term: its decisions that are not committed are dropped. */
+  /** Ends the term and discards its uncommitted state. */
   end(): void {
     this.#term.end()
   }
@@ -81,7 +81,7 @@ export class ControllerTerm {
     return refusal ?? this.perform(() => this.#controller.decide(api, request))
   }
 
-  /** Makes a decision, appends its records, and answers when they are committed. */
+  /** Runs a decision, appends its records, and resolves once they are committed. */
   async perform<T>(decide: () => Decision<T>): Promise<Outcome<T>> {
     let records: readonly MetadataRecord[] = []
     const outcome = await this.#term.ask(() => {

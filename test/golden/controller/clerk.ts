@@ -1,6 +1,6 @@
 /**
- * Runs a controller without a quorum: each decision is replayed at once, as if it were committed. Ids are
- * made from small numbers, so that conversations read well.
+ * A test harness that runs the controller without a quorum: each decision is replayed immediately, as if committed. IDs
+ * are derived from short strings, so that golden output is readable.
  */
 import {
   topicId,
@@ -32,13 +32,13 @@ import {
 import { type MetadataRecord } from '../../../src/core/metadata/records/record.ts'
 import { supportedFeatures } from '../../../src/core/metadata/features.ts'
 
-/** The default of every setting, with some changed. */
+/** The default settings, with overrides. */
 export function settingsWith(changes: Partial<Settings> = {}): Settings {
   const defaults = Object.entries(settings).map(([key, setting]) => [key, setting.default])
   return { ...(Object.fromEntries(defaults) as Settings), ...changes }
 }
 
-/** An id that ends in the given text. */
+/** A valid UUID string that contains `text`. */
 export function idOf(text: string): string {
   return `${'A'.repeat(21 - text.length)}${text}A`
 }
@@ -54,11 +54,10 @@ export interface Registration {
   readonly features?: readonly FeatureLevels[]
 }
 
-/** Decides and replays. */
 export class Clerk {
   readonly alive = new Set<NodeId>()
   readonly unsettled = new Set<NodeId>()
-  /** The incarnations of which the controller remembers that they were registered. */
+  /** The incarnations that the controller remembers as registered. */
   readonly remembered = new Set<string>()
   controllers: readonly FollowingController[] = []
   readonly #controller: Controller
@@ -92,7 +91,7 @@ export class Clerk {
     return this.#records
   }
 
-  /** Replays a decision, and returns its answer. */
+  /** Replays a decision and returns its response. */
   perform<T>(decision: Decision<T>): Outcome<T> {
     this.#records = []
     if (!decision.ok) return decision
@@ -129,7 +128,7 @@ export class Clerk {
     })
   }
 
-  /** A heartbeat of the present registration, caught up unless told otherwise. */
+  /** Sends a heartbeat from the current registration. The broker is caught up unless `applied` says otherwise. */
   heartbeat(
     id: number,
     wish: {
@@ -161,7 +160,7 @@ export class Clerk {
     }
   }
 
-  /** Fences a broker for silence. */
+  /** Fences a broker as if its session had expired. */
   fence(id: number): Outcome<{ readonly isFenced: boolean }> {
     const broker = this.image().brokers.get(nodeId(id))
     this.alive.delete(nodeId(id))
@@ -169,17 +168,16 @@ export class Clerk {
     return this.perform(this.#controller.decideFence(silent))
   }
 
-  /** Gives leaderships back to preferred replicas. */
+  /** Runs one step of automatic preferred leader election. */
   rebalance(): Outcome<{ readonly movedCount: number; readonly waitingCount: number }> {
     return this.perform(this.#controller.decideRebalance())
   }
 
-  /** Gives the topics of coordinators more replicas. */
+  /** Adds missing replicas to internal topics. */
   addReplicas(): Outcome<{ readonly addedCount: number; readonly isWaiting: boolean }> {
     return this.perform(this.#controller.decideMoreReplicas())
   }
 
-  /** Creates a topic. */
   create(
     name: string,
     options: {
@@ -206,7 +204,7 @@ export class Clerk {
     })
   }
 
-  /** The leader of a partition asks for an ISR, or resigns. */
+  /** Sends AlterPartition as the partition's leader, to change the ISR or to resign. */
   alter(
     topic: string,
     partition: number,
@@ -235,7 +233,7 @@ export class Clerk {
     })
   }
 
-  /** Moves a partition to other brokers; without them, cancels its move. */
+  /** Reassigns a partition. Without `replicas`, cancels its reassignment. */
   move(
     topic: string,
     partition: number,
@@ -246,7 +244,7 @@ export class Clerk {
     return this.ask('alter-reassignments', { partitions: [{ ...wish, ...target }] })
   }
 
-  /** Sets or unsets one key. */
+  /** Sets or deletes one config. */
   configure(
     resource: Apis['alter-configs']['request']['resources'][number]['resource'],
     key: string,
@@ -258,7 +256,6 @@ export class Clerk {
     })
   }
 
-  /** A partition as the image has it. */
   partition(topic: string, partition: number): PartitionRegistration {
     const id = this.image().topicIds.get(topic)
     const found = id === undefined ? undefined : this.image().topics.get(id)?.partitions[partition]

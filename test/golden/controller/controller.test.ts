@@ -1,4 +1,7 @@
-/** Conversations with the controller: commands in, records and answers out. `REWRITE=1` rewrites them. */
+/**
+ * Runs each golden script in this directory against the controller, and compares the records and errors with the
+ * recorded output. `REWRITE=1` updates the files.
+ */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { epoch, offset, partitionIndex, topicId } from '../../../src/base/id.ts'
@@ -97,7 +100,7 @@ function textOption<K extends string>(
   return value === undefined ? {} : ({ [key]: value } as Partial<Record<K, string>>)
 }
 
-// t-0:interval:2:100 = partition, reason, last epoch, end; several with a slash between.
+// Parses `partition:reason:lastEpoch:endOffset` entries separated by slashes, such as `t-0:interval:2:100`.
 function uncleanLogs(clerk: Clerk, text: string | undefined): readonly UncleanLog[] {
   return (text ?? '')
     .split('/')

@@ -1,11 +1,11 @@
-/** Records and partitions as lines of a conversation. */
+/** Formats metadata records and partitions for the controller's golden files. */
 import {
   type MetadataImage,
   type PartitionRegistration,
 } from '../../../src/core/metadata/image/image.ts'
 import { type MetadataRecord } from '../../../src/core/metadata/records/record.ts'
 
-/** A partition as `leader 1 epoch 2 isr 1,2 elr 3`. */
+/** Formats a partition as `leader 1 epoch 2/3 | replicas 1,2,3 | isr 1,2 | elr -`. */
 export function printPartition(partition: PartitionRegistration): string {
   const { leader, leaderEpoch, partitionEpoch, replicas, isr, elr, lastKnownElr } = partition
   const words = [
@@ -19,7 +19,7 @@ export function printPartition(partition: PartitionRegistration): string {
   return words.join(' | ')
 }
 
-/** A record in one line. */
+/** Formats a record on one line. */
 export function printRecord(image: MetadataImage, record: MetadataRecord): string {
   const nameOf = (id: string): string => {
     for (const topic of image.topics.values()) if (topic.id === id) return topic.name

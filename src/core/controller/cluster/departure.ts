@@ -1,6 +1,6 @@
 /**
- * Takes a broker out of ISRs and leaderships. The draft already has the registration that says why it may not
- * stay.
+ * Fences brokers, and updates ISRs and leaders after a broker's registration has changed. Except for `fence`, these
+ * functions expect the draft to contain the changed registration already.
  */
 import {
   type BrokerRegistration,
@@ -11,7 +11,7 @@ import { type Draft } from '../decision.ts'
 import { planChange } from '../replication/plan-change.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 
-/** Fences a broker: it leads nothing and is in no ISR from here on (KIP-841). */
+/** Fences a broker and removes it from all leaderships and ISRs (KIP-841). */
 export function fence(draft: Draft, broker: BrokerRegistration): void {
   const { id, epoch } = broker
   draft.add([
@@ -26,17 +26,17 @@ export function fence(draft: Draft, broker: BrokerRegistration): void {
   leaveIsrs(draft, broker)
 }
 
-/** Decides anew on every partition with this broker in its ISR, after its registration changed in the draft. */
+/** Replans every partition whose ISR contains the broker. */
 export function leaveIsrs(draft: Draft, broker: BrokerRegistration): void {
   replan(draft, ({ isr }) => isr.includes(broker.id))
 }
 
-/** Elects leaders for partitions that have none and of which this broker, which is active now, has a replica. */
+/** Elects leaders for the leaderless partitions that have a replica on this newly unfenced broker. */
 export function fillVacancies(draft: Draft, broker: BrokerRegistration): void {
   replan(draft, ({ leader, replicas }) => leader === undefined && replicas.includes(broker.id))
 }
 
-/** Decides anew who is in the ISR and who leads, for the partitions that match. */
+/** Recomputes the ISR and the leader of every matching partition. */
 export function replan(
   draft: Draft,
   matches: (partition: PartitionRegistration, topic: TopicImage) => boolean,

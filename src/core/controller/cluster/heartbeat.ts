@@ -1,7 +1,7 @@
 /**
- * Decides what follows from a heartbeat: the broker is unfenced once it has applied all records about itself,
- * fenced when it asks for it, led through a controlled shutdown, and loses directories that went offline.
- * Most heartbeats change nothing. Source: KIP-631.
+ * Handles broker heartbeats (KIP-631). A heartbeat can unfence a broker that has applied all records about itself,
+ * fence it on request, advance its controlled shutdown, or report offline log directories. Most heartbeats produce no
+ * records.
  */
 import { type NodeId } from '../../../base/id.ts'
 import {
@@ -22,7 +22,7 @@ import { planChange } from '../replication/plan-change.ts'
 import { type SoftFacts } from '../soft-facts.ts'
 import { fence, fillVacancies, leaveIsrs } from './departure.ts'
 
-/** The records of the step that is due, if any, and the broker's state after it. */
+/** Returns the records of the broker's next state transition, if any, and its state afterwards. */
 export function decideHeartbeat(
   view: ClusterView,
   request: BrokerHeartbeatRequest,
@@ -44,7 +44,7 @@ export function decideHeartbeat(
   return decided(draft.records(), { isCaughtUp, isFenced: after.isFenced, mayShutdown })
 }
 
-/** The refusal of a request that does not come from the broker's present registration; undefined when it does. */
+/** Rejects a request that does not come from the broker's current registration. */
 export function staleBroker(
   broker: BrokerRegistration | undefined,
   request: Pick<BrokerHeartbeatRequest, 'brokerId' | 'brokerEpoch'>,
@@ -60,8 +60,8 @@ export function staleBroker(
 }
 
 /**
- * Notes the directory in which each moved replica is now: a directory that fails takes its replicas with it,
- * and a replica in an offline directory leaves the ISR.
+ * Records the new log directory of each moved replica. The controller needs this to know which replicas go offline, and
+ * must leave the ISR, when a directory fails.
  */
 function noteMovedReplicas(
   draft: Draft,
@@ -74,7 +74,8 @@ function noteMovedReplicas(
     const at = registration?.replicas.indexOf(broker.id) ?? -1
     if (registration === undefined || at < 0 || registration.directories[at] === directoryId)
       continue
-    // A late heartbeat may name a directory that the log has left again. The broker repeats a report that still holds.
+    // A delayed heartbeat may name a directory that the log has since left. The broker repeats a report that is still
+    // valid.
     if (partitionEpoch !== undefined && partitionEpoch !== registration.partitionEpoch) continue
     const directories = registration.directories.with(at, directoryId)
     draft.add([{ type: 'partition-change', topicId, partition, directories }])
@@ -82,7 +83,7 @@ function noteMovedReplicas(
   if (movedReplicas.length > 0) leaveIsrs(draft, broker)
 }
 
-/** Repeats the elections that may have waited for this broker's reports, or for the end of a grace period. */
+/** Retries the elections that may have been waiting for this broker's log reports or for a grace period to end. */
 function electByReports(draft: Draft, { leaderless }: BrokerHeartbeatRequest): void {
   const view = draft.view()
   const seen = new Set<PartitionRegistration>()
@@ -137,8 +138,8 @@ function stepFence(
 }
 
 /**
- * First the broker's leaderships move away. Once every other active broker has applied that, the broker is
- * fenced and may stop: then this returns true.
+ * Advances a controlled shutdown. First the broker's leaderships move away. Once every other active broker has applied
+ * that change, the broker is fenced and this returns true: the process may exit.
  */
 function stepShutdown(
   draft: Draft,

@@ -1,22 +1,25 @@
 /**
- * The metadata with which a cluster continues after `sluice quorum recover`. All brokers are stopped then, and the lost
- * controllers may have committed changes that this image lacks. So every broker is fenced, no partition has a leader, and
- * epochs and producer IDs skip whatever may have been handed out. `election/after-recovery.ts` elects the next leaders.
+ * Builds the metadata that a cluster resumes from after `sluice quorum recover`. All brokers are stopped at that point,
+ * and the lost controllers may have committed changes that this image lacks. So every broker is fenced, no partition
+ * has a leader, and epochs and producer IDs skip past any value that may have been assigned.
+ * `election/after-recovery.ts` elects the next leaders.
  */
 import { assert } from '../../../base/assert.ts'
 import { epoch, partitionEpoch, type DirectoryId, type NodeId } from '../../../base/id.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
 import { isLostLog } from '../election/log-reports.ts'
 
-/** More changes than one partition sees while a controller's copy of the metadata falls behind. */
+/** Exceeds the number of changes that one partition can see while a controller's metadata replica lags. */
 const epochStep = 1_000_000
 const epochMax = 0x7fffffff
-/** More producer IDs than are handed out meanwhile. A reused ID would make new records look like duplicates. */
+/**
+ * Exceeds the number of producer IDs allocated in that time. A reused ID would make new records look like duplicates.
+ */
 const producerIdStep = 1_000_000_000
 
 /**
- * Whether a partition has had no leader since a recovery. Its leader epoch says so, which needs no metadata record that
- * older releases cannot read.
+ * Whether a partition has had no leader since a recovery. This is encoded in its leader epoch, which avoids a new
+ * metadata record that older releases could not read.
  */
 export function isRecovering(partition: {
   readonly leader?: number | undefined
@@ -26,14 +29,14 @@ export function isRecovering(partition: {
   return leader === undefined && leaderEpoch > 0 && leaderEpoch % epochStep === 0
 }
 
-/** The image to continue with. The registrations of `lostBrokers` have no directories, so no election waits for them. */
+/** Returns the image to resume from. `lostBrokers` are left without directories, so no election waits for them. */
 export function recoveredImage(
   image: MetadataImage,
   lostBrokers: readonly NodeId[],
 ): MetadataImage {
   let { brokers, topics } = image
   for (const broker of image.brokers.values()) {
-    // An earlier run of the command may have taken a broker for lost that is not.
+    // An earlier run of the command may have wrongly declared this broker lost.
     const kept =
       broker.directoryIds.length > 0 ? broker.directoryIds : directoriesOf(image, broker.id)
     brokers = brokers.set(broker.id, {
@@ -76,22 +79,22 @@ function directoriesOf(image: MetadataImage, id: NodeId): readonly DirectoryId[]
   return [...ids]
 }
 
-/** A partition by name, and the brokers of its replicas. */
+/** A topic-partition and its replica assignment. */
 export interface AffectedPartition {
   readonly topic: string
   readonly partition: number
   readonly replicas: readonly NodeId[]
 }
 
-/** What the loss of some disks costs. */
+/** The partitions that lose data when some disks are lost. */
 export interface DataLoss {
   /** No replica is left. */
   readonly lostPartitions: readonly AffectedPartition[]
-  /** Only replicas that were out of sync are left: the newest records may be lost. */
+  /** Only out-of-sync replicas are left, so the newest records may be lost. */
   readonly incompletePartitions: readonly AffectedPartition[]
 }
 
-/** Finds the partitions that lose records with the directories for which `isLost` holds. */
+/** Finds the partitions that lose records if the directories matching `isLost` are gone. */
 export function planDataLoss(
   image: MetadataImage,
   isLost: (broker: NodeId, directoryId: DirectoryId | undefined) => boolean,

@@ -1,7 +1,7 @@
 /**
- * Registers a broker process (KIP-631, KIP-858). One batch has the new, fenced registration; it ends every
- * leadership and ISR membership of the broker's earlier process (which may have lost unsynced records); and
- * it takes unclean logs out of ISR and ELR, before anything is unfenced.
+ * Registers a broker process (KIP-631, KIP-858). A single batch writes the new, fenced registration, removes the
+ * previous incarnation from all leaderships and ISRs (it may have lost unsynced records), and removes unclean logs from
+ * the ISR and ELR. All of this happens before the broker can be unfenced.
  */
 import { brokerEpoch, offset, type ClusterId, type DirectoryId } from '../../../base/id.ts'
 import {
@@ -25,10 +25,7 @@ import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange, type ChangeIntent } from '../replication/plan-change.ts'
 import { type SoftFacts } from '../soft-facts.ts'
 
-/**
- * Registers the broker, answers a retry in the same way, or refuses. The broker epoch is the offset of the
- * record.
- */
+/** Registers the broker or rejects it. A retry gets the same response as the first request. */
 export function decideRegister(
   view: ClusterView,
   request: RegisterBrokerRequest,
@@ -98,14 +95,15 @@ function refusalOf(
       `Another process with node.id ${request.brokerId} is running with a different log directory. Give this node a unique node.id.`,
     )
   }
-  // A late request would report logs as unclean that are whole by now. While the present registration is fenced, that
-  // one may be the late one, and the process that it has replaced must get back in.
+  // A delayed request from an earlier incarnation would report logs as unclean that have since caught up. The check is
+  // skipped while the current registration is fenced: that registration may itself be the delayed one, and the process
+  // that it replaced must be able to register again.
   if (before?.isFenced === false && facts.wasRegistered(before.id, request.incarnationId))
     return refuse('STALE_BROKER_EPOCH', `${who} is already registered by a newer process.`)
   return refusalOfMachine(view.image, request)
 }
 
-// The ids of a machine's further brokers are computed, so one may meet the id of a node that is down just now.
+// The IDs of a host's additional brokers are computed, so one may collide with the ID of a node that is currently down.
 function refusalOfMachine(
   image: MetadataImage,
   request: RegisterBrokerRequest,
@@ -124,15 +122,16 @@ function refusalOfMachine(
     : refuseExtension(image, 'An additional broker on a host')
 }
 
-// Whether the broker still has one of the disks that it had. If its last directory went offline, there is
-// none to compare.
+// Whether the broker still has one of its previous directories. True if none was online, since there is nothing to
+// compare.
 function isSameDisk(before: BrokerRegistration, request: RegisterBrokerRequest): boolean {
   if (before.directoryIds.length === 0) return true
   return request.directories.some(({ directoryId }) => before.directoryIds.includes(directoryId))
 }
 
-// The logs that were reported as unclean, and those that are or may be missing: a missing log is created again, empty,
-// and must not count as complete. A lost log stays listed through restarts until its replica is in the ISR again.
+// Returns the logs that the broker reported as unclean, plus those that are or may be missing. A missing log is
+// recreated empty and must not count as complete. A lost log stays listed across restarts until its replica rejoins the
+// ISR.
 function uncleanLogsOf(view: ClusterView, request: RegisterBrokerRequest): readonly UncleanLog[] {
   const { brokerId, directories } = request
   const reported = directories.flatMap((directory) => directory.uncleanLogs)
@@ -157,7 +156,7 @@ function uncleanLogsOf(view: ClusterView, request: RegisterBrokerRequest): reado
   ]
 }
 
-// A directory that merely could not be opened may come back with its replicas, so they wait for it.
+// A directory that merely failed to open may come back with its replicas, so it does not count as removed.
 function isRemoved(id: DirectoryId, request: RegisterBrokerRequest): boolean {
   if (request.hasUnopenedDirectory) return false
   return !request.directories.some(({ directoryId }) => directoryId === id)
@@ -189,7 +188,8 @@ function endPreviousLife(
   draft.add(changes.filter((change) => change !== undefined))
 }
 
-// When a replica's directory was taken out of the configuration, the replica starts empty in another one.
+// Assigns a new directory to a replica whose directory was removed from the configuration. The replica starts empty
+// there.
 function movedDirectories(
   place: PartitionPlace,
   request: RegisterBrokerRequest,

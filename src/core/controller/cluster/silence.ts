@@ -1,10 +1,10 @@
-/** Fences a broker that fell silent. */
+/** Decides to fence a broker whose session has expired or whose process has crashed. */
 import { type BrokerEpoch, type NodeId } from '../../../base/id.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { fence } from './departure.ts'
 
-/** Changes nothing when the broker is fenced already or has registered under another epoch. */
+/** Produces no records if the broker is already fenced or has registered with another epoch. */
 export function decideFence(
   view: ClusterView,
   silent: { readonly brokerId: NodeId; readonly brokerEpoch: BrokerEpoch },

@@ -1,4 +1,4 @@
-/** Takes a broker out of the cluster that has stopped for good and has no partitions left. */
+/** Unregisters a broker that has been stopped permanently and has no replicas left. */
 import {
   type UnregisterBrokerRequest,
   type UnregisterBrokerResponse,
@@ -11,7 +11,10 @@ import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
 import { partitionsWhere } from '../replication/partitions.ts'
 
-/** Ends the registration, and the broker's configs with it. A broker in service would only register again. */
+/**
+ * Removes the registration and the broker's configs. A running broker is rejected, because it would just register
+ * again.
+ */
 export function decideUnregister(
   { image }: ClusterView,
   { brokerId }: UnregisterBrokerRequest,

@@ -1,8 +1,7 @@
 /**
- * Changes configs incrementally, all or nothing for each resource. Two keys decide who may lead, so their
- * effects on ISR, ELR and leaders are part of the same batch: with a smaller min ISR the high watermark moves
- * on without the ELR, and with unclean election on, a leaderless partition gets a leader. Source: Kafka
- * IncrementalAlterConfigs, KIP-966.
+ * Handles IncrementalAlterConfigs, atomically per resource. Two configs affect who may lead, so the resulting ISR, ELR
+ * and leader changes go into the same batch (KIP-966): a lower min ISR lets the high watermark advance without the ELR,
+ * and enabling unclean election gives a leaderless partition a leader.
  */
 import {
   type AlterConfigsRequest,
@@ -36,12 +35,12 @@ type ResourceChange = AlterConfigsRequest['resources'][number]
 type Change = ResourceChange['changes'][number]
 type Altered = AlterConfigsResponse['resources'][number]
 
-/** Kafka's limit, too: names of users and client ids are texts with 16 bits of length. */
+/** Kafka has the same limit, because user names and client IDs are strings with a 16-bit length. */
 const nameLengthMax = 32_767
 
 const electionKeys: readonly string[] = ['min.insync.replicas', 'unclean.leader.election.enable']
 
-/** Decides on each resource by itself. With `validateOnly` everything is checked and nothing recorded. */
+/** Decides on each resource independently. With `validateOnly`, runs every check but produces no records. */
 export function decideAlterConfigs(
   view: ClusterView,
   request: AlterConfigsRequest,
@@ -141,7 +140,7 @@ function refuseEntity({ type, name, clientId = '' }: QuotaEntity): Refusal | und
   return refuse('INVALID_REQUEST', `A ${what} can have at most ${nameLengthMax} characters.`)
 }
 
-/** Quotas of an address are found by its one spelling. */
+/** IP quotas are looked up by the canonical form of the address, so any other spelling is rejected. */
 function notAnAddress(name: string): string {
   const plain = plainAddress(name)
   const text = JSON.stringify(name.slice(0, 100))

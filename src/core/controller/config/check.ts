@@ -1,4 +1,7 @@
-/** Checks whether a config of a topic, a broker or the cluster may be set, and gives its canonical text. */
+/**
+ * Validates dynamic configs: whether a key can be set on a resource, whether its value is valid, and what canonical
+ * string to store.
+ */
 import { ownEntry } from '../../../base/own-entry.ts'
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
@@ -19,10 +22,10 @@ import {
 } from '../../config/topic-settings.ts'
 import { parseSettingValue, printSettingValue } from '../../config/value.ts'
 
-/** The text to store, or why the value is refused. */
+/** The canonical string to store, or a rejection. */
 export type CheckedConfig = { readonly ok: true; readonly value: string } | Refusal
 
-// Settings with one value for all brokers: the controller decides by them, whichever node it is on.
+// Settings that must be the same on all brokers, because the controller uses them on whichever node it runs.
 const clusterWideKeys: readonly string[] = [
   'min.insync.replicas',
   'unclean.leader.election.enable',
@@ -38,7 +41,7 @@ const dynamicKeys = Object.keys(settings)
 
 const owners = { client: 'a client', user: 'a user', ip: 'an address' }
 
-/** The setting behind a key of a resource, or why that key cannot be set. */
+/** Returns the setting that a resource's key refers to, or a rejection if the key cannot be set. */
 export function settingOf(
   resource: ConfigResource,
   key: string,
@@ -84,7 +87,7 @@ function settingIn(
   return setting === undefined ? refuseUnknown(of, key, Object.keys(table)) : { ok: true, setting }
 }
 
-/** Checks a value of a resource's key. */
+/** Validates a value for one key of a resource. */
 export function checkConfig(resource: ConfigResource, key: string, text: string): CheckedConfig {
   const found = settingOf(resource, key)
   if (!found.ok) return found
@@ -96,7 +99,7 @@ export function checkConfig(resource: ConfigResource, key: string, text: string)
   )
 }
 
-/** Refuses configs of a topic that are right by themselves but not together, as Kafka does. */
+/** Rejects a minimum compaction lag above the maximum, as Kafka does. */
 export function refuseTogether(
   configs: Readonly<Record<string, string | undefined>>,
 ): Refusal | undefined {
@@ -108,7 +111,7 @@ export function refuseTogether(
   )
 }
 
-/** Refuses configs with which `__scheduled` would lose records that wait: retention must never reach it. */
+/** Rejects configs that would expose `__scheduled` to retention, which would delete records before they are due. */
 export function refuseLosing(
   topic: string,
   configs: Readonly<Record<string, string | undefined>>,
@@ -128,7 +131,7 @@ function refuseUnknown(of: string, key: string, known: readonly string[]): Refus
   return refuse('INVALID_CONFIG', message)
 }
 
-/** The topic's key for a node's key, or the other way round: `message.max.bytes` is `max.message.bytes`. */
+/** Maps a broker config to its topic-level synonym or back, such as `message.max.bytes` and `max.message.bytes`. */
 function namesake(key: string, known: readonly string[]): string | undefined {
   const ofNode = isTopicSettingKey(key) ? topicSettings[key] : undefined
   const found = topicSettingKeys.find((each) => topicSettings[each] === key) ?? ofNode

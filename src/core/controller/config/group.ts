@@ -1,17 +1,17 @@
-/** Checks the configs of a share group beyond the type of each value. */
+/** Validates share group configs beyond the type of each value. */
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { startRuleOf, whyNoDeadLetters } from '../../config/group-settings.ts'
 import { refuseExtension } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 
-/** Refuses a name that no group can have, and any group while older nodes may run. */
+/** Rejects an empty group ID, and any group config while `metadata.version` allows older nodes. */
 export function refuseGroup(image: MetadataImage, name: string): Refusal | undefined {
   if (name === '') return refuse('INVALID_REQUEST', 'The group ID must not be empty.')
   return refuseExtension(image, 'A group config')
 }
 
-/** Refuses the first of these changes that the group could not follow. */
+/** Rejects the first change that the group could not apply. */
 export function refuseGroupChanges(
   image: MetadataImage,
   changes: readonly ConfigRecord[],

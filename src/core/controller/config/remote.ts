@@ -1,6 +1,7 @@
 /**
- * Decides on the settings that send a topic's records to the object store, as Kafka does (KIP-405, KIP-950). A cluster without a store takes
- * them as it takes Kafka's other settings, since tools copy topics with all that they have.
+ * Validates tiered storage configs as Kafka does (KIP-405, KIP-950), and records which topics may have left objects
+ * behind. A cluster without an object store accepts and ignores these configs, because tools copy topics with all their
+ * configs.
  */
 import { type TopicId } from '../../../base/id.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
@@ -21,7 +22,7 @@ type Configs = Readonly<Record<string, string | undefined>>
 const enable = 'remote.storage.enable'
 const deleteOnDisable = 'remote.log.delete.on.disable'
 
-/** Refuses a change of a topic's own configs from `before` to `after`. A new topic has no `before`. */
+/** Validates a change of a topic's config overrides from `before` to `after`. A new topic has no `before`. */
 export function refuseRemote(
   view: ClusterView,
   { before, after }: { readonly before?: Configs; readonly after: Configs },
@@ -36,7 +37,7 @@ export function refuseRemote(
   return tooEarly ?? refuseStorage(view, { before: before ?? {}, after })
 }
 
-/** The controller's own file may lack the URL that the brokers have. */
+/** The controller's configuration file may lack the URL that the brokers have. */
 function hasObjectStore({ image, viewer }: Pick<ClusterView, 'image' | 'viewer'>): boolean {
   return viewer.settings['remote.log.storage.url'] !== '' || isStoreRequired(image)
 }
@@ -55,7 +56,7 @@ function refuseStorage(
       `Turning off ${enable} deletes the records that exist only in the object store. To delete them, also set ${deleteOnDisable}=true. To keep them and stop uploads, set remote.log.copy.disable=true instead.`,
     )
   }
-  // A topic that was given such settings while they meant nothing can still be changed in other ways.
+  // Only changed keys are checked, so a topic that got invalid values while they were ignored can still be altered.
   const isNew = (...keys: readonly string[]): boolean =>
     !wasOn || keys.some((key) => before[key] !== after[key])
   const policy = after['cleanup.policy'] ?? dynamicSetting(image, viewer, 'log.cleanup.policy')
@@ -92,7 +93,9 @@ export function refuseRemoteDefault(
   )
 }
 
-/** Refuses a default of the cluster or of a broker that would compact a topic in the object store: its old records could not be read then. */
+/**
+ * Rejects a cluster or broker default that would compact a tiered topic, which would make its remote data unreadable.
+ */
 function refuseCompactingDefault(
   { image, viewer }: ClusterView,
   records: readonly ConfigRecord[],
@@ -127,8 +130,9 @@ export function deletedTopicRecords(
 }
 
 /**
- * The record by which the cluster remembers that a topic has turned the store off, or forgets that when it is turned on again. The topic's own
- * settings cannot say it: `remote.log.delete.on.disable` may be unset before the objects are gone. Turning it on again starts a new generation.
+ * Returns the cluster config records that mark a topic as having turned tiered storage off, or that clear the mark when
+ * it is turned on again. The topic's own configs cannot hold this, because `remote.log.delete.on.disable` may be unset
+ * before the objects are deleted. Turning it on again starts a new generation.
  */
 export function leftStoreRecords(
   { image, viewer }: ClusterView,
@@ -150,7 +154,7 @@ export function leftStoreRecords(
   return isUsed ? [{ ...record, value: name }] : []
 }
 
-/** Whether a topic asks for the object store, or is being restored from one. */
+/** Whether any topic has tiered storage enabled or is being restored from an object store. */
 export function usesObjectStore(image: MetadataImage): boolean {
   return [...image.topics.values()].some(({ name }) => {
     const own = image.configs.get(topicResource(name)) ?? {}

@@ -1,13 +1,13 @@
 /**
- * The first election of a partition after `sluice quorum recover`. The recovered metadata may be older than the logs, so
- * the ELR alone does not decide: the surviving replica with the most complete log leads. Every other replica is
- * truncated to that log, so the election waits for replicas that may have more.
+ * The first election of a partition after `sluice quorum recover`. The recovered metadata may be older than the logs,
+ * so the ELR alone does not decide: the surviving replica with the most complete log leads. Every other replica is
+ * truncated to that log, so the election waits for replicas that may have more records.
  */
 import { type NodeId } from '../../../base/id.ts'
 import { type Ballot } from './ballot.ts'
 import { candidatesOf } from './unclean.ts'
 
-/** How long an out-of-sync replica waits for brokers that were declared lost, in case one of them starts after all. */
+/** How long an out-of-sync replica waits for brokers that were declared lost, in case one of them restarts. */
 const recoveryGraceMs = 15_000
 
 /**

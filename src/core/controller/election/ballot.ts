@@ -1,4 +1,4 @@
-/** The facts from which each of the ways to elect a leader decides. */
+/** Collects the inputs that every leader election strategy reads for one partition. */
 import { type NodeId } from '../../../base/id.ts'
 import { topicConfig } from '../../config/effective-config.ts'
 import { type PartitionRegistration, type UncleanReplica } from '../../metadata/image/image.ts'
@@ -7,34 +7,39 @@ import { type ClusterView } from '../decision.ts'
 import { isEligible, type PartitionPlace } from '../replication/eligibility.ts'
 import { type LogEnd } from './log-reports.ts'
 
-/** The state of one partition that is to get a leader. */
+/** The state of a partition that needs a leader election. */
 export interface Ballot {
   readonly replicas: readonly NodeId[]
-  /** The present leader; absent when it may not stay or there is none. */
+  /** The current leader. Absent if there is none or it must step down. */
   readonly leader?: NodeId | undefined
-  /** The members of the ISR and of the ELR that stay after the change under way. */
+  /** The ISR and ELR members that remain after the change being planned. */
   readonly isr: readonly NodeId[]
   readonly elr: readonly NodeId[]
   readonly lastKnownElr: readonly NodeId[]
   readonly wantsPreferred: boolean
   readonly allowsUnclean: () => boolean
-  /** An administrator wants a leader now, whatever replicas that are offline or have not reported may hold. */
+  /** An administrator wants a leader now, even if offline or unreported replicas may have more records. */
   readonly isForced: boolean
   /** The partition has had no leader since `sluice quorum recover`. */
   readonly isRecovering: boolean
   readonly isEligible: (replica: NodeId) => boolean
-  /** The broker's report on this log when it registered as unclean; undefined when it did not. */
+  /** The broker's report on this log, if it registered the log as unclean. */
   readonly uncleanLogOf: (replica: NodeId) => UncleanReplica | undefined
-  /** Where the log of a live replica ends in this leader epoch; see `LogReports`. */
+  /** The log end of a live replica, as reported in this leader epoch. See `LogReports`. */
   readonly reportOf: (replica: NodeId) => LogEnd | 'offline' | 'pending' | 'unsupported'
-  /** Whether a reassignment adds the replica, and it is not known to have every committed record. */
+  /** Whether a reassignment is adding the replica and it is not known to have every committed record. */
   readonly isBeingAdded: (replica: NodeId) => boolean
-  /** Whether the replica's broker has no directory at all, as `recoveredImage` leaves a lost one. An offline directory may return. */
+  /**
+   * Whether the replica's broker has no directories, which is how `recoveredImage` marks a lost broker. A directory
+   * that is merely offline may return.
+   */
   readonly isDeclaredLost: (replica: NodeId) => boolean
   readonly isActiveFor: (replica: NodeId, ms: number) => boolean
 }
 
-/** The ballot of a partition as it is. A change that is under way replaces ISR and ELR in it. */
+/**
+ * Builds the context from the partition's current state. `planChange` overrides the ISR and ELR with the planned ones.
+ */
 export function ballotOf(
   view: ClusterView,
   {
@@ -51,7 +56,7 @@ export function ballotOf(
   const { image, viewer, logReports } = view
   const { replicas, leader, isr, elr, lastKnownElr } = partition
   const isLive = (id: NodeId): boolean => id !== intent.leaving && isEligible(image, partition, id)
-  // After a recovery the brokers start one by one, and the setting would hand the partition to the first of them.
+  // After a recovery the brokers start one by one, and the setting alone would elect whichever starts first.
   const isAllowedBySetting = (): boolean =>
     topicConfig(image, viewer, place.topic.name)['unclean.leader.election.enable'] &&
     (!isRecovering(partition) || replicas.every(isLive))
@@ -82,7 +87,10 @@ export function ballotOf(
   }
 }
 
-/** The unclean logs of a registration by partition. After a power loss there are as many as the broker has replicas. */
+/**
+ * Indexes a registration's unclean logs by partition. After a power loss, the list has an entry for every replica of
+ * the broker.
+ */
 const uncleanByPlace = new WeakMap<readonly UncleanReplica[], ReadonlyMap<string, UncleanReplica>>()
 
 function uncleanLogOf(

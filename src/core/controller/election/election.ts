@@ -1,12 +1,12 @@
 /**
- * Elects the next leader of a partition. There are four ways, each in a file of its own, tried in this order:
+ * Elects the next leader of a partition by trying four strategies in order:
  *
- *     clean      a member of the ISR (or, when asked for, the preferred replica if it is in it)
- *     eligible   a member of the ELR: has everything below the high watermark (KIP-966)
- *     at risk    all of the last ISR and ELR are back, none of them corrupt: the longest
- *     unclean    the live replica with the most complete log, where that is allowed: may lose records
+ *     clean      an ISR member (the preferred replica, if that is requested and it is in the ISR)
+ *     eligible   an ELR member, which has every record below the high watermark (KIP-966)
+ *     at risk    the longest log, once all last known ELR members are back and none is corrupt
+ *     unclean    the live replica with the most complete log, if allowed; may lose records
  *
- * After `sluice quorum recover`, `after-recovery.ts` takes the place of the first three.
+ * After `sluice quorum recover`, `after-recovery.ts` replaces the first three.
  */
 import { type NodeId } from '../../../base/id.ts'
 import { electAfterRecovery } from './after-recovery.ts'
@@ -16,13 +16,13 @@ import { electEligible } from './eligible.ts'
 import { electPreferred } from './preferred.ts'
 import { electAtRisk, electUnclean } from './unclean.ts'
 
-/** The winner, and whether committed records may be lost by it. */
+/** The new leader, and whether electing it may lose committed records. */
 export interface Elected {
   readonly leader: NodeId
   readonly isUnclean: boolean
 }
 
-/** The next leader, or undefined while no replica may lead. */
+/** Returns undefined if no replica may lead yet. */
 export function elect(ballot: Ballot): Elected | undefined {
   if (ballot.isRecovering) return electAfterRecovery(ballot) ?? asUnclean(electUnclean(ballot))
   const safe = electPreferred(ballot) ?? electClean(ballot) ?? electEligible(ballot)

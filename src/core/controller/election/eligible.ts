@@ -1,11 +1,11 @@
 /**
- * Elects among the eligible leader replicas (KIP-966). They left the ISR while it was below min ISR and the
- * high watermark stood still, so they have all records below it.
+ * Elects a leader from the eligible leader replicas (KIP-966). They left the ISR while it was below min ISR and the
+ * high watermark could not advance, so they have every record below the high watermark.
  */
 import { type NodeId } from '../../../base/id.ts'
 import { type Ballot } from './ballot.ts'
 
-/** The first replica that is in the ELR and alive. */
+/** Picks the first live replica in the ELR. */
 export function electEligible(ballot: Ballot): NodeId | undefined {
   const { elr, replicas, isEligible } = ballot
   return replicas.find((replica) => elr.includes(replica) && isEligible(replica))

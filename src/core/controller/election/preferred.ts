@@ -1,8 +1,8 @@
-/** Elects the preferred replica, the first of the list, when leadership is to return to it. */
+/** Elects the preferred replica, which is the first in the assignment. */
 import { type NodeId } from '../../../base/id.ts'
 import { type Ballot } from './ballot.ts'
 
-/** The preferred replica, if that is asked for and it is in the ISR. */
+/** Returns the preferred replica if a preferred election was requested and the replica is in the ISR. */
 export function electPreferred(ballot: Ballot): NodeId | undefined {
   const [preferred] = ballot.replicas
   if (!ballot.wantsPreferred || preferred === undefined) return undefined

@@ -1,6 +1,6 @@
 /**
- * Gives leaderships back to preferred replicas: when an administrator asks for it (`elect-leaders`), or by
- * itself some time after a broker came back. Only a member of the ISR gets one.
+ * Handles ElectLeaders requests (preferred and unclean), and the automatic leader rebalance that runs some time after a
+ * broker returns. A preferred replica is elected only if it is in the ISR.
  */
 import { present } from '../../../base/assert.ts'
 import { partitionIndex, type NodeId } from '../../../base/id.ts'
@@ -18,12 +18,12 @@ import { candidatesOf, obstacleOf } from './unclean.ts'
 
 type Election = ElectLeadersResponse['partitions'][number]
 
-/** Most leaderships that one automatic step moves, so that a batch stays small. */
+/** Limits the leader changes of one automatic step, to keep its batch small. */
 const movedCountMax = 1000
 
 /**
- * Elects leaders of the named partitions; without a list, of all that lack the leader that is asked for: the preferred
- * replica or, for an unclean election, any leader at all.
+ * Elects leaders for the listed partitions. Without a list, covers every partition that needs the election: those not
+ * led by their preferred replica or, for an unclean election, those without a leader.
  */
 export function decideElectLeaders(
   view: ClusterView,
@@ -67,7 +67,7 @@ export function decideElectLeaders(
   return decided(draft.records(), { partitions })
 }
 
-/** Why an unclean election of a partition cannot take place now; undefined when it can. */
+/** Explains why an unclean election cannot run now, or returns undefined if it can. */
 function describeObstacle(
   view: ClusterView,
   place: PartitionPlace,
@@ -90,7 +90,7 @@ function failed(
   return { topic: asked.topic, partition: asked.partition, error: { code, message } }
 }
 
-/** One automatic step. `movedCount` is 0 once no leadership can be given back. */
+/** Runs one step of the automatic rebalance. `movedCount` is 0 once no leadership can be moved. */
 export function decideRebalance(
   view: ClusterView,
   facts: Pick<SoftFacts, 'isSettled'>,

@@ -1,16 +1,16 @@
 /**
- * Elects leaders that may lack committed records; each such election is counted in the partition.
- * `electAtRisk` is always allowed, because waiting longer would not bring a record back; `electUnclean` only
- * where the topic or an administrator allows it.
+ * Elects leaders that may lack committed records. Each such election is counted in the partition. `electAtRisk` is
+ * always allowed, because waiting longer would not recover any record. `electUnclean` requires the topic config or an
+ * administrator's request.
  */
 import { type NodeId } from '../../../base/id.ts'
 import { type Ballot } from './ballot.ts'
 import { compareLogs, isLostLog, type LogEnd } from './log-reports.ts'
 
 /**
- * When ISR and ELR are empty: waits until all of their last members are back. If each is unclean only because
- * unsynced records may be gone or ranges cannot be read, the one with the greatest (last epoch, end) leads.
- * Reads of a damaged range fail; all other records are served.
+ * Applies when the ISR and ELR are empty, and waits until every last known ELR member is back. If each of those logs is
+ * unclean only because it may have lost unsynced records or has unreadable ranges, the one with the greatest (last
+ * epoch, end offset) leads. Reads of a corrupt range fail; all other records are served.
  */
 export function electAtRisk(ballot: Ballot): NodeId | undefined {
   if (ballot.isr.length > 0 || ballot.elr.length > 0) return undefined
@@ -25,24 +25,24 @@ export function electAtRisk(ballot: Ballot): NodeId | undefined {
   return areAllBack ? longest(logs)?.replica : undefined
 }
 
-/** The live replica with the most complete log, unless `obstacleOf` finds a reason to wait. */
+/** Picks the live replica with the most complete log, unless `obstacleOf` finds a reason to wait. */
 export function electUnclean(ballot: Ballot): NodeId | undefined {
   if (!ballot.allowsUnclean()) return undefined
   const candidates = candidatesOf(ballot)
   return ballot.isForced || obstacleOf(candidates) === undefined ? candidates.best : undefined
 }
 
-/** The replicas of a partition, as an election by log length sees them. */
+/** A partition's replicas, classified for an election by log length. */
 export interface Candidates {
   /** Replicas that could lead now. */
   readonly live: readonly NodeId[]
-  /** The others: their brokers are down, or their logs are offline. */
+  /** Replicas whose broker is down or whose log is offline. */
   readonly offline: readonly NodeId[]
   /** Live replicas that have not reported their logs in this leader epoch. */
   readonly pending: readonly NodeId[]
-  /** The live replica with the most complete log, as far as the logs are known. */
+  /** The live replica with the most complete log, based on the reports so far. */
   readonly best: NodeId | undefined
-  /** `best` has lost its log or is the target of a reassignment, and has copied nothing since. */
+  /** `best` has lost its log or is a reassignment target, and has not replicated anything yet. */
   readonly isBestWiped: boolean
 }
 

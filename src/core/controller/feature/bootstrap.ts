@@ -1,4 +1,4 @@
-/** The first records of a cluster, written by its first active controller. Source: KIP-584, KIP-966. */
+/** Decides the bootstrap records of a cluster, which its first active controller writes (KIP-584, KIP-966). */
 import { clusterResource } from '../../config/effective-config.ts'
 import { metadataVersionFeature, metadataVersionMax } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
@@ -6,8 +6,9 @@ import { type ClusterView, type Decision } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 
 /**
- * The level of the metadata, and the one setting of this node's file that must be the same on all nodes (see
- * `core/config/effective-config.ts`), then `first`: what the operator has the cluster begin with. No records when the log has them already.
+ * Writes `metadata.version`, then `min.insync.replicas` (the one setting from this node's file that must be the same on
+ * all nodes; see `core/config/effective-config.ts`), then the operator's `initialRecords`. Produces no records if the
+ * cluster is already bootstrapped.
  */
 export function decideBootstrap(
   view: ClusterView,

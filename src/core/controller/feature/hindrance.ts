@@ -1,7 +1,7 @@
 /**
- * Finds the nodes that keep a feature from a level. A node that reads a record of a level that it does not know ends,
- * so brokers that are down count too: they come back. Controllers read the same log, and say with their fetches up to
- * which `metadata.version` they can.
+ * Finds the nodes that do not support a requested feature level. A node exits when it reads a record of a level that it
+ * does not know, so brokers that are down count too: they may restart. Controllers read the same log, and report their
+ * highest supported `metadata.version` in their fetch requests.
  */
 import { type NodeId } from '../../../base/id.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
@@ -20,24 +20,24 @@ interface WantedLevel {
   readonly level: number
 }
 
-/** A node in the way: why, and the command that takes it out of the cluster if it is more than a follower. */
+/** A node that blocks the change, with the reason and, unless it is an observer, the command that removes it. */
 interface Hindrance {
   readonly id: NodeId
   readonly why: string
   readonly command?: string
 }
 
-/** A controller that has not fetched since this one leads may do so within this time. */
+/** How long a controller may take to send its first fetch to a new leader. */
 const firstFetchMsMax = 5000
 
-/** The refusal that names every node which does not support the level; undefined when all do. */
+/** Returns a rejection that names every node that does not support the level, or undefined if all do. */
 export function findHindrance(
   { image, viewer }: ClusterView,
   wish: WantedLevel,
   facts: Pick<SoftFacts, 'controllers'>,
 ): Refusal | undefined {
   const brokers = brokersInTheWay(image, wish)
-  // Other features concern brokers alone.
+  // Only `metadata.version` affects controllers.
   const others =
     wish.name === metadataVersionFeature
       ? facts.controllers().filter(({ nodeId }) => nodeId !== viewer.nodeId)
@@ -67,7 +67,7 @@ function brokersInTheWay(image: MetadataImage, { name, level }: WantedLevel): re
     const { id, isFenced } = broker
     const limit = level > max ? `level ${max} at most` : `level ${min} at least`
     const why = `broker ${id}${isFenced ? ', which is down,' : ''} supports ${limit}`
-    // Before `movesLevel` no broker can leave, and its decommission would only ask for this upgrade.
+    // Below `reassignmentLevel` a broker cannot be decommissioned: the command would only ask for this upgrade.
     return [{ id, why, ...(knowsMoves(image) && { command: `sluice broker decommission ${id}` }) }]
   })
 }
@@ -83,12 +83,12 @@ function controllerInTheWay(
   const told = controller.metadataVersionMax ?? (broker && levelsOfBroker(broker, name).max)
   if (told === undefined && isSilent(controller))
     return [{ ...way, why: `controller ${id} is not responding` }]
-  // A build that does not tell can read at least the log as it is.
+  // A build that does not report a version can read at least the current level.
   const max = told ?? image.features.get(name) ?? firstLevel.min
   return level <= max ? [] : [{ ...way, why: `controller ${id} supports level ${max} at most` }]
 }
 
-/** Whether it has not fetched since this controller leads: its log then counts as empty. */
+/** Whether the controller has not fetched from this leader yet, in which case its log end offset is reported as 0. */
 function isSilent({ logEndOffset }: FollowingController): boolean {
   return logEndOffset === 0
 }

@@ -1,4 +1,4 @@
-/** Changes the levels of features, all or none, to levels that every node supports. Source: KIP-584. */
+/** Handles UpdateFeatures (KIP-584). All updates are applied or none, and only to levels that every node supports. */
 import { type Offset } from '../../../base/id.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { type UpdateFeaturesRequest, type UpdateFeaturesResponse } from '../../api/features.ts'
@@ -49,8 +49,8 @@ export function decideUpdateFeatures(
 }
 
 /**
- * Why `metadata.version` cannot be lowered once the metadata log was cut; undefined when nothing speaks against it.
- * The log is no part of the image, so whoever has it asks.
+ * Rejects lowering `metadata.version` below the level of snapshots once the log's prefix has been deleted. The log
+ * start offset is not part of the image, so the engine calls this separately.
  */
 export function refusalOfCutLog(
   { updates }: UpdateFeaturesRequest,

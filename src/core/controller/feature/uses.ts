@@ -1,4 +1,4 @@
-/** Finds the things in a cluster that nodes of a lower `metadata.version` do not know. While it has any, the level is not lowered. */
+/** Finds features in use that nodes of a lower `metadata.version` do not support. Any such use blocks a downgrade. */
 import { scheduledTopic, shareStateTopic } from '../../api/internal-topics.ts'
 import { isLaterQuota } from '../../config/client-quotas.ts'
 import { groupResourcePrefix } from '../../config/group-settings.ts'
@@ -10,10 +10,10 @@ import { partitionsWhere } from '../replication/partitions.ts'
 import { usesSchemas } from '../topics/schema-rules.ts'
 
 interface Use {
-  /** The lowest level that knows it. */
+  /** The lowest level that supports the feature. */
   readonly level: number
   readonly isIn: (image: MetadataImage) => boolean
-  /** Says what the cluster has, and how to get rid of it. */
+  /** Says what is in use, and how to stop using it. */
   readonly message: string
 }
 
@@ -78,7 +78,7 @@ const uses: readonly Use[] = [
   },
 ]
 
-/** Why the cluster cannot go down to `level`; undefined when it has nothing that came later. */
+/** Explains why the cluster cannot downgrade to `level`, or returns undefined if it uses nothing newer. */
 export function findUseAbove(image: MetadataImage, level: number): string | undefined {
   return uses.find((use) => use.level > level && use.isIn(image))?.message
 }

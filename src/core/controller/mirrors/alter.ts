@@ -1,8 +1,8 @@
 /**
- * Promotes, restarts and stops mirrors, and keeps what the leaders of copies note. A promotion goes in steps, each of which
- * survives whoever dies:
+ * Promotes, restarts and stops mirrors, and stores the mirroring state that partition leaders report. A promotion runs
+ * in steps, and each step survives the crash of any node:
  *
- *   copying ─▶ promoting ─▶ each leader notes its cut, ends the copy in its log, notes that it is sealed ─▶ promoted
+ *     copying ─▶ promoting ─▶ each leader reports its cutover offset, seals its log, reports that ─▶ promoted
  */
 import { present } from '../../../base/assert.ts'
 import { partitionIndex } from '../../../base/id.ts'
@@ -53,7 +53,7 @@ export function decideAlterMirror(
   return decided(records, { topics: chosen.map((topic) => nameOf(image, topic)).toSorted() })
 }
 
-/** Takes each note by itself; one that is out of date is left out. */
+/** Stores each reported state independently, and ignores stale ones. */
 export function decideNoteCopies(
   view: ClusterView,
   { partitions, promoted, survey }: NoteCopiesRequest,
@@ -99,7 +99,7 @@ export function decideNoteCopies(
   return decided(draft.records(), { storedCount: fresh.length + done.length })
 }
 
-/** Whether a topic that is being promoted lacks only the last step. */
+/** Whether a topic is being promoted and all of its partitions are sealed, so that only the last step remains. */
 export function isSealed(image: MetadataImage, { topicId, phase }: MirroredTopicRecord): boolean {
   const { partitions = [] } = image.topics.get(topicId) ?? {}
   const isDone = (_: unknown, index: number): boolean =>
@@ -107,7 +107,7 @@ export function isSealed(image: MetadataImage, { topicId, phase }: MirroredTopic
   return phase === 'promoting' && partitions.every(isDone)
 }
 
-/** The topics that a request names, and those that it means. */
+/** The topic names in a request, and the mirror topics that they select. No names selects all. */
 interface Choice {
   readonly names: readonly string[]
   readonly chosen: readonly MirroredTopicRecord[]
@@ -140,7 +140,7 @@ function planRestart(image: MetadataImage, mirror: MirrorRecord, { names, chosen
       `${nameOf(image, own)} is ${own.phase} and is no longer a mirror topic.`,
     )
   if (mirror.phase !== 'running') return refuseStopped(mirror, 'start it again first')
-  // The takeover would go with the topic, and the registry would be off without a word.
+  // The takeover mark would be deleted with the topic, which would silently turn the schema registry off.
   const what = 'be mirrored again until you run: sluice schema takeover --undo'
   const [ofSchemas] = names.flatMap((name) => refuseSchemasTopic(image, name, what) ?? [])
   if (ofSchemas !== undefined) return ofSchemas

@@ -1,6 +1,7 @@
 /**
- * Applies the survey that a broker took after a promotion's topics were sealed, and compares the result with the source. This is
- * part of the decision that marks the topics as promoted, so no other change can come between the comparison and the promotion.
+ * Applies the source scan that a broker ran after a promotion's topics were sealed, and compares the result with the
+ * source. This is part of the decision that marks the topics as promoted, so no other change can come between the
+ * comparison and the promotion.
  */
 import { assert, present } from '../../../base/assert.ts'
 import { type TopicId } from '../../../base/id.ts'
@@ -38,7 +39,7 @@ export function applyFinalSurvey(
   const aclProblems = syncAccess(draft, mirror, survey)
   for (const { topic, report } of sealed) {
     if (report === undefined || topic.sourceId !== survey.sourceId) continue
-    assert(topic.phase === 'promoting', 'only a topic that is being promoted gets a final survey')
+    assert(topic.phase === 'promoting', 'only a topic that is being promoted gets a final scan')
     const { name } = present(draft.view().image.topics.get(topic.topicId), `topic ${topic.topicId}`)
     const surveyed = survey.topics.find((one) => one.name === name && isSameTopic(topic, one))
     const configProblems = surveyed === undefined ? [] : syncConfigs(draft, topic, surveyed)

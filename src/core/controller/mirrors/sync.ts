@@ -1,4 +1,4 @@
-/** Starts a mirror, and makes its topics, their partitions and settings, and its access entries as the source has them. */
+/** Starts a mirror, and keeps its topics, partition counts, configs and ACLs in sync with the source cluster. */
 import { present } from '../../../base/assert.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import {
@@ -22,7 +22,7 @@ import { decideCreateTopics } from '../topics/create.ts'
 import { refuseRequestSize } from '../topics/limits.ts'
 import { refuseSchemasTopic } from '../topics/schema-rules.ts'
 
-/** Each topic by itself. A start is refused as a whole when one of its topics would meet another of the same name. */
+/** Syncs each topic independently. Starting a mirror fails as a whole if one of its topic names is already in use. */
 export function decideSyncMirror(
   view: ClusterView,
   request: SyncMirrorRequest,
@@ -46,7 +46,7 @@ export function decideSyncMirror(
       problems.push(...update(draft, mirrored, topic))
       continue
     }
-    // One decision holds only so many partitions: the next one makes the rest.
+    // One decision can create a limited number of partitions. The next sync creates the remaining topics.
     if (addedCount > 0 && refuseRequestSize(addedCount + topic.partitionCount)) continue
     addedCount += topic.partitionCount
     const [problem] = create(draft, topic, { ...facts, sourceId: mirror.sourceId })
@@ -60,7 +60,7 @@ export function decideSyncMirror(
   })
 }
 
-/** Applies the source's ACLs and user names. Returns a sentence for each ACL that is not copied. */
+/** Applies the source's ACLs and user names. Returns a message for each ACL that is not copied. */
 export function syncAccess(
   draft: Draft,
   mirror: MirrorRecord,
@@ -94,7 +94,6 @@ export function noteMissingTopics(
   draft.add(missingTopicRecords(image, sourceId, [...skipped.filter(isMissing), ...uncreated]))
 }
 
-/** The copy that has a name. */
 export function mirroredNamed(image: MetadataImage, name: string): MirroredTopicRecord | undefined {
   const id = image.topicIds.get(name)
   return id === undefined ? undefined : image.mirrors.topics.get(id)
@@ -165,14 +164,17 @@ function create(
   return []
 }
 
-/** A topic with another id is not the one that was copied: its partitions' leaders say so. */
+/**
+ * Syncs an existing mirror topic. A source topic with a new ID is skipped: the partition leaders report that it was
+ * recreated.
+ */
 function update(
   draft: Draft,
   mirrored: MirroredTopicRecord,
   surveyed: SurveyedTopic,
 ): readonly string[] {
   const { name, partitionCount } = surveyed
-  // A promotion applies its own, later survey: a delayed request must not overwrite that.
+  // A promotion applies its own, later scan, which a delayed request must not overwrite.
   if (mirrored.phase !== 'copying' || !isSameTopic(mirrored, surveyed)) return []
   const topic = present(draft.view().image.topics.get(mirrored.topicId), `topic ${name}`)
   if (partitionCount > topic.partitions.length) {
@@ -192,7 +194,7 @@ export function isSameTopic(
   return (mirrored.sourceTopicId ?? sourceTopicId) === sourceTopicId
 }
 
-/** Applies the settings that have changed at the source since the last survey. Returns a sentence if they are rejected. */
+/** Applies the configs that have changed at the source since the last scan. Returns a message if they are rejected. */
 export function syncConfigs(
   draft: Draft,
   mirrored: MirroredTopicRecord,
@@ -218,9 +220,10 @@ export function syncConfigs(
 }
 
 /**
- * Entries about topics follow the source's for the copies that it still has. Programs depend on those of a promoted topic, while the
- * source withdraws them to shut writers out. The same holds for the groups and transactional ids of these programs, which are known
- * by their users. An entry that was here before the mirror is never removed by it.
+ * Syncs topic ACLs for the mirror topics that still exist at the source. ACLs of a promoted topic are kept:
+ * applications here depend on them, while the source revokes them to fence its producers. The same applies to the group
+ * and transactional ID ACLs of those applications, which are recognized by their principals. The mirror never removes
+ * an ACL that it did not add.
  */
 function syncRights(
   draft: Draft,
@@ -263,8 +266,8 @@ function syncRights(
 }
 
 /**
- * Returns a test for entries about groups and transactional ids: true when the entry applies to a user who has a right on a promoted
- * topic, and whose programs may therefore run here.
+ * Returns a predicate for group and transactional ID ACLs. It is true if the ACL applies to a user who has a permission
+ * on a promoted topic, and whose applications may therefore run in this cluster.
  */
 function movedIn(image: MetadataImage, { promotedNames }: MirrorRecord): (acl: Acl) => boolean {
   const users = new Set<string>()

@@ -1,18 +1,18 @@
-/** Ends a partition's move to other brokers as soon as its new replicas are in sync. */
+/** Completes a partition reassignment as soon as the new replicas are in sync. */
 import { type NodeId } from '../../../base/id.ts'
 import { type PartitionRegistration } from '../../metadata/image/image.ts'
 import { isMoving, settledReplicas, targetReplicas } from '../../metadata/image/move.ts'
 
-/** The fields of a partition that say where its replicas are. */
+/** The fields of a partition that describe its replica assignment. */
 export type Assignment = Pick<
   PartitionRegistration,
   'replicas' | 'directories' | 'addingReplicas' | 'removingReplicas'
 >
 
 /**
- * The assignment after the move, or undefined while it goes on. It ends when every replica that is to stay is
- * in sync. A partition that gives up none of its earlier replicas waits only for the new ones, and for
- * as many in sync as writes need: so a cancelled move ends although an earlier replica is down.
+ * Returns the final assignment, or undefined while the reassignment must continue. It completes when every target
+ * replica is in sync. If none of the original replicas is being removed, it waits only for the new replicas and for min
+ * ISR, so that a cancellation completes even if an original replica is down.
  */
 export function completedMove(
   partition: Assignment,

@@ -1,7 +1,7 @@
 /**
- * Moves partitions to other brokers (KIP-455). A wish names the replicas that a partition is to have. Its replicas
- * are the old and the new ones from then on, and `completion.ts` takes the old ones out once the new ones are in sync. The
- * state is in the image, so a move survives every controller.
+ * Handles AlterPartitionReassignments and ListPartitionReassignments (KIP-455). During a reassignment the partition has
+ * both its old and its new replicas, and `completion.ts` removes the old ones once the new ones are in sync. The state
+ * is in the image, so a reassignment survives controller failover.
  */
 import { present } from '../../../base/assert.ts'
 import { partitionIndex, type NodeId } from '../../../base/id.ts'
@@ -29,10 +29,10 @@ import { type Assignment } from './completion.ts'
 type AskedMove = AlterReassignmentsRequest['partitions'][number]
 type AlteredMove = AlterReassignmentsResponse['partitions'][number]
 
-/** Most partitions of one request: they become one batch of the metadata log. */
+/** Limits the partitions of one request, because they become one batch of the metadata log. */
 const requestPartitionCountMax = 10_000
 
-/** Decides on each partition by itself. A new wish takes the place of the one that is under way. */
+/** Decides on each partition independently. A new target replaces a reassignment in progress. */
 export function decideAlterReassignments(
   view: ClusterView,
   { partitions: wishes, keepsReplicaCount = false }: AlterReassignmentsRequest,
@@ -58,7 +58,7 @@ export function decideAlterReassignments(
   return decided(records, { partitions })
 }
 
-/** Lists the moves under way. */
+/** Lists the reassignments in progress. */
 export function decideListReassignments(
   { image }: ClusterView,
   { partitions: asked }: ListReassignmentsRequest,
@@ -159,8 +159,9 @@ function refuseTarget(
 }
 
 /**
- * The assignment with which a partition goes to `target`. Replicas of a former wish that nobody wants any more go at
- * once, unless they may be all that is in sync: those go with the old ones.
+ * Returns the intermediate assignment that leads to `target`. Replicas that only an earlier target wanted are dropped
+ * immediately, unless they are in the ISR, ELR or last known ELR and so may be the only complete ones. Those are
+ * removed with the original replicas.
  */
 function assignmentTo(
   target: readonly NodeId[],
@@ -186,8 +187,8 @@ function assignmentTo(
 }
 
 /**
- * Both lists in one, in which those of `target` have its order, and the others stand where they stood:
- * [1, 2, 3] and [4, 2, 3] give [1, 4, 2, 3]. So a cancelled move leaves the preferred leader that there was.
+ * Merges two replica lists, keeping the order of `target` and the positions of the other replicas: [1, 2, 3] and [4, 2,
+ * 3] give [1, 4, 2, 3]. This way a cancelled reassignment keeps the original preferred leader.
  */
 function merged(before: readonly NodeId[], target: readonly NodeId[]): readonly NodeId[] {
   const all: NodeId[] = []

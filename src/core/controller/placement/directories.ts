@@ -1,12 +1,12 @@
 /**
- * Chooses the log directory of its broker for a new replica: the online one with the fewest replicas, the
- * first of them on a tie. Replicas are counted once from an image, and those placed since count too, so that
- * one large request spreads over the directories as many small ones would. Source: KIP-858.
+ * Assigns a log directory to each new replica (KIP-858): the broker's online directory with the fewest replicas, or the
+ * first one on a tie. Replicas assigned earlier in the same decision count too, so one large request is spread as
+ * evenly as many small ones.
  */
 import { type DirectoryId, type NodeId } from '../../../base/id.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
 
-/** Places the replicas of one decision. */
+/** Use one instance per decision. */
 export class DirectoryPlacement {
   readonly #image: MetadataImage
   #counts: Map<DirectoryId, number> | undefined
@@ -15,13 +15,13 @@ export class DirectoryPlacement {
     this.#image = image
   }
 
-  /** The directory for one more replica of a broker; undefined when none of its directories is online. */
+  /** Assigns a directory to one more replica on a broker. Returns undefined if none of its directories is online. */
   take(brokerId: NodeId): DirectoryId | undefined {
     const broker = this.#image.brokers.get(brokerId)
     return broker === undefined ? undefined : this.takeAmong(broker.directoryIds)
   }
 
-  /** As `take`, among directories that the image may not know yet. */
+  /** Like `take`, but chooses among directories that may not be in the image yet. */
   takeAmong(directoryIds: BrokerRegistration['directoryIds']): DirectoryId | undefined {
     const [first, ...others] = directoryIds
     if (first === undefined || others.length === 0) return first
@@ -32,7 +32,9 @@ export class DirectoryPlacement {
     return least
   }
 
-  /** Counts replicas by directory. Brokers with one directory never need this walk over all partitions. */
+  /**
+   * Counts replicas per directory on first use. Brokers with a single directory never need this scan of all partitions.
+   */
   #counted(): Map<DirectoryId, number> {
     if (this.#counts !== undefined) return this.#counts
     const counts = new Map<DirectoryId, number>()

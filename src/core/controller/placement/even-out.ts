@@ -1,38 +1,38 @@
 /**
- * Plans moves that spread replicas and leaderships evenly over brokers, with as few copies as possible:
+ * Plans reassignments that balance replicas and leaders across brokers while moving as little data as possible:
  *
- *     1. replicas on brokers that are to have none go to the least loaded others; so does a second one on a machine
- *     2. while one broker has two replicas more than another, one of them changes sides
- *     3. preferred leaders change within their partitions, which copies nothing
+ *     1. Move replicas off brokers that are being drained, and off hosts with two replicas of one partition.
+ *     2. While one broker has at least two replicas more than another, move one.
+ *     3. Reorder replicas to balance preferred leaders, which moves no data.
  *
- * A partition keeps its number of replicas, and is never spread over fewer racks or machines than before. Called by
+ * A partition keeps its replication factor, and never ends up on fewer racks or hosts than before. Used by
  * `sluice reassign` and `sluice broker drain`.
  */
 import { present } from '../../../base/assert.ts'
 import { machineOf, type OnMachine, ranksOf } from '../../metadata/machines.ts'
 
-/** A broker that may have replicas. */
+/** A broker that may host replicas. */
 export interface EvenBroker extends OnMachine {
   readonly rack?: string
 }
 
-/** A partition by name, and its replicas, the preferred leader first. */
+/** A topic-partition and its replicas, with the preferred leader first. */
 export interface PlacedReplicas {
   readonly topic: string
   readonly partition: number
   readonly replicas: readonly number[]
 }
 
-/** Brokers and partitions. Replicas are on any brokers, also on some that are not in the list. */
+/** The cluster to balance. Replicas on brokers that are in neither list are moved away. */
 export interface EvenOut {
-  /** Brokers that may get and give replicas. */
+  /** Brokers that may gain and lose replicas. */
   readonly brokers: readonly EvenBroker[]
-  /** Brokers that keep what they have, such as one that is down for a moment. */
+  /** Brokers that keep their current replicas, such as one that is temporarily down. */
   readonly resting?: readonly EvenBroker[]
   readonly partitions: readonly PlacedReplicas[]
 }
 
-/** The partitions whose replicas change, with their new replicas; undefined when some have too few brokers to go to. */
+/** Returns the partitions whose assignment changes, or undefined if there are too few brokers for some partition. */
 export function planEvenOut(wish: EvenOut): readonly PlacedReplicas[] | undefined {
   const layout = new Layout(wish)
   if (!layout.leaveOthers()) return undefined
@@ -42,7 +42,7 @@ export function planEvenOut(wish: EvenOut): readonly PlacedReplicas[] | undefine
   return layout.changed()
 }
 
-/** As `planEvenOut`, but only partitions on brokers that are not in the lists move. */
+/** Like `planBalance`, but only moves the replicas of unlisted brokers. */
 export function planLeave(wish: EvenOut): readonly PlacedReplicas[] | undefined {
   const layout = new Layout(wish)
   return layout.leaveOthers() ? layout.changed() : undefined
@@ -54,7 +54,7 @@ interface PartitionToEven {
   replicas: readonly number[]
 }
 
-/** A partition whose leadership one broker could take from another. */
+/** A possible transfer of one partition's leadership between two of its replicas. */
 interface Take {
   readonly giver: number
   readonly taker: number
@@ -68,7 +68,6 @@ class Layout {
   readonly #machines: ReadonlyMap<number, number>
   readonly #ranks: ReadonlyMap<number, string>
   readonly #placed: readonly PartitionToEven[]
-  /** The partitions on each broker. */
   readonly #on = new Map<number, Set<PartitionToEven>>()
   readonly #leaderCounts = new Map<number, number>()
   readonly #topicCounts = new Map<string, number>()
@@ -89,7 +88,7 @@ class Layout {
     }
   }
 
-  /** Empties the brokers that are not in the lists; false when a partition has nowhere to go. */
+  /** Moves all replicas off unlisted brokers. Returns false if a replica has no broker to go to. */
   leaveOthers(): boolean {
     for (const placed of this.#placed)
       for (const from of placed.replicas) {
@@ -102,7 +101,7 @@ class Layout {
     return true
   }
 
-  /** Takes replicas off machines that have another one of their partition, as far as there are machines without one. */
+  /** Moves replicas off hosts that have another replica of the same partition, while other hosts are available. */
   leaveNeighbours(): void {
     for (const placed of this.#placed)
       for (const from of placed.replicas.toReversed()) {
@@ -132,7 +131,7 @@ class Layout {
       .map(({ before, replicas }) => ({ ...before, replicas }))
   }
 
-  /** Moves a replica from a loaded broker to one with at least two fewer; false when there is none to move. */
+  /** Moves one replica to a broker that has at least two fewer. Returns false if no such move exists. */
   #moveOne(): boolean {
     const byLoad = this.#byLoad()
     for (const { id: from } of byLoad.toReversed())
@@ -146,7 +145,10 @@ class Layout {
     return false
   }
 
-  /** A partition of the topic that is the least evenly spread over the two; rather one with replicas at the rank of `to`, and one that `from` does not lead. */
+  /**
+   * Picks a partition of the topic that is least evenly spread between the two brokers. Among those, prefers one with a
+   * replica at the rank of `to`, then one that `from` does not lead.
+   */
   #bestToMove(from: number, to: number): PartitionToEven | undefined {
     let best: { readonly placed: PartitionToEven; readonly gain: number } | undefined
     for (const placed of this.#on.get(from) ?? []) {
@@ -162,13 +164,13 @@ class Layout {
     return best?.placed
   }
 
-  /** Whether the machine of `to` has no replica of the partition, but for the one on `from`. */
+  /** Whether the host of `to` has no replica of the partition, ignoring the one on `from`. */
   #isFree({ replicas }: PartitionToEven, from: number, to: number): boolean {
     const machine = this.#machines.get(to)
     return replicas.every((id) => id === from || this.#machines.get(id) !== machine)
   }
 
-  /** `isForced`: the replica has to leave, wherever it is. */
+  /** Whether the move keeps host and rack diversity. `isForced`: the replica must leave `from`. */
   #mayMove(placed: PartitionToEven, from: number, to: number, isForced: boolean): boolean {
     if (to === from || !this.#isFree(placed, from, to)) return false
     const racksWith = (ids: readonly number[]): number =>
@@ -188,8 +190,8 @@ class Layout {
   }
 
   /**
-   * Takes one leadership from a broker that has two more than another, if need be by way of others: each on the
-   * way takes one and gives one.
+   * Moves one leadership from `from` to a broker that has at least two fewer. A breadth-first search finds a path
+   * through other brokers if necessary; each broker on the path gains one leadership and loses one.
    */
   #giveLeaderFrom(from: number): boolean {
     const takes = new Map<number, Take>()
@@ -207,7 +209,7 @@ class Layout {
     return false
   }
 
-  /** The leaderships that others could take from a broker. */
+  /** The leaderships that a broker could transfer. */
   #takesFrom(giver: number): readonly Take[] {
     return [...(this.#on.get(giver) ?? [])]
       .filter(({ replicas }) => replicas[0] === giver)
@@ -223,7 +225,7 @@ class Layout {
     way: { readonly from: number; readonly to: number },
   ): void {
     for (let at = way.to; at !== way.from;) {
-      const { placed, giver } = present(takes.get(at), 'the way of a leadership')
+      const { placed, giver } = present(takes.get(at), 'a transfer on the leadership path')
       this.#lead(placed, at)
       at = giver
     }

@@ -1,43 +1,43 @@
 /**
- * Chooses the brokers of new partitions' replicas. Each next replica goes to the least used candidate:
+ * Assigns the replicas of new partitions to brokers, like Kafka's `ReplicaPlacer`. Candidates are ranked by:
  *
- *     leaders    fewest leaderships of this topic, then fewest on its machine, then fewest replicas of it
- *     followers  a rack that the partition does not use yet, then the leader's rank on its machine, then fewest
- *                replicas of the topic, then fewest times behind this very leader (so that a lost leader's load is spread)
+ *     leaders    fewest leaders of this topic, then fewest on the host, then fewest replicas of the topic
+ *     followers  a rack that the partition does not use yet, then the leader's rank on its host, then fewest
+ *                replicas of the topic, then fewest partitions following this leader (spreads failover load)
  *
- * No machine gets two replicas of a partition.
- * The seed shuffles the brokers, and ties go to the first, so that small topics do not all start on broker 1.
- * Brokers that are not active are used only when there are too few others, and never as leaders.
+ * No host gets two replicas of a partition. The seed shuffles the brokers and ties go to the first, so that small
+ * topics do not all start on broker 1. Inactive brokers are used only when there are too few others, and never as
+ * leaders.
  */
 import { assert } from '../../../base/assert.ts'
 import { type NodeId } from '../../../base/id.ts'
 import { seededRandom } from '../../../base/random.ts'
 import { countMachines, machineOf, type OnMachine, ranksOf } from '../../metadata/machines.ts'
 
-/** A broker that may get replicas. */
+/** A broker that may receive replicas. */
 export interface PlacementBroker extends OnMachine<NodeId> {
   readonly rack?: string
   readonly isActive: boolean
 }
 
-/** The partitions that are to be placed. */
+/** The partitions to place. */
 export interface PlacementWish {
   readonly partitionCount: number
   readonly replicationFactor: number
-  /** Replicas of the partitions that the topic has already. */
+  /** The assignments of the topic's existing partitions. */
   readonly existing: readonly (readonly NodeId[])[]
   readonly seed: string
 }
 
 /**
- * The replicas of each new partition, the preferred leader first. The caller makes sure that there are as
- * many machines as replicas and that one is active.
+ * Returns the replicas of each new partition, with the preferred leader first. The caller must ensure that there are at
+ * least as many hosts as replicas, and at least one active broker.
  */
 export function placeReplicas(
   brokers: readonly PlacementBroker[],
   wish: PlacementWish,
 ): readonly (readonly NodeId[])[] {
-  assert(wish.replicationFactor <= countMachines(brokers), 'more replicas than machines')
+  assert(wish.replicationFactor <= countMachines(brokers), 'more replicas than hosts')
   const order = shuffled(brokers, wish.seed)
   const loads = new Map(order.map(({ id }) => [id, new Load()]))
   const loadOf = (id: NodeId): Load => {
@@ -94,7 +94,7 @@ function placeOne(
   })
   const rank = ranks.get(leader.id)
   const ofRank = order.filter(({ id }) => rank !== undefined && ranks.get(id) === rank)
-  // A machine with another number of brokers has none of the leader's rank: all of its brokers are equally good.
+  // A host with a different number of brokers has none of the leader's rank, so all of its brokers are equally good.
   const alike = new Set(ofRank.map(machineOf))
   const isAside = (broker: PlacementBroker): boolean =>
     alike.has(machineOf(broker)) && !ofRank.includes(broker)
@@ -115,7 +115,7 @@ function placeOne(
   return chosen.map(({ id }) => id)
 }
 
-// The first broker with the lowest cost: brokers are shuffled, so that is what breaks ties.
+// Returns the first broker with the lowest cost. The brokers are shuffled, so ties break randomly.
 function least(
   brokers: readonly PlacementBroker[],
   costOf: (broker: PlacementBroker) => readonly number[],

@@ -1,4 +1,4 @@
-/** Gives a broker a block of producer ids. No other broker ever gets one of them. Source: KIP-730. */
+/** Allocates a block of producer IDs to a broker (KIP-730). No ID is ever allocated twice. */
 import { refuse } from '../../api/error-code.ts'
 import {
   type AllocateProducerIdsRequest,
@@ -7,10 +7,10 @@ import {
 import { type ClusterView, type Decision } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 
-/** Ids in a block. A broker that restarts loses the rest of its block; smaller ones would mean more requests. */
+/** The block size. A broker that restarts loses the rest of its block, but smaller blocks would mean more requests. */
 const producerIdCount = 1000
 
-/** The next block, if the request comes from the broker's present registration. */
+/** Allocates the next block, if the request comes from the broker's current registration. */
 export function decideAllocateProducerIds(
   { image }: ClusterView,
   { brokerId, brokerEpoch }: AllocateProducerIdsRequest,

@@ -1,7 +1,7 @@
 /**
- * Decides on a leader's proposal for another ISR. It is granted only to the leader of the present epoch, if
- * it knows the present state of the partition, and only with members that are active in the very broker epoch
- * whose fetches the leader saw (KIP-497, KIP-841, KIP-903).
+ * Handles AlterPartition, a leader's request to change the ISR (KIP-497, KIP-841, KIP-903). The request must come from
+ * the current leader with the current leader and partition epochs. Every proposed member must be active, with the same
+ * broker epoch that the leader saw in its fetches.
  */
 import { type NodeId } from '../../../base/id.ts'
 import {
@@ -20,7 +20,7 @@ import { planChange } from './plan-change.ts'
 
 type AlteredIsr = AlterPartitionResponse['partitions'][number]
 
-/** Decides on each partition by itself: the ISR is changed, or the answer has the reason and the present state. */
+/** Decides on each partition independently. A rejected partition's result has the error and the current state. */
 export function decideAlterPartition(
   view: ClusterView,
   request: AlterPartitionRequest,
@@ -30,7 +30,7 @@ export function decideAlterPartition(
   const draft = new Draft(view)
   const seen = new Set<string>()
   const partitions = request.partitions.map((alteration) => {
-    // Only a partition that is named twice depends on earlier records of this decision.
+    // Only a partition that is listed twice depends on earlier records of this decision.
     const key = `${alteration.topicId}/${alteration.partition}`
     const known = seen.has(key) ? draft.view() : view
     seen.add(key)
@@ -114,7 +114,7 @@ function staleLeader({ place, before, alteration, from }: AskedAlteration): Refu
       `${what} is at leader epoch ${before.leaderEpoch}, but the request has ${alteration.leaderEpoch}.`,
     )
   }
-  // The leader knows a later state than this node: another controller made it.
+  // The leader knows a newer state than this node, so another controller must be active.
   if (
     alteration.leaderEpoch > before.leaderEpoch ||
     alteration.partitionEpoch > before.partitionEpoch

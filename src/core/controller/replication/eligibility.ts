@@ -1,4 +1,4 @@
-/** Tells which brokers may be in an ISR or lead. Source: KIP-841, KIP-858. */
+/** Determines which replicas may be in an ISR or lead (KIP-841, KIP-858). */
 import { type NodeId, type PartitionIndex } from '../../../base/id.ts'
 import { present } from '../../../base/assert.ts'
 import {
@@ -8,12 +8,12 @@ import {
   type TopicImage,
 } from '../../metadata/image/image.ts'
 
-/** True for a broker that serves: it is registered, not fenced and not shutting down. */
+/** Whether a broker is registered, unfenced and not in controlled shutdown. */
 export function isActive(broker: BrokerRegistration | undefined): broker is BrokerRegistration {
   return broker !== undefined && !broker.isFenced && !broker.inControlledShutdown
 }
 
-/** True when this replica may be in the ISR: its broker is active and its directory online. */
+/** Whether a replica may be in the ISR: its broker is active and its log directory is online. */
 export function isEligible(
   image: MetadataImage,
   partition: PartitionRegistration,
@@ -22,7 +22,7 @@ export function isEligible(
   return isActive(image.brokers.get(replica)) && hasDirectory(image, partition, replica)
 }
 
-/** True when the replica's directory was online when its broker was last heard of. */
+/** Whether the replica's directory was online in its broker's last report. */
 function hasDirectory(
   image: MetadataImage,
   partition: PartitionRegistration,
@@ -34,13 +34,12 @@ function hasDirectory(
   return directoryId !== undefined && broker.directoryIds.includes(directoryId)
 }
 
-/** One partition of one topic. */
+/** A reference to one partition of a topic in the image. */
 export interface PartitionPlace {
   readonly topic: TopicImage
   readonly partition: PartitionIndex
 }
 
-/** The state of the partition at a place. */
 export function registrationAt(place: PartitionPlace): PartitionRegistration {
   return present(
     place.topic.partitions[place.partition],

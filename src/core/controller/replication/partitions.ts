@@ -1,4 +1,4 @@
-/** Finds partitions in an image. A walk over 100 000 partitions takes a few milliseconds. */
+/** Finds partitions in an image. Scanning 100,000 partitions takes a few milliseconds. */
 import { partitionIndex } from '../../../base/id.ts'
 import {
   type MetadataImage,
@@ -7,7 +7,7 @@ import {
 } from '../../metadata/image/image.ts'
 import { type PartitionPlace } from './eligibility.ts'
 
-/** The places of all partitions that match, in the order of the image. */
+/** Returns all matching partitions, in image order. */
 export function partitionsWhere(
   image: MetadataImage,
   matches: (partition: PartitionRegistration, topic: TopicImage) => boolean,

@@ -1,14 +1,15 @@
 /**
- * The one place where ISR, ELR and leader of a partition change. A cause (a fence, a new registration, a
- * leader's AlterPartition, a config) states only what it knows as an intent; the rest follows from the image
- * here.
+ * Computes every change to a partition's ISR, ELR and leader, like Kafka's `PartitionChangeBuilder`. The caller
+ * (fencing, registration, AlterPartition, a config change) states only its intent, and the rest follows from the image.
  *
- * Invariants of the record that it returns (P1, P2, P5, P6): the leader is in the ISR; no fenced or
- * shutting-down broker is in it; ISR and ELR are disjoint; |ISR| >= min ISR means an empty ELR; an unclean
- * replica is in neither; when a leader's epoch has to end, another one begins, if need be with the same
- * broker. It has to end, too, when a replica leaves the partition: what that replica acknowledged must not
- * count for the empty log with which it may come back. A move to other brokers ends in the very record that
- * brings its last new replica into the ISR.
+ * Invariants of the resulting record (P1, P2, P5, P6):
+ * - The leader is in the ISR, and no fenced or shutting-down broker is.
+ * - The ISR and ELR are disjoint, and an unclean replica is in neither.
+ * - The ELR is empty when the ISR has at least min ISR members.
+ * - When a leader epoch must end, a new one begins, with the same leader if necessary.
+ * - The leader epoch ends when a replica is removed. What that replica acknowledged must not count for the empty log
+ *   that it may return with.
+ * - A reassignment completes in the same record that adds its last new replica to the ISR.
  */
 import { type NodeId } from '../../../base/id.ts'
 import { minInsyncReplicas } from '../../config/effective-config.ts'
@@ -21,29 +22,29 @@ import { elect, type Elected } from '../election/election.ts'
 import { completedMove, type Assignment } from '../moves/completion.ts'
 import { isEligible, registrationAt, type PartitionPlace } from './eligibility.ts'
 
-/** The change that a cause asks for. Absent fields ask for nothing. */
+/** What the caller wants changed. An absent field requests nothing. */
 export interface ChangeIntent {
   /** The ISR that the leader proposes. */
   readonly newIsr?: readonly NodeId[]
-  /** This replica's log is unclean: it leaves ISR and ELR. */
+  /** A replica whose log is unclean. It leaves the ISR and the ELR. */
   readonly unclean?: NodeId
   /**
-   * The leader cannot go on: another replica is to lead or, if none can, this one under a higher epoch. A log that is
-   * `whole` has all that is committed, so its replica may be in the ELR.
+   * The leader resigns. Another replica takes over or, if none can, the same one continues in a higher epoch. `whole`
+   * means that its log has every committed record, so it may join the ELR.
    */
   readonly leaderResigns?: 'unclean' | 'whole'
-  /** This replica leaves the ISR and does not lead now. */
+  /** A replica that leaves the ISR and must not be elected now. */
   readonly leaving?: NodeId
   readonly wantsPreferred?: boolean
-  /** An administrator takes the best live replica as leader, though committed records may be lost with it. */
+  /** An administrator requests the best live replica as leader, even if committed records may be lost. */
   readonly mayBeUnclean?: boolean
-  /** With `mayBeUnclean`: see `Ballot.isForced`. */
+  /** Used with `mayBeUnclean`. See `ElectionContext.isForced`. */
   readonly isForced?: boolean
-  /** Where the replicas are from now on, as far as that changes. */
+  /** The fields of the replica assignment that change. */
   readonly assignment?: Partial<Assignment>
 }
 
-/** The record that brings the change about, or undefined when nothing changes. */
+/** Returns the partition change record, or undefined if nothing changes. */
 export function planChange(
   view: ClusterView,
   place: PartitionPlace,
@@ -60,7 +61,7 @@ export function planChange(
     const left = intent.leaderResigns === 'whole' ? { leaving: resigned } : { unclean: resigned }
     const without = outcomeOf(view, asked, { ...intent, ...left })
     if (without.elected?.isUnclean === false) return recordOf(place, before, without)
-    // No other replica can lead without loss: the same broker goes on, in an epoch above the one whose
+    // No other replica can lead without data loss. The same broker continues, in a higher epoch than the one whose
     // records it failed to write.
     const kept = outcomeOf(view, asked, intent)
     return { ...recordOf(place, before, kept), ...emptyChange(place), leader: resigned }
@@ -68,7 +69,7 @@ export function planChange(
   return recordOf(place, before, outcomeOf(view, asked, intent))
 }
 
-/** A partition with the assignment that was asked for. */
+/** A partition with the requested assignment applied. */
 interface Subject {
   readonly place: PartitionPlace
   readonly partition: PartitionRegistration
@@ -126,8 +127,8 @@ function membersOf(
       ? isr
       : replicas.filter((id) => id === elected.leader || isr.includes(id))
   const nextElr = elected?.isUnclean === true ? [] : elrOf(nextIsr)
-  // Only a leader's own proposal proves that an ISR is complete. After a power loss brokers come back one by
-  // one, and until the last is back the ISR has members that are down.
+  // Only a leader's own proposal proves that the ISR members are really in sync. After a power loss the brokers return
+  // one by one, and until the last is back the ISR lists members that are down.
   const isOver =
     elected?.isUnclean === true || (intent.newIsr !== undefined && nextIsr.length >= minIsr)
   const lastKnownElr = isOver
@@ -178,7 +179,7 @@ function isSameList<T>(left: readonly T[], right: readonly T[]): boolean {
   return left.length === right.length && left.every((item, at) => item === right[at])
 }
 
-// The order of an ISR means nothing.
+// Compares two lists as sets, because the order of an ISR is irrelevant.
 function areSame(left: readonly NodeId[], right: readonly NodeId[]): boolean {
   return left.length === right.length && left.every((id) => right.includes(id))
 }

@@ -1,4 +1,4 @@
-/** Describes, adds and removes access control entries. Source: Kafka AclControlManager. */
+/** Describes, creates and deletes ACLs. The counterpart of Kafka's `AclControlManager`. */
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import {
   type CreateAclsRequest,
@@ -25,7 +25,7 @@ export function decideDescribeAcls(
   return decided([], { acls })
 }
 
-/** Adds each entry by itself. One that is there already stays, and counts as done. */
+/** Creates each ACL independently. Creating an existing ACL succeeds without a record. */
 export function decideCreateAcls(
   view: ClusterView,
   { acls, takesAnyOperation }: CreateAclsRequest,
@@ -62,7 +62,7 @@ export function decideDeleteAcls(
   return decided(records, { results })
 }
 
-/** Users and entries need records that older nodes cannot read. */
+/** Users and ACLs are stored in records that older nodes cannot read. */
 export function refuseOld({ image }: ClusterView): Refusal | undefined {
   if (knowsSecurity(image)) return undefined
   return refuse(
@@ -71,7 +71,7 @@ export function refuseOld({ image }: ClusterView): Refusal | undefined {
   )
 }
 
-/** Entries that nobody looks at would seem to protect something. */
+/** Without an authorizer, ACLs would appear to protect resources but never be enforced. */
 function refuseDisabled({ viewer }: ClusterView): Refusal | undefined {
   if (viewer.settings['authorizer.class.name'] !== '') return undefined
   return refuse(

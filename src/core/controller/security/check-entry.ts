@@ -1,6 +1,6 @@
 /**
- * Refuses access control entries that no request can match. Whoever writes one believes that it holds, above all one that
- * denies. The refusal says how the likely wish is written.
+ * Rejects ACLs that no request could match, and reports such entries in `super.users`. An operator would assume that
+ * the ACL is enforced, which is dangerous for a deny rule. Each message suggests what was probably meant.
  */
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import {
@@ -15,7 +15,7 @@ import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
 import { plainAddress } from '../../security/address.ts'
 import { refuseName } from '../topics/limits.ts'
 
-/** The operations that somebody can ask for, as in Kafka's AclEntry. */
+/** The operations that apply to each resource type, as in Kafka's `AclEntry`. */
 const operations: Readonly<Record<ResourceType, readonly AclOperation[]>> = {
   topic: [
     ...(['read', 'write', 'create', 'delete', 'alter', 'describe'] as const),
@@ -29,7 +29,7 @@ const operations: Readonly<Record<ResourceType, readonly AclOperation[]>> = {
   'transactional-id': ['write', 'describe'],
 }
 
-/** Why an entry cannot be made; undefined for one that can match. */
+/** Returns a rejection, or undefined if the ACL is valid. */
 export function refuseEntry(acl: Acl): Refusal | undefined {
   const wrong = [acl.name, acl.principal, acl.host].some((text) => !fitsKafkaString(text))
     ? `Names in an ACL have at most ${stringBytesMax} bytes.`
@@ -37,14 +37,14 @@ export function refuseEntry(acl: Acl): Refusal | undefined {
   return wrong === undefined ? undefined : refuse('INVALID_REQUEST', wrong)
 }
 
-/** A sentence that says why no caller has this principal; undefined when one can. */
+/** Explains why no client can have this principal, or returns undefined if one can. */
 function wrongPrincipal(principal: string): string | undefined {
   const shown = principal.slice(0, 100)
   const [, type = '', name = ''] = /^([^:]+):([^]*)$/.exec(principal) ?? []
   if (name === '') return `A principal must have the form User:NAME, not '${shown}'.`
   if (type !== 'User')
     return `The principal type must be User, as in User:${name.slice(0, 100)}, not ${type.slice(0, 100)}.`
-  // OpenSSL writes `C = DE, O = Example, CN = ann`, and callers are named as Java writes it.
+  // OpenSSL prints `C = DE, O = Example, CN = ann`, but principals use Java's format.
   if (/(?:^|[^\\], ?)\w+ =|[^\\], \w+=/.test(name))
     return `A distinguished name must have no spaces between its parts and start with the most specific part, as in User:CN=ann,O=Example,C=DE, not '${shown}'.`
   if (principal !== everybody && /^[^=]*\*$/.test(name))
@@ -52,19 +52,22 @@ function wrongPrincipal(principal: string): string | undefined {
   return undefined
 }
 
-/** An entry of `super.users` that no caller can match. */
+/** An entry of `super.users` that no principal can match. */
 export interface IdleSuperUser {
   readonly name: string
   readonly reason: string
 }
 
-/** The principals in the setting `super.users`. */
+/** Parses the `super.users` setting. */
 export function superUsersOf(setting: string): ReadonlySet<string> {
   const names = setting.split(';').map((name) => name.trim())
   return new Set(names.filter((name) => name !== ''))
 }
 
-/** Nodes run with such entries beside right ones, so they are told and not refused. */
+/**
+ * These entries are reported instead of rejected, because a node works with them as long as the other entries are
+ * valid.
+ */
 export function idleSuperUsers(setting: string): readonly IdleSuperUser[] {
   return [...superUsersOf(setting)].flatMap((name) => {
     const reason = /^[^=]*\*$/.test(name)
@@ -76,7 +79,7 @@ export function idleSuperUsers(setting: string): readonly IdleSuperUser[] {
   })
 }
 
-/** The same as sentences. */
+/** Formats `unmatchableSuperUsers` as warnings. */
 export function remarksOnSuperUsers(setting: string): readonly string[] {
   return idleSuperUsers(setting).map(
     ({ name, reason }) => `No principal can match ${name} in super.users. ${reason}`,
@@ -102,7 +105,7 @@ function wrongName({ resourceType, patternType, name }: Acl): string | undefined
   if (name.endsWith(wildcard))
     return `To match names by prefix, use --${resourceType} ${shown.replace(/\*+$/, '')} --prefixed, not '${shown}'.`
   if (resourceType !== 'topic') return undefined
-  // A full stop is no name, and yet some begin with one.
+  // "." and ".." are not valid topic names, but they are valid prefixes.
   const possible = patternType === 'prefixed' ? name.padEnd(3, 'a') : name
   return refuseName(possible) && `'${shown}' is not a valid topic name.`
 }

@@ -1,4 +1,4 @@
-/** Describes users who can log in, and changes what they log in with. Source: Kafka ScramControlManager. */
+/** Describes and alters users' SCRAM credentials. The counterpart of Kafka's `ScramControlManager`. */
 import { type ErrorCode } from '../../api/error-code.ts'
 import {
   type AlterUsersRequest,
@@ -37,7 +37,7 @@ export function decideDescribeUsers(
   return decided([], { users })
 }
 
-/** All changes of a user are made, or none. */
+/** Applies all changes of a user or none. */
 export function decideAlterUsers(
   view: ClusterView,
   { changes }: AlterUsersRequest,

@@ -1,6 +1,6 @@
 /**
- * Decides on the replicas of a topic's new partitions, which the caller names or the controller places, and
- * makes their records.
+ * Determines the replica assignment of new partitions, and builds their records. The request either lists the replicas
+ * or leaves placement to the controller.
  */
 import { partitionIndex, type NodeId, type TopicId } from '../../../base/id.ts'
 import { present } from '../../../base/assert.ts'
@@ -23,12 +23,12 @@ export interface AssignmentWish {
   readonly seed: string
 }
 
-/** The replicas of each new partition, or why there can be none. */
+/** The replicas of each new partition, or a rejection. */
 export type AssignmentPlan =
   | { readonly ok: true; readonly replicas: readonly (readonly NodeId[])[] }
   | Refusal
 
-/** Places the replicas, or checks those that the caller names. */
+/** Places the replicas, or validates a manual assignment. */
 export function planAssignment(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
   return wish.assignments === undefined
     ? placed(image, wish)
@@ -66,7 +66,7 @@ function placed(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
   return { ok: true, replicas: placeReplicas(candidates, wish) }
 }
 
-/** The registered brokers that may get new replicas. */
+/** The registered brokers that may receive new replicas. */
 export function brokersToPlaceOn(image: MetadataImage): readonly BrokerRegistration[] {
   return [...image.brokers.values()].filter(
     (broker) => canStore(broker) && !isCordoned(image, broker.id),
@@ -116,7 +116,7 @@ function checked(
   return { ok: true, replicas: assignments }
 }
 
-/** The partition that is made, and the means to place it. */
+/** Identifies a new partition, and provides its directory placement. */
 export interface PlaceFor {
   readonly topicId: TopicId
   readonly topicName: string
@@ -126,8 +126,8 @@ export interface PlaceFor {
 }
 
 /**
- * The record of a new partition: all active replicas are in its ISR, and the first of them leads. With fewer
- * than min ISR no record can be committed yet, so the other replicas lack none and may lead too.
+ * Builds the record of a new partition. All active replicas are in the ISR, and the first of them leads. If they are
+ * fewer than min ISR, nothing can be committed yet, so the inactive replicas miss no records and start in the ELR.
  */
 export function newPartition(
   image: MetadataImage,

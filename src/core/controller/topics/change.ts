@@ -1,4 +1,4 @@
-/** Deletes topics and adds partitions. Source: Kafka DeleteTopics, CreatePartitions. */
+/** Handles DeleteTopics and CreatePartitions. */
 import {
   type CreatePartitionsRequest,
   type CreatePartitionsResponse,
@@ -26,7 +26,7 @@ const deletionDisabled = {
   message: 'Topic deletion is disabled: delete.topic.enable is false.',
 } as const
 
-/** Deletes each named topic by itself. */
+/** Deletes each topic independently. */
 export function decideDeleteTopics(
   view: ClusterView,
   request: DeleteTopicsRequest,
@@ -47,8 +47,8 @@ export function decideDeleteTopics(
 }
 
 /**
- * Adds partitions, each topic by itself; existing ones stay as they are. The topics of coordinators get none: the
- * number of partitions says which of them keeps a group, so most groups would be without their offsets.
+ * Adds partitions to each topic independently, leaving existing partitions unchanged. Internal topics are rejected: the
+ * partition count determines which partition stores a group, so most groups would lose their committed offsets.
  */
 export function decideCreatePartitions(
   view: ClusterView,

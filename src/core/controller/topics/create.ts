@@ -1,4 +1,4 @@
-/** Creates topics; each is created with all its partitions and configs or not at all. Source: Kafka CreateTopics. */
+/** Handles CreateTopics. Each topic is created atomically, with all its partitions and configs. */
 import {
   type CreateTopicsRequest,
   type CreateTopicsResponse,
@@ -21,7 +21,7 @@ import { refuseSchemaConfigs } from './schema-rules.ts'
 
 type Created = CreateTopicsResponse['topics'][number]
 
-/** Decides on each topic by itself. With `validateOnly` everything is checked and nothing recorded. */
+/** Decides on each topic independently. With `validateOnly`, runs every check but produces no records. */
 export function decideCreateTopics(
   view: ClusterView,
   request: CreateTopicsRequest,
@@ -41,7 +41,7 @@ export function decideCreateTopics(
 }
 
 interface CreateFacts extends Pick<SoftFacts, 'newTopicId'> {
-  /** Partitions that the same request has added already. */
+  /** The number of partitions that this request has already created. */
   readonly addedCount: number
 }
 
@@ -82,7 +82,7 @@ function create(draft: Draft, topic: NewTopic, facts: CreateFacts): Created | Re
     seed: topicId,
   })
   if (!plan.ok) return plan
-  // Configs come first: min ISR decides who may lead a new partition.
+  // Configs come first, because min ISR determines the ELR of a new partition.
   draft.add([{ type: 'topic', name: topic.name, topicId }, ...configs])
   const { image } = draft.view()
   const directories = new DirectoryPlacement(image)

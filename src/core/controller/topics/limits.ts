@@ -1,16 +1,17 @@
-/** Checks names and sizes of topics. */
+/** Validates topic names and partition counts. */
 import { refuse, type Refusal } from '../../api/error-code.ts'
 
-/** Most partitions of a topic. */
 const topicPartitionCountMax = 100_000
 
-/** Most new partitions of one request: they become one batch of the metadata log, of about a megabyte. */
+/**
+ * Limits the new partitions of one request. They become one batch of the metadata log, about a megabyte at this limit.
+ */
 const requestPartitionCountMax = 10_000
 
 const namePattern = /^[A-Za-z0-9._-]{1,249}$/
 const reservedNames: readonly string[] = ['.', '..', '__cluster_metadata']
 
-/** Why the text is not a topic name; undefined when it is one. */
+/** Returns a rejection, or undefined if the name is valid. */
 export function refuseName(name: string): Refusal | undefined {
   if (namePattern.test(name) && !reservedNames.includes(name)) return undefined
   return refuse(
@@ -19,7 +20,7 @@ export function refuseName(name: string): Refusal | undefined {
   )
 }
 
-/** Why a topic may not have that many partitions; undefined when it may. */
+/** Checks the total partition count of one topic. */
 export function refusePartitionCount(count: number): Refusal | undefined {
   if (Number.isSafeInteger(count) && count >= 1 && count <= topicPartitionCountMax) return undefined
   return refuse(
@@ -28,7 +29,7 @@ export function refusePartitionCount(count: number): Refusal | undefined {
   )
 }
 
-/** Why one request may not add that many partitions; undefined when it may. */
+/** Checks the number of partitions that one request creates. */
 export function refuseRequestSize(addedCount: number): Refusal | undefined {
   if (addedCount <= requestPartitionCountMax) return undefined
   return refuse(

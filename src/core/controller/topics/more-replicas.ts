@@ -1,11 +1,10 @@
 /**
- * Gives the topics that keep groups, transactions and records for later more replicas when brokers come. They are made with as
- * many as there are brokers at the first group, so a cluster that is started node by node would lose its
- * groups with its first broker.
+ * Raises the replication factor of internal topics as brokers join. Such a topic is created with the brokers available
+ * at first use, so a cluster that starts node by node would otherwise lose its groups when the first broker fails.
  *
- * A partition gets one replica at a time, and only while all that it has are in sync and it does not move to
- * other brokers. So writes go on, also where the level of the metadata knows no replicas that are on their way: the
- * default of `min.insync.replicas` is 1 for two replicas, and 2 for three, of which two are in sync then.
+ * A partition gains one replica at a time, and only while all its replicas are in sync and it is not being reassigned.
+ * Writes therefore continue even at a `metadata.version` without adding replicas: the default `min.insync.replicas` is
+ * 1 for two replicas and 2 for three, and that many are already in sync.
  */
 import { type DirectoryId, type NodeId, partitionIndex } from '../../../base/id.ts'
 import {
@@ -41,7 +40,7 @@ const factorKeys = {
   [scheduledTopic]: 'scheduled.topic.replication.factor',
 } as const satisfies Readonly<Record<string, keyof Settings>>
 
-/** Adds replicas where some are missing. `isWaiting`: a broker that came just now may get some soon. */
+/** Adds missing replicas. `isWaiting` means that a broker has only just joined and may receive replicas soon. */
 export function decideMoreReplicas(
   view: ClusterView,
   { isSettled }: Pick<SoftFacts, 'isSettled'>,
@@ -76,7 +75,7 @@ function grow(
     readonly brokers: readonly BrokerRegistration[]
     readonly directories: DirectoryPlacement
     readonly replicationFactor: number
-    /** Whether a new replica counts as on its way until it is in sync. */
+    /** Whether a new replica is listed in `addingReplicas` until it is in sync. */
     readonly isMove: boolean
   },
 ): readonly PartitionChangeRecord[] {
@@ -109,7 +108,7 @@ function grow(
   return records
 }
 
-/** Counts, for one topic, the partitions that each broker keeps and those whose preferred leader it is. */
+/** Counts each broker's replicas and preferred leaderships in one topic. */
 class Load {
   readonly #kept = new Map<NodeId, number>()
   readonly #led = new Map<NodeId, number>()
@@ -122,7 +121,7 @@ class Load {
     }
   }
 
-  /** The broker for one more replica: one in another rack if there is one, else the one that keeps the fewest partitions. */
+  /** Picks the broker for one more replica, preferring an unused rack and then the fewest replicas. */
   leastUsed(
     brokers: readonly BrokerRegistration[],
     replicas: readonly NodeId[],
@@ -134,14 +133,14 @@ class Load {
     return others.toSorted((left, right) => costOf(left) - costOf(right))[0]
   }
 
-  /** Whether the load is more even when this broker leads instead of the present preferred one. */
+  /** Whether leaders are better balanced if this broker replaces the current preferred leader. */
   shouldLead(id: NodeId, preferred: NodeId | undefined): boolean {
     return (
       (this.#led.get(id) ?? 0) + 1 < (preferred === undefined ? 0 : (this.#led.get(preferred) ?? 0))
     )
   }
 
-  /** A broker keeps one more partition, and leads it instead of `before`. */
+  /** Counts one more replica on a broker, and its leadership if it replaces `before` as preferred leader. */
   add(id: NodeId, before: NodeId | undefined): void {
     count(this.#kept, id, 1)
     if (before === undefined) return

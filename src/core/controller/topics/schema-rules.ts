@@ -1,14 +1,20 @@
-/** Keeps `_schemas` as the registry needs it while that is on, and the settings of validation away from older nodes. */
+/**
+ * Protects the `_schemas` topic while the schema registry is enabled, and rejects schema validation configs while older
+ * nodes may be running.
+ */
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { validationKeys } from '../../config/schema-settings.ts'
 import { refuseExtension } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { keepsSchemas, takeoverOf } from '../../metadata/schemas-topic.ts'
 
-/** Under retention schemas would be gone after a week. */
+/** Retention would delete schemas after a week. */
 export const compacted = { key: 'cleanup.policy', value: 'compact' }
 
-/** Refuses to delete the registry's topic or to give it partitions; `what` says which. */
+/**
+ * Rejects an operation on the registry's topic, such as deleting it or adding partitions. `what` describes the
+ * operation.
+ */
 export function refuseSchemasTopic(
   image: MetadataImage,
   name: string,
@@ -21,7 +27,10 @@ export function refuseSchemasTopic(
   )
 }
 
-/** Refuses configs that would lose schemas, and a validation that older brokers would not do. `topic` is '' for brokers. */
+/**
+ * Rejects configs that would lose schemas, or enable validation that older brokers would skip. `topic` is '' for other
+ * resources.
+ */
 export function refuseSchemaConfigs(
   image: MetadataImage,
   topic: string,
@@ -33,7 +42,7 @@ export function refuseSchemaConfigs(
   return key === undefined ? undefined : refuseExtension(image, `The setting ${key}`)
 }
 
-/** Whether the image has something of the registry that older nodes do not know. */
+/** Whether the cluster uses the schema registry or schema validation, which older nodes do not support. */
 export function usesSchemas(image: MetadataImage): boolean {
   const keys = Object.values(validationKeys)
   const validates = [...image.configs.values()].some((configs) =>

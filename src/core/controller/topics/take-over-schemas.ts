@@ -1,4 +1,4 @@
-/** Turns the schema registry on and off. */
+/** Enables and disables the schema registry by taking over the `_schemas` topic. */
 import { type Apis } from '../../api/apis.ts'
 import { refuse } from '../../api/error-code.ts'
 import { schemasTopic } from '../../api/schemas.ts'
@@ -15,7 +15,7 @@ import { countMachines } from '../../metadata/machines.ts'
 
 const resource = topicResource(schemasTopic)
 
-/** Makes `_schemas` if it is missing. A second takeover changes nothing. */
+/** Creates `_schemas` if it does not exist. Repeating a takeover changes nothing. */
 export function decideTakeOverSchemas(
   view: ClusterView,
   { isUndone }: Apis['take-over-schemas']['request'],

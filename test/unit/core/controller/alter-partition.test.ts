@@ -1,3 +1,4 @@
+/** Tests the controller's handling of AlterPartition and ElectLeaders, and the automatic leader rebalance. */
 import { expect, test } from 'vitest'
 import {
   brokerEpoch,
@@ -41,7 +42,7 @@ function codeOf(clerk: Clerk, changes: Partial<PartitionAlteration>, from = 1): 
   return outcome.ok ? (outcome.value.partitions[0]?.error?.code ?? 'ok') : outcome.code
 }
 
-test('a partition that a request names twice is changed once', () => {
+test("a partition that is listed twice in a request is changed once", () => {
   const clerk = withTopic()
   const { leaderEpoch, partitionEpoch: before } = clerk.partition('t', 0)
   const memberOf = (id: number): PartitionAlteration['newIsr'][number] => ({
@@ -63,7 +64,7 @@ test('a partition that a request names twice is changed once', () => {
   expect(clerk.partition('t', 0)).toMatchObject(after)
 })
 
-test('only the leader of the present epochs changes the ISR', () => {
+test("only the current leader with the current epochs can change the ISR", () => {
   const clerk = withTopic()
   expect(codeOf(clerk, {})).toBe('ok')
   expect(codeOf(clerk, { partitionEpoch: partitionEpoch(0) })).toBe('INVALID_UPDATE_VERSION')
@@ -74,13 +75,13 @@ test('only the leader of the present epochs changes the ISR', () => {
   expect(codeOf(clerk, { leaderEpoch: epoch(0) }, 2)).toBe('FENCED_LEADER_EPOCH')
 })
 
-test('an unknown topic or partition is named as such', () => {
+test("an unknown topic and an unknown partition get distinct errors", () => {
   const clerk = withTopic()
   expect(codeOf(clerk, { topicId: topicId(idOf('none')) })).toBe('UNKNOWN_TOPIC_ID')
   expect(codeOf(clerk, { partition: partitionIndex(7) })).toBe('UNKNOWN_TOPIC_OR_PARTITION')
 })
 
-test('a member that was registered anew since the leader saw its fetches may not join', () => {
+test("a replica with a stale broker epoch cannot join the ISR", () => {
   const clerk = withTopic()
   clerk.alter('t', 0, { isr: [1, 3] })
   const stale = clerk.image().brokers.get(nodeId(2))?.epoch ?? brokerEpoch(0)
@@ -95,7 +96,7 @@ test('a member that was registered anew since the leader saw its fetches may not
   expect(codeOf(clerk, {})).toBe('ok')
 })
 
-test('the answer is the state that the leader may adopt', () => {
+test("the response carries the new partition state, and a repeated request writes nothing", () => {
   const clerk = withTopic()
   expect(clerk.alter('t', 0, { isr: [1, 2] })).toMatchObject({
     value: { partitions: [{ leader: 1, leaderEpoch: 0, isr: [1, 2], partitionEpoch: 1 }] },
@@ -104,7 +105,7 @@ test('the answer is the state that the leader may adopt', () => {
   expect(clerk.records()).toEqual([])
 })
 
-test('leaders are elected on request where that changes something', () => {
+test("a preferred election succeeds only if it is needed and the preferred replica is in the ISR", () => {
   const clerk = withTopic()
   clerk.register(1)
   clerk.heartbeat(1)
@@ -124,7 +125,7 @@ test('leaders are elected on request where that changes something', () => {
   expect(clerk.ask('elect-leaders', {})).toEqual({ ok: true, value: { partitions: [] } })
 })
 
-test('an administrator gives a partition without a leader to a replica that was not in sync', () => {
+test("a requested unclean election gives a leaderless partition an out-of-sync leader", () => {
   const clerk = withTopic()
   clerk.configure({ type: 'topic', name: 't' }, 'min.insync.replicas', '1')
   clerk.alter('t', 0, { isr: [1] })
@@ -142,7 +143,7 @@ test('an administrator gives a partition without a leader to a replica that was 
   expect(elect()).toEqual({ ok: true, value: { partitions: [] } })
 })
 
-test('leadership returns by itself only to a broker that has settled', () => {
+test("automatic rebalance returns leadership only to a stable broker", () => {
   const clerk = withTopic()
   clerk.register(1)
   clerk.heartbeat(1)

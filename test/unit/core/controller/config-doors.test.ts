@@ -1,4 +1,4 @@
-/** A config gets one answer, whether the SDK brings it to the controller or Kafka's port does. */
+/** Tests that a config is validated the same way whether it arrives through the SDK or the Kafka protocol. */
 import { expect, test } from 'vitest'
 import {
   type ConfigResource,
@@ -11,7 +11,7 @@ import { createTopics } from '../../../../src/core/wire/apis/topics.ts'
 import { Clerk } from '../../../golden/controller/clerk.ts'
 import { planned } from '../wire/planned.ts'
 
-const doors = ['the SDK', 'the port for Kafka'] as const
+const doors = ['the SDK', 'the Kafka protocol'] as const
 type Door = (typeof doors)[number]
 
 const names: Readonly<Record<ConfigResource['type'], string>> = {
@@ -32,7 +32,7 @@ function withTopic(): Clerk {
   return clerk
 }
 
-/** Makes the topic `new` with one config; returns the code of the answer. */
+/** Creates the topic `new` with one config, and returns the error code or `ok`. */
 function create(clerk: Clerk, door: Door, name: string, value: string): string {
   const topic = { name: 'new', numPartitions: 1, replicationFactor: 1, assignments: [] }
   const asked = { topics: [{ ...topic, configs: [{ name, value }] }], validateOnly: false }
@@ -56,7 +56,7 @@ function alter(
 
 const inherited = ['constructor', '__proto__', 'toString', 'hasOwnProperty']
 
-test.each(doors)('what every object inherits is no config of anything, by %s', (door) => {
+test.each(doors)("Object.prototype members are not valid config keys through %s", (door) => {
   const clerk = withTopic()
   for (const name of [...inherited, 'listener.name.client.constructor']) {
     expect(create(clerk, door, name, '1'), name).toBe('INVALID_CONFIG')
@@ -85,7 +85,7 @@ test.each([
     '2147483647',
     { 'max.message.bytes': String(settings['message.max.bytes'].max) },
   ],
-])('a topic takes %s=%s by every door', (name, value, stored) => {
+])("a topic accepts %s=%s through every protocol", (name, value, stored) => {
   for (const door of doors) {
     const clerk = withTopic()
     expect(create(clerk, door, name, value)).toBe('ok')
@@ -97,6 +97,6 @@ test.each([
   }
 })
 
-test.each(doors)('a word that means nothing does not turn syncs off, by %s', (door) => {
+test.each(doors)("an invalid flush.messages value is rejected through %s instead of disabling fsync", (door) => {
   expect(create(withTopic(), door, 'flush.messages', 'always')).toBe('INVALID_CONFIG')
 })

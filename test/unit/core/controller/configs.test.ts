@@ -1,3 +1,4 @@
+/** Tests how the controller validates and stores dynamic configs and quotas, and their order of precedence. */
 import { expect, test } from 'vitest'
 import { type ConfigResource } from '../../../../src/core/api/cluster-admin.ts'
 import { describeQuotas, quotaInForce } from '../../../../src/core/config/client-quotas.ts'
@@ -20,7 +21,7 @@ function codeOf(clerk: Clerk, resource: ConfigResource, key: string, value?: str
   return outcome.ok ? (outcome.value.resources[0]?.error?.code ?? 'ok') : outcome.code
 }
 
-test('a topic’s own value wins over the broker’s, that over the cluster’s, that over the file’s', () => {
+test("config precedence is topic, then broker, then cluster, then the configuration file", () => {
   const clerk = withTopic()
   const viewer = { nodeId: 1, settings: settingsWith({ 'message.max.bytes': 2000 }) }
   const value = (): number => topicConfig(clerk.image(), viewer, 't')['max.message.bytes']
@@ -40,7 +41,7 @@ test('a topic’s own value wins over the broker’s, that over the cluster’s,
   expect(value()).toBe(4000)
 })
 
-test('a client has the quotas set for it, and for the others those of all clients', () => {
+test("a client uses its own quotas and falls back to the default client quotas", () => {
   const clerk = withTopic()
   const client: ConfigResource = { type: 'client', name: 'billing/eu' }
   expect(codeOf(clerk, client, 'producer_byte_rate', '1000')).toBe('ok')
@@ -58,7 +59,7 @@ test('a client has the quotas set for it, and for the others those of all client
   ])
 })
 
-test('users, users with a client id, and addresses have quotas, each the ones that Kafka has for them', () => {
+test("users, user and client ID pairs, and IP addresses accept the same quotas as in Kafka", () => {
   const clerk = withTopic()
   const ann: ConfigResource = { type: 'user', name: 'ann' }
   const address: ConfigResource = { type: 'ip', name: '10.0.0.1' }
@@ -88,7 +89,7 @@ test('users, users with a client id, and addresses have quotas, each the ones th
   expect(clerk.image().quotas.has('ip/10.0.0.1')).toBe(false)
 })
 
-test('throttles of copies between brokers are taken as Kafka’s tools write them', () => {
+test("replication throttles are accepted in the format of Kafka’s tools", () => {
   const clerk = withTopic()
   for (const end of ['leader', 'follower']) {
     const [rate, replicas] = ['rate', 'replicas'].map(
@@ -108,7 +109,7 @@ test('throttles of copies between brokers are taken as Kafka’s tools write the
   }
 })
 
-test('an unknown key, a bad value, a fixed key and an unknown resource are refused', () => {
+test("an unknown key, an invalid value, a static key and an unknown resource are rejected", () => {
   const clerk = withTopic()
   expect(codeOf(clerk, topic, 'nonsense', '1')).toBe('INVALID_CONFIG')
   expect(codeOf(clerk, topic, 'nonsense')).toBe('INVALID_CONFIG')
@@ -128,7 +129,7 @@ test('an unknown key, a bad value, a fixed key and an unknown resource are refus
   expect(clerk.image().configs.size).toBe(0)
 })
 
-test('a compaction lag that ends before it may begin is refused, when created and when altered', () => {
+test("a minimum compaction lag above the maximum is rejected on create and on alter", () => {
   const clerk = withTopic()
   const created = clerk.create('lags', {
     configs: { 'min.compaction.lag.ms': '10', 'max.compaction.lag.ms': '5' },
@@ -141,7 +142,7 @@ test('a compaction lag that ends before it may begin is refused, when created an
   expect(codeOf(clerk, topic, 'min.compaction.lag.ms', '6')).toBe('ok')
 })
 
-test('a key of a node is answered with the topic’s word for it, and the other way round', () => {
+test("a config set at the wrong level gets its synonym as a suggestion", () => {
   const clerk = withTopic()
   const told = (resource: ConfigResource, key: string): string =>
     JSON.stringify(clerk.configure(resource, key, '5000'))
@@ -150,14 +151,14 @@ test('a key of a node is answered with the topic’s word for it, and the other 
   expect(told(cluster, 'segment.ms')).toContain('did you mean log.roll.ms?')
 })
 
-test('a value that is there already writes nothing', () => {
+test("an unchanged value writes no record", () => {
   const clerk = withTopic()
   expect(codeOf(clerk, topic, 'flush', 'interval')).toBe('ok')
   expect(codeOf(clerk, topic, 'flush', ' interval ')).toBe('ok')
   expect(clerk.records()).toEqual([])
 })
 
-test('one bad key of a resource refuses the whole of it', () => {
+test("one invalid key rejects all changes to the resource", () => {
   const clerk = withTopic()
   clerk.ask('alter-configs', {
     validateOnly: false,

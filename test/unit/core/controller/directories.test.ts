@@ -1,3 +1,4 @@
+/** Tests how the controller assigns replicas to log directories, and how it handles offline and removed directories. */
 import { expect, test } from 'vitest'
 import { directoryId, nodeId } from '../../../../src/base/id.ts'
 import { Clerk, idOf } from '../../../golden/controller/clerk.ts'
@@ -6,7 +7,7 @@ function directoryOf(name: string): string {
   return directoryId(idOf(name))
 }
 
-/** Directory of each partition's replica on broker 1. */
+/** The directory of each partition's replica on broker 1. */
 function homes(clerk: Clerk, topic: string): readonly (string | undefined)[] {
   const id = clerk.image().topicIds.get(topic)
   const partitions = id === undefined ? [] : (clerk.image().topics.get(id)?.partitions ?? [])
@@ -24,7 +25,7 @@ function upWith(clerk: Clerk, directories: readonly string[]): void {
   clerk.heartbeat(1)
 }
 
-test('new partitions go to the online directory with the fewest', () => {
+test("new partitions go to the online directory with the fewest replicas", () => {
   const clerk = new Clerk()
   upWith(clerk, ['a', 'b'])
   clerk.create('first', { partitions: 3, replication: 1 })
@@ -36,7 +37,7 @@ test('new partitions go to the online directory with the fewest', () => {
   expect(counts(homes(clerk, 'third'))).toEqual({ [directoryOf('b')]: 2 })
 })
 
-test('a directory that goes offline takes its own partitions out of service and no others', () => {
+test("an offline directory affects only its own partitions", () => {
   const clerk = new Clerk()
   upWith(clerk, ['a', 'b'])
   clerk.create('t', { partitions: 2, replication: 1 })
@@ -46,7 +47,7 @@ test('a directory that goes offline takes its own partitions out of service and 
   expect(clerk.partition('t', 1).leader).toBeUndefined()
 })
 
-test('replicas of a directory that is configured no more start anew, spread over the others', () => {
+test("replicas in a removed directory restart empty, spread over the remaining directories", () => {
   const clerk = new Clerk()
   upWith(clerk, ['a'])
   clerk.create('t', { partitions: 4, replication: 1 })
@@ -57,7 +58,7 @@ test('replicas of a directory that is configured no more start anew, spread over
   expect(clerk.partition('t', 0)).toMatchObject({ isr: [], elr: [] })
 })
 
-test('replicas of a directory that could not be opened wait for it', () => {
+test("replicas in a directory that failed to open stay assigned to it", () => {
   const clerk = new Clerk()
   upWith(clerk, ['a', 'b'])
   clerk.create('t', { partitions: 2, replication: 1 })
@@ -70,7 +71,7 @@ test('replicas of a directory that could not be opened wait for it', () => {
   expect(clerk.partition('t', 0).leader).toBe(1)
 })
 
-test('a directory in which whole logs may be missing vouches for none of its partitions', () => {
+test("all replicas in a directory that may be missing logs are unclean", () => {
   const clerk = new Clerk()
   for (const id of [1, 2]) clerk.bringUp(id)
   clerk.create('t', { partitions: 2, replication: 2 })

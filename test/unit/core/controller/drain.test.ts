@@ -1,11 +1,11 @@
-/** Brokers that are emptied, and leave the cluster. */
+/** Tests cordoning and unregistering brokers. */
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
 import { Clerk } from '../../../golden/controller/clerk.ts'
 
 const mark = 'cordoned.log.dirs'
 
-test('a broker that is being drained keeps what it has and gets no new replicas', () => {
+test("a cordoned broker keeps its replicas and gets no new ones", () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2, 3, 4)
   clerk.create('old', { assignments: [[4, 1]] })
@@ -32,7 +32,7 @@ test('a broker that is being drained keeps what it has and gets no new replicas'
   })
 })
 
-test('a broker is forgotten once it has no replicas and has stopped, and its settings with it', () => {
+test("a stopped broker without replicas can be unregistered, which also removes its configs", () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2)
   clerk.create('t', { assignments: [[2]] })

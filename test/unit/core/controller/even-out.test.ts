@@ -1,4 +1,4 @@
-/** Plans that spread replicas and leaders over brokers. */
+/** Tests the plans that balance replicas and leaders across brokers. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
@@ -15,7 +15,7 @@ function topic(...replicas: readonly (readonly number[])[]): readonly PlacedRepl
   return replicas.map((ids, partition) => ({ topic: 't', partition, replicas: ids }))
 }
 
-/** The partitions after the plan. */
+/** Applies a plan to the partitions. */
 function after(
   partitions: readonly PlacedReplicas[],
   plan: readonly PlacedReplicas[] | undefined,
@@ -44,7 +44,7 @@ function copyCount(before: readonly PlacedReplicas[], next: readonly PlacedRepli
   return copied.length
 }
 
-test('a broker that came gets its share of replicas and leaders, and nothing else is copied', () => {
+test("a new broker gets its share of replicas and leaders, and nothing else moves", () => {
   const partitions = topic(...Array.from({ length: 8 }, (_, at) => rotated([1, 2, 3], at)))
   const next = after(partitions, planEvenOut({ brokers: brokers(1, 2, 3, 4), partitions }))
   expect(counts(next, [1, 2, 3, 4])).toEqual([6, 6, 6, 6])
@@ -52,19 +52,19 @@ test('a broker that came gets its share of replicas and leaders, and nothing els
   expect(copyCount(partitions, next)).toBe(6)
 })
 
-test('what is even stays as it is', () => {
+test("a balanced cluster needs no reassignment", () => {
   const partitions = topic([1, 2], [2, 3], [3, 1])
   expect(planEvenOut({ brokers: brokers(1, 2, 3), partitions })).toEqual([])
 })
 
-test('a broker that goes is emptied; without enough others there is no plan', () => {
+test("an unlisted broker is drained, and there is no plan if too few brokers remain", () => {
   const partitions = topic([1, 2, 3], [2, 3, 1])
   const next = after(partitions, planEvenOut({ brokers: brokers(1, 2, 4), partitions }))
   expect(counts(next, [1, 2, 3, 4])).toEqual([2, 2, 0, 2])
   expect(planEvenOut({ brokers: brokers(1, 2), partitions })).toBeUndefined()
 })
 
-test('a broker that is down for a moment neither gets nor gives', () => {
+test("a broker that is temporarily down neither gains nor loses replicas", () => {
   const partitions = topic([1, 2], [1, 2], [1, 2], [1, 2])
   const next = after(
     partitions,
@@ -73,7 +73,7 @@ test('a broker that is down for a moment neither gets nor gives', () => {
   expect(counts(next, [1, 2, 3])).toEqual([4, 2, 2])
 })
 
-test('partitions stay spread over racks', () => {
+test("partitions stay spread across racks", () => {
   const racks = [1, 2, 3, 4].map((id) => ({ id, rack: id < 3 ? 'a' : 'b' }))
   const partitions = topic([1, 3], [1, 3], [1, 3], [1, 3])
   const next = after(partitions, planEvenOut({ brokers: racks, partitions }))
@@ -82,7 +82,7 @@ test('partitions stay spread over racks', () => {
     expect(new Set(replicas.map((id) => (id < 3 ? 'a' : 'b'))).size).toBe(2)
 })
 
-test('any layout becomes even, with no more copies than there are replicas too many', () => {
+test("any layout is balanced by moving only the excess replicas", () => {
   const ids = [1, 2, 3, 4, 5]
   const replicas = fc.shuffledSubarray(ids, { minLength: 1, maxLength: 3 })
   fc.assert(

@@ -1,3 +1,4 @@
+/** Tests feature level upgrades and downgrades (KIP-584), and the operations that each `metadata.version` enables. */
 import { expect, test } from 'vitest'
 import { directoryId, nodeId, offset } from '../../../../src/base/id.ts'
 import { type UpdateFeaturesRequest } from '../../../../src/core/api/features.ts'
@@ -22,7 +23,7 @@ function levelOf(clerk: Clerk, name: string): number | undefined {
   return describeFeatures(clerk.image()).find((feature) => feature.name === name)?.level
 }
 
-test('a feature waits at its first level until it is raised, and only a downgrade lowers it', () => {
+test("a feature starts at its first level, and only an explicit downgrade lowers it", () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   expect(levelOf(clerk, 'transaction.version')).toBe(1)
@@ -32,14 +33,14 @@ test('a feature waits at its first level until it is raised, and only a downgrad
   expect(levelOf(clerk, 'transaction.version')).toBe(1)
 })
 
-test('a broker that is older than a level cannot join', () => {
+test("a broker that does not support a finalized level cannot register", () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   update(clerk, 'transaction.version', 2)
   expect(clerk.register(2, { features: [] })).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
 })
 
-test('a level that not every broker supports, and an unknown feature, are refused', () => {
+test("an unsupported level and an unknown feature are rejected", () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   expect(update(clerk, 'transaction.version', 3)).toMatch(/at levels 1 to 2, not at 3/)
@@ -49,7 +50,7 @@ test('a level that not every broker supports, and an unknown feature, are refuse
   )
 })
 
-/** A voter of the metadata log that has fetched, and says or does not say what it can read. */
+/** A voter that has fetched from the leader. It reports no `metadata.version` unless overridden. */
 function controller(id: number, told: Partial<FollowingController> = {}): FollowingController {
   const progress = { logEndOffset: offset(9), lagMs: 0, lastFetchMs: 0 }
   return {
@@ -71,12 +72,12 @@ test.each<{
   readonly answer: RegExp
 }>([
   {
-    who: 'controllers that say so',
+    who: 'controllers that report support',
     controllers: [controller(8, { metadataVersionMax: 3 })],
     answer: /^ok$/,
   },
   {
-    who: 'a controller that says less',
+    who: 'a controller that reports a lower level',
     controllers: [
       controller(7, { metadataVersionMax: 3 }),
       controller(8, { metadataVersionMax: 2 }),
@@ -84,12 +85,12 @@ test.each<{
     answer: /: controller 8 supports level 2 at most\.[^]*^ {2}sluice quorum remove-voter 8$/m,
   },
   {
-    who: 'a controller that says nothing: it can read the log as it is',
+    who: 'a controller that reports no level supports only the current one',
     controllers: [controller(8)],
     answer: /: controller 8 supports level 2 at most\./,
   },
   {
-    who: 'a controller that says nothing and whose broker does',
+    who: 'a controller that reports no level, but whose broker does',
     brokers: [[8, supportedFeatures]],
     controllers: [controller(8)],
     answer: /^ok$/,
@@ -100,7 +101,7 @@ test.each<{
     answer: /: controller 8 is not responding\./,
   },
   {
-    who: 'a follower without a vote',
+    who: 'an observer',
     controllers: [controller(8, { isVoter: false })],
     answer: /: controller 8 supports level 2 at most\./,
   },
@@ -111,7 +112,7 @@ test.each<{
     answer:
       /: broker 4, which is down, supports level 2 at most, controller 8 supports level 2 at most\.[^]*^ {2}sluice broker decommission 4$/m,
   },
-])('before metadata.version rises all nodes are asked: $who', (given) => {
+])("a metadata.version upgrade checks every node: $who", (given) => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   update(clerk, 'metadata.version', 2, true)
@@ -121,7 +122,7 @@ test.each<{
   expect(levelOf(clerk, 'metadata.version')).toBe(given.answer.test('ok') ? 3 : 2)
 })
 
-test('at the first level, where no broker can leave, an old one is named without that way out', () => {
+test("at level 1 the error does not suggest decommissioning an old broker, which is unsupported", () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   update(clerk, 'metadata.version', 1, true)
@@ -131,7 +132,7 @@ test('at the first level, where no broker can leave, an old one is named without
   )
 })
 
-test('a controller that may fetch for the first time any moment is waited for', () => {
+test("an upgrade is retriable while a controller may still send its first fetch", () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   update(clerk, 'metadata.version', 2, true)
@@ -141,7 +142,7 @@ test('a controller that may fetch for the first time any moment is waited for', 
   expect(outcome).toMatchObject({ ok: false, code: 'NOT_READY' })
 })
 
-test('partitions move only where all nodes know how, and the level stays while one does', () => {
+test("reassignment requires level 2, and blocks a downgrade while it is in progress", () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2)
   clerk.create('t', { assignments: [[1]] })
@@ -154,7 +155,7 @@ test('partitions move only where all nodes know how, and the level stays while o
   )
 })
 
-test('a new cluster may use the extensions; one at level 3 is told how to get them', () => {
+test("a new cluster supports the extensions, and at level 3 the error says how to upgrade", () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   expect(refuseExtension(clerk.image(), 'A share group')).toBeUndefined()
@@ -168,7 +169,7 @@ test('a new cluster may use the extensions; one at level 3 is told how to get th
   })
 })
 
-test('a quota that older nodes would pass over waits for level 4, and keeps the cluster there', () => {
+test("a quota that older nodes would ignore requires level 4 and blocks a downgrade", () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   const set = (type: 'user' | 'client', key: string, value?: string): string | undefined => {
@@ -188,7 +189,7 @@ test('a quota that older nodes would pass over waits for level 4, and keeps the 
   expect(set('client', 'request_percentage', '10')).toBe('UNSUPPORTED_VERSION')
 })
 
-test('metadata.version stays at 3 or above once the metadata log was cut', () => {
+test("metadata.version cannot go below 3 once the metadata log has been trimmed", () => {
   const to = (level: number): UpdateFeaturesRequest => ({
     updates: [{ name: 'metadata.version', level, mayLower: true }],
     validateOnly: false,

@@ -1,4 +1,4 @@
-/** A cluster that is started node by node: the topics of coordinators grow with it. */
+/** Tests that internal topics gain replicas as a cluster is started node by node. */
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
 import { Clerk } from '../../../golden/controller/clerk.ts'
@@ -6,7 +6,7 @@ import { Clerk } from '../../../golden/controller/clerk.ts'
 const offsets = '__consumer_offsets'
 const partitionCount = 6
 
-/** A cluster of one broker, whose groups have made their topic. */
+/** A one-broker cluster that already has its offsets topic. */
 function began(): Clerk {
   const clerk = new Clerk()
   clerk.bringUp(1)
@@ -19,13 +19,13 @@ function all(clerk: Clerk): readonly ReturnType<Clerk['partition']>[] {
   return Array.from({ length: partitionCount }, (_, index) => clerk.partition(offsets, index))
 }
 
-/** Every replica catches up. */
+/** Adds every replica to the ISR. */
 function catchUp(clerk: Clerk): void {
   for (const [index, { replicas }] of all(clerk).entries())
     clerk.alter(offsets, index, { isr: replicas })
 }
 
-test('brokers that come get replicas, which count once they are in sync', () => {
+test("new brokers get one replica per partition at a time, once the previous one is in sync", () => {
   const clerk = began()
   expect(clerk.addReplicas()).toMatchObject({ value: { addedCount: 0 } })
   clerk.bringUp(2, 3)
@@ -43,7 +43,7 @@ test('brokers that come get replicas, which count once they are in sync', () => 
   expect(clerk.partition('orders', 0).replicas).toEqual([1])
 })
 
-test('the brokers that came lead their share of the partitions afterwards', () => {
+test("new brokers end up leading their share of the partitions", () => {
   const clerk = began()
   clerk.bringUp(2, 3)
   for (let round = 0; round < 2; round++) {
@@ -55,7 +55,7 @@ test('the brokers that came lead their share of the partitions afterwards', () =
   expect([1, 2, 3].map((id) => leaders.filter((leader) => leader === id).length)).toEqual([2, 2, 2])
 })
 
-test('a broker that came just now is waited for, and one that is fenced gets nothing', () => {
+test("a broker gets no replicas while it is fenced or has only just joined", () => {
   const clerk = began()
   clerk.bringUp(2, 3)
   clerk.fence(3)

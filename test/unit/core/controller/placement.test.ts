@@ -1,3 +1,4 @@
+/** Tests replica placement for new partitions. */
 import { expect, test } from 'vitest'
 import { nodeId, type NodeId } from '../../../../src/base/id.ts'
 import {
@@ -30,7 +31,7 @@ test('leaders and replicas are spread evenly', () => {
   for (const count of counts(placed.flat())) expect(Math.abs(count - 30)).toBeLessThan(2)
 })
 
-test('the followers of one leader are spread, so that its loss burdens all', () => {
+test("the followers of one leader are spread, so that failover load is shared", () => {
   const placed = placeReplicas(brokers(4), {
     partitionCount: 24,
     replicationFactor: 2,
@@ -43,7 +44,7 @@ test('the followers of one leader are spread, so that its loss burdens all', () 
   }
 })
 
-test('replicas of a partition are in as many racks as there are', () => {
+test("the replicas of a partition span as many racks as possible", () => {
   const all = brokers(6, 3)
   const placed = placeReplicas(all, {
     partitionCount: 30,
@@ -56,7 +57,7 @@ test('replicas of a partition are in as many racks as there are', () => {
   }
 })
 
-test('a broker out of service leads nothing and is used only when needed', () => {
+test("an inactive broker never leads and is used only when necessary", () => {
   const [first, ...others] = brokers(4)
   const all = [{ id: nodeId(1), ...first, isActive: false }, ...others]
   const place = (replicationFactor: number): readonly (readonly NodeId[])[] =>
@@ -65,7 +66,7 @@ test('a broker out of service leads nothing and is used only when needed', () =>
   for (const replicas of place(4)) expect(replicas.indexOf(nodeId(1))).toBe(3)
 })
 
-test('new partitions even out what the topic has already', () => {
+test("new partitions take the topic’s existing partitions into account", () => {
   const placed = placeReplicas(brokers(2), {
     partitionCount: 2,
     replicationFactor: 1,
@@ -75,7 +76,7 @@ test('new partitions even out what the topic has already', () => {
   expect(placed).toEqual([[2], [2]])
 })
 
-test('the seed decides where a topic starts', () => {
+test("the seed determines the first broker of a topic", () => {
   const starts = Array.from({ length: 40 }, (_, seed) =>
     placeReplicas(brokers(3), {
       partitionCount: 1,

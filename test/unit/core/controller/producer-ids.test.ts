@@ -1,9 +1,10 @@
+/** Tests producer ID block allocation. */
 import { expect, test } from 'vitest'
 import { brokerEpoch, nodeId } from '../../../../src/base/id.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { Clerk } from '../../../golden/controller/clerk.ts'
 
-test('each block of producer ids goes to one broker, once', () => {
+test("each block of producer IDs is allocated once", () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2)
   const firsts = [1, 2, 1].map((id) => {
@@ -20,7 +21,7 @@ test('each block of producer ids goes to one broker, once', () => {
   expect(clerk.image().nextProducerId).toBe(3000)
 })
 
-test('a broker that is not registered, or was, gets no producer ids', () => {
+test("an unregistered broker or a stale broker epoch gets no producer IDs", () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   const ask = (id: number): unknown =>

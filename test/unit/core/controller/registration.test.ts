@@ -1,3 +1,4 @@
+/** Tests broker registration, heartbeats and fencing. */
 import { expect, test } from 'vitest'
 import { clusterId, incarnationId, nodeId, offset, topicId } from '../../../../src/base/id.ts'
 import { partitionIndex, epoch } from '../../../../src/base/id.ts'
@@ -24,7 +25,7 @@ function requestOf(changes: Partial<RegisterBrokerRequest>): RegisterBrokerReque
   }
 }
 
-test('a broker epoch is the offset of the registration, and a retry gets the same', () => {
+test("the broker epoch is the offset of the registration, and a retry gets the same epoch", () => {
   const clerk = new Clerk()
   const first = clerk.ask('register-broker', requestOf({}))
   expect(first).toEqual({ ok: true, value: { brokerEpoch: 1 } })
@@ -33,7 +34,7 @@ test('a broker epoch is the offset of the registration, and a retry gets the sam
   expect(clerk.records()).toEqual([])
 })
 
-test('a broker of another cluster, without directories or of another time is refused', () => {
+test("a wrong cluster ID, missing directories or listeners, and an unsupported version are rejected", () => {
   const clerk = new Clerk()
   const codeOf = (changes: Partial<RegisterBrokerRequest>): string => {
     const outcome = clerk.ask('register-broker', requestOf(changes))
@@ -47,7 +48,7 @@ test('a broker of another cluster, without directories or of another time is ref
   )
 })
 
-test('requests of an earlier incarnation are refused by its epoch', () => {
+test("a heartbeat with a stale broker epoch is rejected", () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   const before = clerk.image().brokers.get(nodeId(1))
@@ -85,7 +86,7 @@ test('a fenced broker is unfenced only when it has applied its own fencing', () 
   expect(clerk.heartbeat(1)).toMatchObject({ value: { isFenced: false } })
 })
 
-test('a fence for silence misses a broker that came back under another epoch', () => {
+test("fencing an already fenced broker writes nothing", () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   clerk.fence(1)
@@ -93,7 +94,7 @@ test('a fence for silence misses a broker that came back under another epoch', (
   expect(clerk.records()).toEqual([])
 })
 
-test('an unclean log leaves ISR and ELR in the batch of the registration', () => {
+test("an unclean log leaves the ISR and ELR in the same batch as the registration", () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2, 3)
   clerk.create('t', { assignments: [[1, 2, 3]] })
@@ -122,8 +123,8 @@ test('a broker without an online directory gets no replicas', () => {
   })
 })
 
-// A process ends on DUPLICATE_BROKER_REGISTRATION. On STALE_BROKER_EPOCH it would register again for ever.
-test('a process that a namesake has replaced is told so, and a late request from the same directory is stale', () => {
+// A process exits on DUPLICATE_BROKER_REGISTRATION. On STALE_BROKER_EPOCH it would register again indefinitely.
+test("a replaced process gets a duplicate ID error, and a delayed request from the same directory is stale", () => {
   const clerk = new Clerk()
   const earlier = { incarnation: 'earlier', directories: ['first'] }
   clerk.register(1, earlier)

@@ -1,3 +1,4 @@
+/** Tests the controller's handling of ACLs and SCRAM credentials. */
 import { expect, test } from 'vitest'
 import { type Acl } from '../../../../src/core/security/acl.ts'
 import { Clerk } from '../../../golden/controller/clerk.ts'
@@ -22,7 +23,7 @@ function levelTo(clerk: Clerk, level: number): unknown {
   return clerk.ask('update-features', { updates, validateOnly: false })
 }
 
-test('entries are kept once, found by filters, and removed by them', () => {
+test("ACLs are stored once, and are described and deleted by filter", () => {
   const clerk = new Clerk(guarded)
   const write: Acl = { ...acl, operation: 'write' }
   const wrong: Acl = { ...acl, principal: 'ann' }
@@ -40,13 +41,13 @@ test('entries are kept once, found by filters, and removed by them', () => {
   expect(clerk.image().acls.size).toBe(0)
 })
 
-test('entries that nobody looks at are refused', () => {
+test("ACL requests are rejected while authorization is disabled", () => {
   const clerk = new Clerk()
   expect(clerk.ask('create-acls', { acls: [acl] })).toMatchObject({ code: 'SECURITY_DISABLED' })
   expect(clerk.ask('describe-acls', { filter: {} })).toMatchObject({ code: 'SECURITY_DISABLED' })
 })
 
-test('a user gets and loses its credentials, all that a request says or nothing', () => {
+test("the credential changes of one user are atomic", () => {
   const clerk = new Clerk()
   const ann = { name: 'ann', mechanism: 'SCRAM-SHA-256' } as const
   const other = { name: 'ann', mechanism: 'SCRAM-SHA-512' } as const
@@ -71,7 +72,7 @@ test('a user gets and loses its credentials, all that a request says or nothing'
   })
 })
 
-test('older nodes never meet these records', () => {
+test("users and ACLs require metadata.version 3 and block a downgrade", () => {
   const clerk = new Clerk(guarded)
   clerk.bringUp(1)
   levelTo(clerk, 2)

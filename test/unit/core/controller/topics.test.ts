@@ -1,3 +1,4 @@
+/** Tests creating and deleting topics, and adding partitions. */
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
 import { type NewTopic } from '../../../../src/core/api/cluster-admin.ts'
@@ -19,7 +20,7 @@ function codeOf(clerk: Clerk, topic: Partial<NewTopic>): string {
   return outcome.value.topics[0]?.error?.code ?? 'ok'
 }
 
-test('a topic takes the defaults of the cluster for what it does not say', () => {
+test("a topic uses the cluster defaults for partition count and replication factor", () => {
   const outcome = cluster().create('t')
   expect(outcome).toMatchObject({
     value: { topics: [{ name: 't', partitionCount: 1, replicationFactor: 3 }] },
@@ -29,7 +30,7 @@ test('a topic takes the defaults of the cluster for what it does not say', () =>
   })
 })
 
-test('names are checked', () => {
+test("invalid and duplicate topic names are rejected", () => {
   const clerk = cluster()
   for (const name of ['', '.', '..', 'a b', 'ä', 'a/b', 'x'.repeat(250), '__cluster_metadata']) {
     expect(codeOf(clerk, { name })).toBe('INVALID_TOPIC_EXCEPTION')
@@ -38,7 +39,7 @@ test('names are checked', () => {
   expect(codeOf(clerk, { name: 'A.b_c-9' })).toBe('TOPIC_ALREADY_EXISTS')
 })
 
-test('no topic is deleted where delete.topic.enable is false', () => {
+test("no topic is deleted while delete.topic.enable is false", () => {
   const clerk = new Clerk({ 'delete.topic.enable': false })
   clerk.bringUp(1)
   clerk.create('t')
@@ -49,7 +50,7 @@ test('no topic is deleted where delete.topic.enable is false', () => {
   expect(codeOf(clerk, { name: 't' })).toBe('TOPIC_ALREADY_EXISTS')
 })
 
-test('counts are checked', () => {
+test("invalid partition counts and replication factors are rejected", () => {
   const clerk = cluster()
   for (const partitionCount of [0, -1, 1e9, 100_001, 1.5, 20_000]) {
     expect(codeOf(clerk, { partitionCount })).toBe('INVALID_PARTITIONS')
@@ -59,7 +60,7 @@ test('counts are checked', () => {
   }
 })
 
-test('a replication factor above the broker count is refused with one clear sentence', () => {
+test("a replication factor above the broker count is rejected with a clear message", () => {
   const outcome = cluster(2).create('t', { partitions: 1, replication: 3 })
   expect(outcome).toMatchObject({
     value: {
@@ -74,7 +75,7 @@ test('a replication factor above the broker count is refused with one clear sent
   })
 })
 
-test('assignments are checked', () => {
+test("invalid manual assignments are rejected", () => {
   const clerk = cluster()
   const ids = (
     ...assignment: readonly number[][]
@@ -93,7 +94,7 @@ test('assignments are checked', () => {
   expect(clerk.partition('t', 0)).toMatchObject({ isr: [2], leader: 2, elr: [] })
 })
 
-test('configs are checked, and the nearest known key is named', () => {
+test("an invalid config is rejected, and the closest known key is suggested", () => {
   const clerk = cluster()
   expect(codeOf(clerk, { configs: { 'retention.ms': 'soon' } })).toBe('INVALID_CONFIG')
   const outcome = clerk.create('t', { configs: { 'segment.byte': '1' } })
@@ -111,7 +112,7 @@ test('configs are checked, and the nearest known key is named', () => {
   })
 })
 
-test('validation alone changes nothing', () => {
+test("validateOnly changes nothing", () => {
   const clerk = cluster()
   const topic = { name: 't', partitionCount: 3, replicationFactor: 3, configs: {} }
   const outcome = clerk.ask('create-topics', { topics: [topic], validateOnly: true })
@@ -119,7 +120,7 @@ test('validation alone changes nothing', () => {
   expect(clerk.image().topics.size).toBe(0)
 })
 
-test('a deleted topic is gone with its configs, and may be created anew with another id', () => {
+test("deleting a topic removes its configs, and recreating it assigns a new ID", () => {
   const clerk = cluster()
   clerk.create('t', { configs: { flush: 'interval' } })
   const before = clerk.image().topicIds.get('t')
@@ -133,7 +134,7 @@ test('a deleted topic is gone with its configs, and may be created anew with ano
   })
 })
 
-test('partitions are added behind the present ones, never taken away', () => {
+test("the partition count can only increase, and existing partitions are unchanged", () => {
   const clerk = cluster()
   clerk.create('t', { partitions: 2, replication: 2 })
   const grow = (partitionCount: number): string => {
@@ -151,7 +152,7 @@ test('partitions are added behind the present ones, never taken away', () => {
   expect(grow(1e9)).toBe('INVALID_PARTITIONS')
 })
 
-test('min ISR is 2 from three replicas on, else 1, and at most the replica count', () => {
+test("min ISR defaults to 2 for three or more replicas, otherwise 1, and never exceeds the replica count", () => {
   const clerk = cluster()
   const minIsr = (replicaCount: number): number =>
     minInsyncReplicas(clerk.image(), { name: 't', replicaCount })

@@ -1,3 +1,4 @@
+/** Tests the controller runtime on an in-memory log: activation, commit ordering and loss of leadership. */
 import { expect, test } from 'vitest'
 import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
 import { type CreateTopicsRequest } from '../../../../src/core/api/cluster-admin.ts'
@@ -10,7 +11,7 @@ function topic(name: string): CreateTopicsRequest {
   }
 }
 
-test('a node that is not the active controller refuses, and names who is', async () => {
+test("an inactive controller rejects requests with NOT_CONTROLLER", async () => {
   const stage = new Stage()
   await stage.play(
     async () => {
@@ -24,7 +25,7 @@ test('a node that is not the active controller refuses, and names who is', async
   )
 })
 
-test('the first active controller writes the level of the metadata, a later one nothing', async () => {
+test("only the first active controller writes the bootstrap records", async () => {
   const stage = new Stage({ 'min.insync.replicas': 2 })
   await stage.play(async () => {
     expect(stage.metadata.current().features.get('metadata.version')).toBe(4)
@@ -37,7 +38,7 @@ test('the first active controller writes the level of the metadata, a later one 
   })
 })
 
-test('a broker is registered fenced and unfenced by its first heartbeat that has seen that', async () => {
+test("a broker is unfenced by its first heartbeat after it has applied its registration", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -45,7 +46,7 @@ test('a broker is registered fenced and unfenced by its first heartbeat that has
   })
 })
 
-test('a change of the voters takes an offset of the log, and the controller decides on behind it', async () => {
+test("the controller keeps working after a voter change takes an offset in the log", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -58,14 +59,14 @@ test('a change of the voters takes an offset of the log, and the controller deci
   })
 })
 
-test('nothing is answered before its commit', async () => {
+test("no response is sent before the commit", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
     stage.log.isHeld = true
     const answers: string[] = []
     const created = stage.ask('create-topics', topic('t')).then(() => answers.push('created'))
-    // A refusal that follows from an uncommitted record waits for its commit, too.
+    // A rejection that is based on an uncommitted record also waits for its commit.
     const refused = stage.ask('create-topics', topic('t')).then(() => answers.push('refused'))
     await stage.pause(50)
     expect(answers).toEqual([])
@@ -76,7 +77,7 @@ test('nothing is answered before its commit', async () => {
   })
 })
 
-test('a change whose commit is not seen is answered as unknown, and the overlay is dropped', async () => {
+test("losing leadership fails an uncommitted change with UNKNOWN_OUTCOME and discards its state", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -95,7 +96,7 @@ test('a change whose commit is not seen is answered as unknown, and the overlay 
   })
 })
 
-test('a controller that does not know what became of its batch gives up the leadership', async () => {
+test("a controller resigns if the outcome of its batch is unknown", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -109,7 +110,7 @@ test('a controller that does not know what became of its batch gives up the lead
   })
 })
 
-test('when the log takes no more, requests are refused and nothing happens', async () => {
+test("requests are throttled without effect while the log has no capacity", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -120,7 +121,7 @@ test('when the log takes no more, requests are refused and nothing happens', asy
   })
 })
 
-test('two creations at once do not make the same topic twice', async () => {
+test("two concurrent requests do not create the same topic twice", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -135,7 +136,7 @@ test('two creations at once do not make the same topic twice', async () => {
   })
 })
 
-test('a broker that restarts leads again only under a higher epoch', async () => {
+test("a restarted broker leads again only in a higher epoch", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     const broker = await stage.broker(1)
@@ -147,7 +148,7 @@ test('a broker that restarts leads again only under a higher epoch', async () =>
   })
 })
 
-test('a controlled shutdown may end when the others have applied it', async () => {
+test("a controlled shutdown completes once the other brokers have applied it", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -160,7 +161,7 @@ test('a controlled shutdown may end when the others have applied it', async () =
   })
 })
 
-test('leadership returns to the preferred replica some time after it is back in the ISR', async () => {
+test("leadership returns to the preferred replica some time after it rejoins the ISR", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -179,7 +180,7 @@ test('leadership returns to the preferred replica some time after it is back in 
     }))
     const leader = present.find(({ brokerId }) => brokerId === nodeId(two.id))
     const topicId = stage.metadata.current().topicIds.get('t')
-    if (leader === undefined || topicId === undefined) throw new Error('nobody leads')
+    if (leader === undefined || topicId === undefined) throw new Error('the leader or the topic is missing')
     await stage.ask('alter-partition', {
       ...leader,
       partitions: [

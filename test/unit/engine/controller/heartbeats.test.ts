@@ -1,3 +1,4 @@
+/** Tests that broker sessions are tied to a broker epoch. */
 import { expect, test } from 'vitest'
 import { brokerEpoch, nodeId, offset } from '../../../../src/base/id.ts'
 import { Heartbeats } from '../../../../src/engine/controller/heartbeats.ts'
@@ -6,7 +7,7 @@ const id = nodeId(1)
 const old = { id, epoch: brokerEpoch(3) }
 const now = { id, epoch: brokerEpoch(5) }
 
-test('what an earlier life of a broker still sends changes nothing for the present one', () => {
+test("requests with a stale broker epoch do not affect the current session", () => {
   const heartbeats = new Heartbeats({ sessionMs: 3000 })
   heartbeats.hear(now, 0, offset(10))
   heartbeats.hear(old, 1000, offset(4))
@@ -18,7 +19,7 @@ test('what an earlier life of a broker still sends changes nothing for the prese
   expect(heartbeats.absenceMs(now, 3000)).toBe(3000)
 })
 
-test('a new life of a broker starts a session of its own', () => {
+test("a new broker epoch starts a new session", () => {
   const heartbeats = new Heartbeats({ sessionMs: 3000 })
   heartbeats.hear(old, 0, offset(10))
   heartbeats.hear(now, 1000)

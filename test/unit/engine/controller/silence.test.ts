@@ -1,7 +1,8 @@
+/** Tests when the controller fences unresponsive brokers: on crash evidence or after the session timeout. */
 import { expect, test } from 'vitest'
 import { Stage } from './stage.ts'
 
-test('a killed broker is fenced by crash evidence, long before its session ends', async () => {
+test("a killed broker is fenced on crash evidence, long before its session expires", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -15,7 +16,7 @@ test('a killed broker is fenced by crash evidence, long before its session ends'
   })
 })
 
-test('a paused broker accepts connections: only its session fences it', async () => {
+test("a paused broker still accepts connections, so only the session timeout fences it", async () => {
   const stage = new Stage({ 'broker.session.timeout.ms': 3000 })
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -30,7 +31,7 @@ test('a paused broker accepts connections: only its session fences it', async ()
   })
 })
 
-test('silence of the network is no evidence', async () => {
+test("an unreachable host is not crash evidence", async () => {
   const stage = new Stage({ 'broker.session.timeout.ms': 3000 })
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -43,7 +44,7 @@ test('silence of the network is no evidence', async () => {
   })
 })
 
-test('with evidence switched off only the session counts', async () => {
+test("with crash evidence disabled, only the session timeout fences a broker", async () => {
   const stage = new Stage({
     'broker.session.timeout.ms': 3000,
     'controller.crash.evidence.enable': false,
@@ -58,7 +59,7 @@ test('with evidence switched off only the session counts', async () => {
   })
 })
 
-test('a new controller looks for evidence about each broker that does not call it', async () => {
+test("a new controller probes each broker that does not send heartbeats", async () => {
   const stage = new Stage()
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -72,7 +73,7 @@ test('a new controller looks for evidence about each broker that does not call i
   })
 })
 
-test('a controller that was stopped itself does not blame the brokers', async () => {
+test("a controller that was paused itself does not fence the brokers", async () => {
   const stage = new Stage({ 'broker.session.timeout.ms': 3000 })
   await stage.play(async () => {
     const one = await stage.broker(1)

@@ -1,7 +1,6 @@
 /**
- * A metadata log in memory with one voter. It commits each batch one virtual millisecond after its append,
- * unless the test holds commits back or takes the leadership away. Records pass through their bytes, as in
- * the real log.
+ * An in-memory metadata log with one voter. It commits each batch one virtual millisecond after the append, unless the
+ * test holds commits or revokes leadership. Records are encoded and decoded, as in the real log.
  */
 import { epoch, nodeId, offset, type Epoch, type Offset } from '../../../../src/base/id.ts'
 import { applyRecords } from '../../../../src/core/metadata/delta/apply.ts'
@@ -18,12 +17,11 @@ interface Pending {
   readonly settle: (isCommitted: boolean) => void
 }
 
-/** The log. */
 export class SoloLog implements ControllerLog {
   readonly leadershipChanged = new Bell()
-  /** Batches are appended but not committed. */
+  /** While set, batches are appended but not committed. */
   isHeld = false
-  /** Appends are refused although it leads, as when the real queue is full. */
+  /** While set, appends are rejected as if the real queue were full. */
   isFull = false
   readonly batches: (readonly MetadataRecord[])[] = []
   readonly #clock: Clock
@@ -51,7 +49,7 @@ export class SoloLog implements ControllerLog {
     return Promise.resolve()
   }
 
-  /** The log was cut there. */
+  /** The log start offset. */
   start = offset(0)
 
   readonly startOffset = (): Offset => this.start
@@ -80,7 +78,7 @@ export class SoloLog implements ControllerLog {
     return { baseOffset, committed }
   }
 
-  /** Becomes leader of the next epoch; its LeaderChange is committed at once. */
+  /** Becomes leader of the next epoch, and commits its LeaderChange record immediately. */
   lead(): void {
     this.#epoch = epoch(this.#epoch + 1)
     this.#end = offset(this.#end + 1)
@@ -89,12 +87,12 @@ export class SoloLog implements ControllerLog {
     this.leadershipChanged.ring()
   }
 
-  /** The voters change: that takes one offset, and there is no record for the controller. */
+  /** Simulates a voter change, which takes one offset without a metadata record. */
   changeVoters(): void {
     this.#end = offset(this.#end + 1)
   }
 
-  /** Loses leadership; what was not committed is cut off. */
+  /** Loses leadership and truncates the uncommitted batches. */
   lose(): void {
     this.#since = undefined
     const lost = this.#pending
@@ -104,14 +102,14 @@ export class SoloLog implements ControllerLog {
     this.leadershipChanged.ring()
   }
 
-  /** The store fails: appended batches are not committed, though the leadership is not taken away yet. */
+  /** Simulates a storage failure: pending batches fail, but this node still leads. */
   fail(): void {
     const lost = this.#pending
     this.#pending = []
     for (const { settle } of lost) settle(false)
   }
 
-  /** Commits what is appended, unless commits are held. */
+  /** Commits the pending batches, unless commits are held. */
   commit(): void {
     if (this.isHeld) return
     const ready = this.#pending

@@ -1,4 +1,7 @@
-/** A controller on one simulated machine, brokers that are only listeners and heartbeats on others. */
+/**
+ * A test fixture with a controller on one simulated host, and stub brokers that only listen and send heartbeats on
+ * others.
+ */
 import {
   brokerEpoch,
   clusterId,
@@ -27,7 +30,6 @@ import { SoloLog } from './solo-log.ts'
 const host = openSimHost()
 const cluster = clusterId(idOf('cluster'))
 
-/** The controller node and everything around it. */
 export class Stage {
   readonly sim: SimScheduler
   readonly network: SimNetwork
@@ -57,7 +59,7 @@ export class Stage {
     })
   }
 
-  /** Runs a test inside the simulation, with the controller active unless told otherwise. */
+  /** Runs a test inside the simulation. The controller is active unless `isActive` is false. */
   async play(
     work: () => Promise<void>,
     options: { readonly isActive?: boolean } = {},
@@ -75,12 +77,12 @@ export class Stage {
       throw new Error('background work failed', { cause: this.failures })
   }
 
-  /** Lets virtual time pass. */
+  /** Advances virtual time. */
   async pause(ms: number): Promise<void> {
     await sleep(this.clock, ms)
   }
 
-  /** A request with a generous deadline. */
+  /** Sends a request with a 10 s deadline. */
   async ask<A extends ControllerApi>(
     api: A,
     request: Apis[A]['request'],
@@ -89,7 +91,7 @@ export class Stage {
     return this.controller.handle(api, request, context)
   }
 
-  /** A broker that listens and beats until it is killed. */
+  /** Starts a broker that listens and sends heartbeats until it is killed. */
   async broker(id: number): Promise<StageBroker> {
     const broker = new StageBroker(this, id)
     await broker.start()
@@ -105,7 +107,7 @@ export class Stage {
     if (!outcome.ok) throw new Error(outcome.message)
   }
 
-  /** Partition 0 of a topic as it is committed. */
+  /** The committed state of a topic's partition 0. */
   partition(name: string): PartitionRegistration {
     const image = this.metadata.current()
     const id = image.topicIds.get(name)
@@ -114,13 +116,13 @@ export class Stage {
     return found
   }
 
-  /** True when the committed image has the broker fenced. */
+  /** Whether the broker is fenced in the committed image. */
   isFenced(id: number): boolean | undefined {
     return this.metadata.current().brokers.get(nodeId(id))?.isFenced
   }
 }
 
-/** One broker process after another on one machine. */
+/** A broker on its own host. Each `start` begins a new incarnation. */
 export class StageBroker {
   readonly id: number
   readonly machine: SimMachine
@@ -134,7 +136,7 @@ export class StageBroker {
     this.machine = new SimMachine(stage.sim, `broker${id}`)
   }
 
-  /** Listens, registers, beats every 100 ms, and waits until it is unfenced. */
+  /** Listens, registers, sends a heartbeat every 100 ms, and waits until it is unfenced. */
   async start(): Promise<void> {
     const stage = this.#stage
     const { process } = this.machine.start()
@@ -176,7 +178,6 @@ export class StageBroker {
     await stage.pause(20)
   }
 
-  /** One heartbeat. */
   async beat(wantsShutdown = false): Promise<Outcome<Apis['broker-heartbeat']['response']>> {
     return this.#stage.ask('broker-heartbeat', {
       brokerId: nodeId(this.id),
