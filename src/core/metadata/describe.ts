@@ -1,13 +1,13 @@
 /**
- * Shows the image as a tree for people, as ZooKeeper used to:
+ * Presents the metadata image as a browsable tree, like Kafka's metadata shell:
  *
- *     /cluster                      position of the image and counts
+ *     /cluster                      offset and epoch of the image, and counts
  *     /features                     name: level
- *     /producer-ids                 the first id that is not given away
+ *     /producer-ids                 the next unallocated ID
  *     /brokers/1                    a registration
- *     /topics/NAME                  id and counts
+ *     /topics/NAME                  ID and partition count
  *     /topics/NAME/partitions/0     a partition's replication state
- *     /acls/topic/NAME              its access control entries, one a child
+ *     /acls/topic/NAME              one child per ACL
  *     /users/NAME                   mechanism: iterations
  *     /configs/topic/NAME           key: value; also /configs/broker/1 and /configs/cluster
  *     /configs/user/NAME            quotas; also /configs/client/ID and /configs/ip/ADDRESS
@@ -15,7 +15,7 @@
 import { resourceTypes } from '../security/acl.ts'
 import { type MetadataImage, type TopicImage, type UserCredentials } from './image/image.ts'
 
-/** A place in the tree: a folder with children, a leaf with a value, or both. */
+/** A node of the tree. It can have children, a value, or both. */
 export interface MetadataNode {
   readonly name: string
   /** Plain JSON. */
@@ -23,7 +23,7 @@ export interface MetadataNode {
   readonly children: () => readonly MetadataNode[]
 }
 
-/** The whole tree. Children are made when they are looked at, so that a large image costs little. */
+/** Returns the root of the tree. Children are created lazily, so a large image is cheap to browse. */
 export function describeImage(image: MetadataImage): MetadataNode {
   return folder('', () => [
     leaf('cluster', describeCluster(image)),
@@ -48,10 +48,7 @@ export function describeImage(image: MetadataImage): MetadataNode {
   ])
 }
 
-/**
- * The node at a path such as `/topics/orders/partitions/0`, or one value of it as in `/cluster/brokerCount`;
- * undefined when there is none.
- */
+/** Finds the node at a path such as `/topics/orders/partitions/0`, or a single field as in `/cluster/brokerCount`. */
 export function findNode(root: MetadataNode, path: string): MetadataNode | undefined {
   let node = root
   for (const name of path.split('/').filter((part) => part !== '')) {
@@ -120,7 +117,7 @@ function describeAcls(image: MetadataImage): readonly MetadataNode[] {
   )
 }
 
-/** Leaves the keys out: whoever has them can try passwords. */
+/** Omits the keys, which would allow an offline attack on the password. */
 function describeCredentials(credentials: UserCredentials): Readonly<Record<string, number>> {
   return Object.fromEntries(
     Object.entries(credentials).map(([mechanism, { iterations }]) => [mechanism, iterations]),
@@ -135,7 +132,7 @@ function folder(name: string, children: () => readonly MetadataNode[]): Metadata
   return { name, children }
 }
 
-// Numbers are ordered by size, names by their characters.
+// Sorts numeric keys by value and string keys lexicographically.
 function byName<K extends string | number, V>(
   entries: readonly (readonly [K, V])[],
 ): readonly (readonly [K, V])[] {

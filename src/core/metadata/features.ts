@@ -1,38 +1,38 @@
-/** The features whose levels the cluster agrees on, and the levels that this build knows. Source: KIP-584. */
+/** The cluster-wide feature flags (KIP-584), the levels that this build supports, and what each level enables. */
 import { type Refusal, refuse } from '../api/error-code.ts'
 import { type FeatureDescription } from '../api/features.ts'
 import { type BrokerRegistration, type FeatureLevels, type MetadataImage } from './image/image.ts'
 
-/** Level of the records in the metadata log. */
+/** The feature that versions the records of the metadata log. */
 export const metadataVersionFeature = 'metadata.version'
 
-/** A new cluster begins with it; all other features begin at their first level. */
+/** A new cluster starts at this level. All other features start at their first level. */
 export const metadataVersionMax = 4
 
 /**
- * From this level on partitions move to other brokers, and a broker can be taken out of the cluster. Older builds count the replicas that are being added for
- * `min.insync.replicas`: a leader and a controller that disagree on it could lose records.
+ * Enables partition reassignment and unregistering brokers. Older builds count adding replicas when they compute
+ * `min.insync.replicas`, and a leader and a controller that disagree on it could lose records.
  */
 export const movesLevel = 2
 
-/** From this level on the metadata log has users and access control lists, whose records older builds cannot read. */
+/** Enables users and ACLs, whose records older builds cannot read. */
 export const securityLevel = 3
 
 /**
- * From this level on the metadata log is cut where snapshots have made it superfluous. Older builds cannot take a
- * snapshot from the leader: they need the whole log.
+ * Enables deleting the prefix of the metadata log that snapshots cover. Older builds cannot fetch a snapshot from the
+ * leader and need the whole log.
  */
 export const snapshotsLevel = 3
 
 /**
- * From this level on a cluster may have the extensions: share groups, scheduled records, mirrored topics, an object store and a schema
- * registry. Older builds cannot read their records, or would treat their topics like any other.
+ * Enables the extensions: share groups, scheduled records, mirror topics, tiered storage and the schema registry. Older
+ * builds cannot read their records, or would treat their topics as ordinary ones.
  */
 export const extensionsLevel = 4
 
 /**
- * At level 2 producers of Kafka get a new epoch with each transaction, so that a late record of the last one cannot join the next
- * (KIP-890). Those of Sluice always do.
+ * At level 2, Kafka producers get a new epoch with each transaction, so that a delayed record of one transaction cannot
+ * join the next (KIP-890). Sluice's own producers always do.
  */
 const transactionVersionFeature = 'transaction.version'
 
@@ -42,32 +42,32 @@ export const supportedFeatures: readonly FeatureLevels[] = [
   { name: transactionVersionFeature, min: 1, max: 2 },
 ]
 
-/** Every build supports the first level of each feature, so a feature that is not named is at it. */
+/** Every build supports the first level of each feature, so it is the default for an unlisted feature. */
 export const firstLevel = { min: 1, max: 1 }
 
-/** Whether partitions may move to other brokers: every node knows of replicas that are on their way. */
+/** Whether partitions may be reassigned, which requires every node to understand adding and removing replicas. */
 export function knowsMoves(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= movesLevel
 }
 
-/** Whether the metadata log may have users and access control lists. */
+/** Whether the metadata log may contain users and ACLs. */
 export function knowsSecurity(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= securityLevel
 }
 
-/** Whether the metadata log may be cut: every node can begin with a snapshot. */
+/** Whether the metadata log's prefix may be deleted, which requires every node to be able to start from a snapshot. */
 export function knowsSnapshots(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= snapshotsLevel
 }
 
-/** Whether the cluster may use what came with {@link extensionsLevel}. */
+/** Whether the cluster may use the features of {@link extensionsLevel}. */
 export function knowsExtensions(image: MetadataImage): boolean {
   return (image.features.get(metadataVersionFeature) ?? firstLevel.min) >= extensionsLevel
 }
 
 /**
- * The refusal of an extension in a cluster that may still have older nodes; undefined from {@link extensionsLevel} on.
- * `what` begins the sentence, in the singular: 'A share group'.
+ * Returns a rejection below {@link extensionsLevel}. `what` is the singular subject of the message, such as 'A share
+ * group'.
  */
 export function refuseExtension(image: MetadataImage, what: string): Refusal | undefined {
   if (knowsExtensions(image)) return undefined
@@ -77,12 +77,12 @@ export function refuseExtension(image: MetadataImage, what: string): Refusal | u
   )
 }
 
-/** The levels of a feature that a broker registered with. */
+/** The range of levels that a broker registered for a feature. */
 export function levelsOfBroker({ features }: BrokerRegistration, name: string): FeatureLevels {
   return features.find((each) => each.name === name) ?? { name, ...firstLevel }
 }
 
-/** The features of a cluster: their levels, and those to which they can be set because all brokers support them. */
+/** Returns each feature's finalized level, and the range that all brokers support. */
 export function describeFeatures(image: MetadataImage): readonly FeatureDescription[] {
   const brokers = [...image.brokers.values()]
   return supportedFeatures.map(({ name, min, max }) => {

@@ -1,42 +1,45 @@
 /**
- * Brokers that share a machine fail together, so placement and the operator's commands count machines. A machine goes by the
- * id of its first broker, and a broker that names no machine is the first of its own.
+ * Groups brokers by host. Brokers on one host fail together, so replica placement and operator commands count hosts. A
+ * host is identified by the ID of its first broker; additional brokers store that ID in their `machine` field.
  */
 
-/** A broker, as the image and the clients' metadata have it. */
+/** The fields that identify a broker's host, in both the image and client metadata. */
 export interface OnMachine<Id extends number = number> {
   readonly id: Id
   readonly machine?: Id
 }
 
-/** The further processes of a node (`broker.processes`) have the ids `node.id` + 1000, + 2000, …. */
+/** The additional broker processes of a node (`broker.processes`) have the IDs `node.id` + 1000, + 2000, and so on. */
 export const processIdStep = 1000
 
-/** How many processes of its node come before this broker: 2 for broker 2007 of machine 7, and 0 for a node of its own. */
+/** The index of a broker among its node's processes: 2 for broker 2007 on host 7, and 0 for the node's first broker. */
 export function processIndexOf(broker: OnMachine): number {
   const index = (broker.id - machineOf(broker)) / processIdStep
   return Number.isInteger(index) && index > 0 ? index : 0
 }
 
-/** The id of the first broker on this broker's machine. */
+/** The ID of the first broker on this broker's host. */
 export function machineOf<Id extends number>({ id, machine }: OnMachine<Id>): Id {
   return machine ?? id
 }
 
-/** On how many machines these brokers run. */
 export function countMachines(brokers: Iterable<OnMachine>): number {
   return new Set(Array.from(brokers, machineOf)).size
 }
 
-/** The brokers that an operator means by an id: the whole machine for its first broker, else that broker alone. */
+/**
+ * The brokers that an ID in an operator's command selects: the whole host for its first broker, otherwise only that
+ * broker.
+ */
 export function brokersMeant(brokers: readonly OnMachine[], id: number): readonly number[] {
   const further = brokers.filter(({ machine }) => machine === id).map((broker) => broker.id)
   return [id, ...further.toSorted((left, right) => left - right)]
 }
 
 /**
- * For each broker that has neighbours, its rank on its machine, such as `2 of 4`. Replicas of a partition rather lie on brokers of
- * one rank: a broker then copies from one broker of each other machine, in few large requests, and not from all in many small ones.
+ * Returns the rank, such as `2 of 4`, of each broker that shares its host. Placement prefers brokers of equal rank for
+ * the replicas of a partition. A broker then fetches from one broker on each other host with a few large requests,
+ * instead of from all of them with many small ones.
  */
 export function ranksOf(brokers: readonly OnMachine[]): ReadonlyMap<number, string> {
   const ranks = new Map<number, string>()

@@ -1,11 +1,10 @@
 /**
- * Metadata records as bytes: the value of a record in a batch of the metadata log.
+ * Encodes and decodes metadata records. Each is the value of one record in a batch of the metadata log:
  *
  *     frame version u8 | record type u16 | record version u8 | body
  *
- * A build writes the newest version that it knows and reads that and older ones. A frame, type or
- * version that it does not know is refused by name: applying half of the log would be worse than
- * not starting.
+ * A build writes the newest version that it knows, and reads that version and older ones. An unknown frame, type or
+ * version is an error that names it, because applying only part of the log would be worse than not starting.
  */
 import { present } from '../../base/assert.ts'
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
@@ -17,7 +16,7 @@ const frameVersion = 1
 const byNumber = new Map<number, RecordType>(recordTypes.map((each) => [each.number, each]))
 const byName = new Map<string, RecordType>(recordTypes.map((each) => [each.type, each]))
 
-/** A record, or a sentence that says why this build cannot read the bytes. */
+/** A record, or a message that explains why this build cannot read it. */
 export type DecodedRecord =
   | { readonly ok: true; readonly record: MetadataRecord }
   | { readonly ok: false; readonly message: string }

@@ -1,24 +1,24 @@
 /**
- * Says whether the cluster has taken `_schemas` over. The mark is a config of that topic which is in no table of settings:
- * no client can set or see it, and no tool copies it to another cluster.
+ * Reads whether the schema registry has taken over the `_schemas` topic. The mark is a config of that topic that is in
+ * no settings table, so no client can set or see it and no tool copies it to another cluster.
  */
 import { schemasTopic } from '../api/schemas.ts'
 import { type MetadataImage, type TopicImage } from './image/image.ts'
 
-/** Its value is the offset of the metadata log at which the topic was taken over. */
+/** The value is the metadata log offset at which the topic was taken over. */
 export const takeoverKey = 'sluice.schema.takeover'
 
-/** Undefined while the registry is off. */
+/** Undefined while the registry is disabled. */
 export function takeoverOf(image: MetadataImage): string | undefined {
   return image.configs.get(`topic/${schemasTopic}`)?.[takeoverKey]
 }
 
-/** Whether only the cluster writes a topic of this name, because it keeps the registry. */
+/** Whether this topic stores the registry's schemas, in which case only the cluster may write to it. */
 export function keepsSchemas(image: MetadataImage, topic: string): boolean {
   return topic === schemasTopic && takeoverOf(image) !== undefined
 }
 
-/** The topic `_schemas`, whoever writes it. */
+/** The `_schemas` topic, whether or not it has been taken over. */
 export function schemasTopicOf(image: MetadataImage): TopicImage | undefined {
   const id = image.topicIds.get(schemasTopic)
   return id === undefined ? undefined : image.topics.get(id)

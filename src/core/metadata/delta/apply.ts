@@ -1,11 +1,10 @@
 /**
- * Applies records to an image. Every new image is made here, on the active controller ahead of the commit and
- * on every node that replays the committed log. The same records on the same image give the same next image
- * everywhere (R12): epochs and broker epochs follow from the position of a record, not from a clock or a
- * decision.
+ * Applies metadata records to an image, like Kafka's `MetadataDelta`. The active controller uses it before the commit,
+ * and every node uses it to replay the committed log. The same records on the same image give the same result
+ * everywhere (R12): all epochs derive from the presence and offset of records, never from a clock or a decision.
  *
- * Invariants, asserted here: a record names only topics and brokers that exist; partitions of a topic are
- * dense; the leader is in the ISR; ISR and ELR are disjoint and among the replicas.
+ * Asserted invariants: a record refers only to existing topics and brokers; partition indexes have no gaps; the leader
+ * is in the ISR; the ISR and ELR are disjoint subsets of the replicas.
  */
 import { assert, present } from '../../../base/assert.ts'
 import {
@@ -43,7 +42,7 @@ import { aclKey } from '../../security/acl.ts'
 import { type ScramCredential } from '../../security/scram.ts'
 import { type MetadataDelta } from './delta.ts'
 
-/** The place of a run of records in the log. */
+/** The position of consecutive records in the metadata log. */
 export interface LogPosition {
   /** Offset of the first record. */
   readonly offset: Offset
@@ -52,15 +51,15 @@ export interface LogPosition {
 }
 
 /**
- * The image after `records`, and what they changed. For control records, which are no metadata, call it
- * without records and with the offset after them: then only the image's position moves.
+ * Returns the image after `records`, and what they changed. To skip control records, pass no records and the offset
+ * after them, which advances only the image's position.
  */
 export function applyRecords(
   image: MetadataImage,
   records: readonly MetadataRecord[],
   at: LogPosition,
 ): { readonly image: MetadataImage; readonly delta: MetadataDelta } {
-  assert(at.offset >= image.offset, `records at ${at.offset} behind an image at ${image.offset}`)
+  assert(at.offset >= image.offset, `records at offset ${at.offset} precede the image at ${image.offset}`)
   const draft = new Draft(image)
   records.forEach((record, index) => {
     draft.apply(record, offsetOf(at.offset + index))
@@ -70,9 +69,9 @@ export function applyRecords(
 
 class Draft {
   #image: MetadataImage
-  // Partitions of changed topics. They are copied once, however many records change them.
+  // The partitions of changed topics. Each list is copied once, however many records change it.
   readonly #partitions = new Map<TopicId, PartitionRegistration[]>()
-  // Partitions whose ISRs name a broker with unclean logs. Its list is gone through once, at the end.
+  // Partitions whose new ISR contains a broker with unclean logs. Each broker's list is pruned once, at the end.
   readonly #trusted = new Map<NodeId, Map<TopicId, Set<number>>>()
   readonly #topicIdsRemoved = new Set<TopicId>()
   readonly #brokersChanged = new Set<NodeId>()
@@ -135,7 +134,7 @@ class Draft {
       case 'no-op':
         return
       case 'broker-machine': {
-        const broker = present(this.#image.brokers.get(record.brokerId), 'the broker of a machine')
+        const broker = present(this.#image.brokers.get(record.brokerId), 'the broker of a broker-machine record')
         this.#setBroker({ ...broker, machine: record.machine })
         return
       }
@@ -196,15 +195,15 @@ class Draft {
 
   #removeBroker({ brokerId, brokerEpoch: epoch }: UnregisterBrokerRecord): void {
     const broker = present(this.#image.brokers.get(brokerId), `broker ${brokerId}`)
-    assert(broker.epoch === epoch, `the end of broker ${brokerId} epoch ${epoch}, not its own`)
+    assert(broker.epoch === epoch, `unregistering broker ${brokerId} with the wrong epoch ${epoch}`)
     this.#brokersChanged.add(brokerId)
     this.#image = { ...this.#image, brokers: this.#image.brokers.delete(brokerId) }
   }
 
   #addTopic(record: TopicRecord): void {
     const { topics, topicIds } = this.#image
-    assert(!topicIds.has(record.name), `topic ${record.name} is there already`)
-    assert(!topics.has(record.topicId), `topic id ${record.topicId} is there already`)
+    assert(!topicIds.has(record.name), `topic ${record.name} already exists`)
+    assert(!topics.has(record.topicId), `topic ID ${record.topicId} already exists`)
     this.#image = {
       ...this.#image,
       topics: topics.set(record.topicId, { id: record.topicId, name: record.name, partitions: [] }),
@@ -269,7 +268,7 @@ class Draft {
     partitions[record.partition] = { ...partition, ...state }
   }
 
-  // A replica in the ISR has caught up: its log is no longer unclean.
+  // A replica in the ISR has caught up, so its log is no longer unclean.
   #trustAgain(id: NodeId, record: PartitionChangeRecord): void {
     const broker = this.#image.brokers.get(id)
     if (broker === undefined || broker.uncleanLogs.length === 0) return
@@ -300,7 +299,7 @@ class Draft {
 
   #takeProducerIds({ nextProducerId }: ProducerIdsRecord): void {
     const before = this.#image.nextProducerId
-    assert(nextProducerId >= before, `producer ids go back from ${before} to ${nextProducerId}`)
+    assert(nextProducerId >= before, `the next producer ID decreases from ${before} to ${nextProducerId}`)
     this.#image = { ...this.#image, nextProducerId }
   }
 
@@ -356,7 +355,10 @@ function registrationOf(record: RegisterBrokerRecord, at: Offset): BrokerRegistr
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] }
 
-/** A partition after a record that changes it. It has no spread: a broker's death changes all partitions at once. */
+/**
+ * Applies a change record to a partition. It avoids object spread for speed, because a broker failure changes all of
+ * that broker's partitions at once.
+ */
 export function changedPartition(
   partition: PartitionRegistration,
   record: PartitionChangeRecord,
@@ -382,20 +384,20 @@ export function changedPartition(
 function assertSound(partition: PartitionRegistration): void {
   const { replicas, directories, isr, elr, leader } = partition
   assert(replicas.length > 0, 'a partition without replicas')
-  assert(directories.length === replicas.length, 'one directory a replica')
+  assert(directories.length === replicas.length, 'each replica needs exactly one directory')
   assert(leader === undefined || isr.includes(leader), 'a leader outside the ISR')
   assert(
     isr.every((id) => replicas.includes(id)),
-    'an ISR member that is no replica',
+    'an ISR member that is not a replica',
   )
   assert(
     elr.every((id) => replicas.includes(id)),
-    'an ELR member that is no replica',
+    'an ELR member that is not a replica',
   )
   assert(!elr.some((id) => isr.includes(id)), 'an ELR member in the ISR')
 }
 
-// Sorted, so that equal configs are equal texts in whichever order their keys came.
+// Sorts the keys, so that equal configs serialize identically regardless of the order in which they were set.
 function changedConfig(
   config: Readonly<Record<string, string>>,
   record: ConfigRecord,

@@ -1,12 +1,12 @@
-/** Names what a run of metadata records changed, so that readers of the next image look only there. */
+/** Lists what a sequence of metadata records changed, so that readers of the next image can skip the rest. */
 import { type NodeId, type TopicId } from '../../../base/id.ts'
 
 /**
- * The names of what changed between two images; the new values are in the later image. Inside a changed
- * topic, a partition that did not change is the same object in both images.
+ * The keys of what changed between two images. The new values are in the later image. Within a changed topic, an
+ * unchanged partition is the same object in both images.
  */
 export interface MetadataDelta {
-  /** New topics and topics with a changed partition; never one of the removed. */
+  /** New topics, and topics with a changed partition. Never includes a removed topic. */
   readonly topicIdsChanged: ReadonlySet<TopicId>
   readonly topicIdsRemoved: ReadonlySet<TopicId>
   readonly brokersChanged: ReadonlySet<NodeId>
@@ -15,7 +15,6 @@ export interface MetadataDelta {
   readonly featuresChanged: ReadonlySet<string>
 }
 
-/** Nothing changed. */
 export const emptyDelta: MetadataDelta = {
   topicIdsChanged: new Set(),
   topicIdsRemoved: new Set(),
@@ -24,7 +23,7 @@ export const emptyDelta: MetadataDelta = {
   featuresChanged: new Set(),
 }
 
-/** The changes of both as one; `later` comes after `earlier`. */
+/** Combines two consecutive deltas. */
 export function mergeDeltas(earlier: MetadataDelta, later: MetadataDelta): MetadataDelta {
   const topicIdsRemoved = union(earlier.topicIdsRemoved, later.topicIdsRemoved)
   const topicIdsTouched = union(earlier.topicIdsChanged, later.topicIdsChanged)

@@ -1,21 +1,21 @@
-/** Finds the records on brokers in a batch, which are the reason for its changes of partitions. */
+/** Finds the broker records in a batch, which explain the partition changes in the same batch. */
 import { type NodeId } from '../../../base/id.ts'
 import { type MetadataRecord } from '../records/record.ts'
 
 /**
- * Follows the records of one batch. A decision puts the broker that it is about before the partitions that
- * change for it.
+ * Tracks the records of one batch. A decision always writes the broker record before the partition changes that it
+ * causes.
  */
 export class BrokerCauses {
   readonly #stopping: Set<NodeId>
   #latest: { readonly brokerId: NodeId; readonly text: string } | undefined
 
-  /** `stopping`: brokers in a controlled shutdown, kept from batch to batch. */
+  /** `stopping` holds the brokers in controlled shutdown, and is shared across batches. */
   constructor(stopping: Set<NodeId>) {
     this.#stopping = stopping
   }
 
-  /** Hears of a record, and says what it means for the broker that it is about. */
+  /** Observes a record. If it is about a broker, returns a description of the event. */
   hear(record: MetadataRecord): string | undefined {
     const text = this.#textOf(record)
     if (text !== undefined && 'brokerId' in record)
@@ -23,12 +23,12 @@ export class BrokerCauses {
     return text
   }
 
-  /** The newest sentence about a broker other than this one. */
+  /** The latest broker event, unless it is about the broker `than`. */
   ofOther(than: NodeId): string | undefined {
     return this.#latest?.brokerId === than ? undefined : this.#latest?.text
   }
 
-  /** Why something happened that concerns these brokers. */
+  /** The latest broker event, if it is about one of these brokers. */
   of(brokerIds: readonly (NodeId | undefined)[]): string | undefined {
     const { brokerId, text } = this.#latest ?? {}
     return brokerId !== undefined && brokerIds.includes(brokerId) ? text : undefined

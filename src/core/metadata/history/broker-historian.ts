@@ -1,15 +1,17 @@
-/** Tells what happened to a broker, and what that did to the partitions that it led or kept. */
+/**
+ * Builds a broker's history for `sluice why`: its state changes, and their effect on its leaderships and ISR
+ * memberships.
+ */
 import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type PastEvent } from '../../api/explain.ts'
 import { type PartitionChangeRecord } from '../records/partition.ts'
 import { BrokerCauses } from './broker-causes.ts'
 import { type Historian, type LogEntry } from './entry.ts'
 
-/** One broker by id. */
 export class BrokerHistorian implements Historian {
   readonly #id: NodeId
   readonly #stopping = new Set<NodeId>()
-  /** Partitions that it leads, and those where it is in sync. */
+  /** The partitions that the broker leads, and those whose ISR it is in. */
   readonly #led = new Set<string>()
   readonly #inSync = new Set<string>()
 
@@ -17,7 +19,6 @@ export class BrokerHistorian implements Historian {
     this.#id = id
   }
 
-  /** Tells what a batch did. */
   read({ atMs, records }: LogEntry): readonly PastEvent[] {
     const causes = new BrokerCauses(this.#stopping)
     const events: PastEvent[] = []
@@ -53,7 +54,7 @@ export class BrokerHistorian implements Historian {
     return events
   }
 
-  /** True when it concerns this broker. */
+  /** Returns true if the change affects this broker. */
   #change(record: PartitionChangeRecord): boolean {
     const key = `${record.topicId}/${record.partition}`
     const [wasLed, wasInSync] = [this.#led.has(key), this.#inSync.has(key)]

@@ -1,20 +1,21 @@
-/** Tells who led the metadata quorum, which makes a node the active controller, and what became of the one before. */
+/**
+ * Builds the controller history for `sluice why`: which node led the metadata quorum, and what happened to the previous
+ * leader.
+ */
 import { type NodeId } from '../../../base/id.ts'
 import { type PastEvent } from '../../api/explain.ts'
 import { isAfterLoss } from '../../raft/recovery.ts'
 import { BrokerCauses } from './broker-causes.ts'
 import { type Historian, type LogEntry } from './entry.ts'
 
-/** The new controller fences the old one's broker within this time, if it is gone, in ms. */
+/** If the previous controller's process is gone, the new controller fences its broker within this time. */
 const aftermathMs = 15_000
 
-/** The controller of the cluster. */
 export class ControllerHistorian implements Historian {
   readonly #stopping = new Set<NodeId>()
   #leaderId: NodeId | undefined
   #lost: { readonly id: NodeId; readonly atMs: number } | undefined
 
-  /** Tells what a batch did. */
   read({ atMs, epoch, leaderId, records }: LogEntry): readonly PastEvent[] {
     const causes = new BrokerCauses(this.#stopping)
     const events: PastEvent[] = []

@@ -1,4 +1,4 @@
-/** Tells what happened to a topic: its making, its settings, who led its partitions, and who was in sync. */
+/** Builds a topic's history for `sluice why`: its creation, config changes, leader changes and ISR changes. */
 import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type PastEvent } from '../../api/explain.ts'
 import { type PartitionChangeRecord, type PartitionRecord } from '../records/partition.ts'
@@ -13,30 +13,29 @@ interface KnownPartition {
   readonly isr: readonly NodeId[] | undefined
 }
 
-/** A change of a partition; other partitions of the batch may have the same one. */
+/** A partition change. Other partitions in the batch may have the same description. */
 interface ToldChange {
   readonly what: string
   readonly why: string | undefined
 }
 
-/** One topic by name, in all its lives. */
+/** Follows a topic by name, across deletion and recreation. */
 export class TopicHistorian implements Historian {
   readonly #name: string
   readonly #stopping = new Set<NodeId>()
   #topicId: TopicId | undefined
   #partitions = new Map<number, KnownPartition>()
 
-  /** `topicId`: of the present topic, for a log that is not read from its beginning. */
+  /** `topicId` is the topic's current ID, needed when the log is not read from its beginning. */
   constructor(name: string, topicId: TopicId | undefined) {
     this.#name = name
     this.#topicId = topicId
   }
 
-  /** Tells what a batch did. */
   read({ atMs, records }: LogEntry): readonly PastEvent[] {
     const causes = new BrokerCauses(this.#stopping)
     const whole: PastEvent[] = []
-    /** Partitions by what happened to them, so that a broker that dies is one line and not fifty. */
+    /** Groups partitions by event, so that a broker failure is one line instead of fifty. */
     const together = new Map<string, ToldChange & { readonly partitions: number[] }>()
     for (const record of records) {
       causes.hear(record)

@@ -1,4 +1,4 @@
-/** The image with which every metadata log starts. */
+/** The image before the first record of the metadata log. */
 import { PersistentMap } from '../../../base/persistent-map.ts'
 import { epoch, offset } from '../../../base/id.ts'
 import { type MetadataImage } from './image.ts'

@@ -1,7 +1,7 @@
 /**
- * The metadata image: the state of the cluster after all records of the metadata log up to one offset. It is
- * immutable; the next image shares with it everything that a delta did not change. Brokers, tools and the
- * controller read it; only `core/metadata/delta` makes new ones.
+ * The metadata image: the cluster's state after all records of the metadata log up to one offset, as in Kafka's
+ * `MetadataImage`. It is immutable, and shares everything unchanged with the next image. Brokers, tools and the
+ * controller read it; only `core/metadata/delta` creates new ones.
  */
 import { type Acl } from '../../security/acl.ts'
 import { type ScramCredential, type ScramMechanism } from '../../security/scram.ts'
@@ -19,46 +19,45 @@ import {
 } from '../../../base/id.ts'
 import { type MirrorsImage } from './mirrors.ts'
 
-/** The address of one listener of a broker (the shape of `core/api/endpoint.ts`). */
+/** The address of one broker listener. Same shape as in `core/api/endpoint.ts`. */
 export interface ListenerEndpoint {
   readonly listener: string
   readonly host: string
   readonly port: number
 }
 
-/** Range of levels of a feature that a broker supports. */
+/** The range of levels that a broker supports for a feature. */
 export interface FeatureLevels {
   readonly name: string
   readonly min: number
   readonly max: number
 }
 
-/** A log that was unclean when its broker registered (the shape of `core/api/register-broker.ts`). */
+/** A log that was unclean when its broker registered. Same shape as in `core/api/register-broker.ts`. */
 export interface UncleanReplica {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly reason: 'interval' | 'corrupt' | 'damaged'
-  /** Epoch of the last batch that is left; absent when the log is empty. */
+  /** Leader epoch of the last remaining batch. Absent if the log is empty. */
   readonly lastEpoch?: Epoch
   readonly endOffset: Offset
 }
 
-/** A registered broker. */
 export interface BrokerRegistration {
   readonly id: NodeId
-  /** Offset of its RegisterBroker record. */
+  /** The offset of the broker's RegisterBroker record. */
   readonly epoch: BrokerEpoch
   readonly incarnationId: IncarnationId
   readonly endpoints: readonly ListenerEndpoint[]
   readonly rack?: string
-  /** The first broker of its machine, if that is another one. */
+  /** The ID of the first broker on this broker's host. Absent for the first broker itself. */
   readonly machine?: NodeId
-  /** The directories that are online. */
+  /** The online log directories. */
   readonly directoryIds: readonly DirectoryId[]
   readonly features: readonly FeatureLevels[]
-  /** Unclean logs of this registration. A log leaves the list once its replica is in the ISR again. */
+  /** The logs that were unclean at registration. A log leaves the list when its replica rejoins the ISR. */
   readonly uncleanLogs: readonly UncleanReplica[]
-  /** A fenced broker leads nothing and is in no ISR. */
+  /** A fenced broker leads no partition and is in no ISR. */
   readonly isFenced: boolean
   readonly inControlledShutdown: boolean
   /** Offset of the latest record about this broker. */
@@ -69,23 +68,23 @@ export interface BrokerRegistration {
 export interface PartitionRegistration {
   /** The first is the preferred leader. */
   readonly replicas: readonly NodeId[]
-  /** Directory of each replica, same order. */
+  /** The log directory of each replica, in the same order. */
   readonly directories: readonly DirectoryId[]
   readonly isr: readonly NodeId[]
-  /** Eligible leader replicas (KIP-966): they are not in the ISR but have all records below the high watermark. */
+  /** Eligible leader replicas (KIP-966): not in the ISR, but known to have every record below the high watermark. */
   readonly elr: readonly NodeId[]
   /**
-   * Replicas that were in the ISR or ELR when their logs became unclean, and are in neither since. One of
-   * them may lead once ISR and ELR are empty.
+   * Replicas that were in the ISR or ELR when their logs became unclean, and have not rejoined either. One of them may
+   * be elected once the ISR and ELR are empty.
    */
   readonly lastKnownElr: readonly NodeId[]
   readonly addingReplicas: readonly NodeId[]
   readonly removingReplicas: readonly NodeId[]
   /** Absent while the partition has no leader. */
   readonly leader?: NodeId
-  /** Grows with every change of the leader, a restarted leader included. */
+  /** Increases with every leader change, including a restart of the same leader. */
   readonly leaderEpoch: Epoch
-  /** Grows with every change of this record. */
+  /** Increases with every change to the partition. */
   readonly partitionEpoch: PartitionEpoch
   /** How many elections of this partition may have lost committed records. */
   readonly uncleanElectionCount: number
@@ -98,14 +97,14 @@ export interface TopicImage {
   readonly partitions: readonly PartitionRegistration[]
 }
 
-/** The credentials of a user, one a mechanism. */
+/** A user's credentials, at most one per mechanism. */
 export type UserCredentials = Readonly<Partial<Record<ScramMechanism, ScramCredential>>>
 
 /** All metadata up to `offset`. */
 export interface MetadataImage {
-  /** Offset of the last record applied plus one; 0 for the empty image. */
+  /** The offset of the last applied record plus one. 0 for the empty image. */
   readonly offset: Offset
-  /** Quorum epoch of that record. */
+  /** The quorum epoch of the last applied record. */
   readonly epoch: Epoch
   readonly brokers: PersistentMap<NodeId, BrokerRegistration>
   readonly topics: PersistentMap<TopicId, TopicImage>
@@ -113,16 +112,16 @@ export interface MetadataImage {
   /** Keyed by `topic/NAME`, `broker/ID`, `cluster/`. */
   readonly configs: PersistentMap<string, Readonly<Record<string, string>>>
   /**
-   * The configs of those who have quotas, keyed by `client/ID`, `user/NAME`, `user/NAME/client/ID`, `ip/ADDRESS`. They are
-   * apart because every request asks whether there are any.
+   * Quota configs, keyed by `client/ID`, `user/NAME`, `user/NAME/client/ID` or `ip/ADDRESS`. They are separate from
+   * `configs` because every request checks whether any quota exists.
    */
   readonly quotas: PersistentMap<string, Readonly<Record<string, string>>>
   readonly features: PersistentMap<string, number>
-  /** Producer ids below it are given away. */
+  /** All producer IDs below this have been allocated. */
   readonly nextProducerId: number
   readonly mirrors: MirrorsImage
   /** Keyed by `aclKey`. */
   readonly acls: PersistentMap<string, Acl>
-  /** Users who can log in, by name. */
+  /** SCRAM credentials by user name. */
   readonly users: PersistentMap<string, UserCredentials>
 }

@@ -30,7 +30,10 @@ export function promotionReportOf(
   return stored === undefined ? undefined : (JSON.parse(stored) as PromotionReport)
 }
 
-/** Limits a report to what a metadata record should hold. Each kind of difference that is cut short ends with a count. */
+/**
+ * Truncates a report to fit in a metadata record. Each truncated kind of difference ends with a count of the omitted
+ * ones.
+ */
 export function limitedReport(
   topic: string,
   { differences, problems }: PromotionReport,
@@ -65,7 +68,7 @@ export function staleReportRecords(
     .map((resource) => ({ type: 'config', resource, key: reportKey }))
 }
 
-/** As of the last survey of the source. */
+/** The list as of the last scan of the source. */
 export function missingTopicsOf(
   { configs }: MetadataImage,
   sourceId: string,
@@ -73,7 +76,7 @@ export function missingTopicsOf(
   return JSON.parse(configs.get(`mirror/${sourceId}`)?.[missingKey] ?? '[]') as MissingTopic[]
 }
 
-/** The record that stores the list; none when the image has it already. */
+/** Returns the record that stores the list, or no record if the list is unchanged. */
 export function missingTopicRecords(
   { configs }: MetadataImage,
   sourceId: string,

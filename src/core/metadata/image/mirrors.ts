@@ -1,4 +1,6 @@
-/** The mirrors in a metadata image: how their records change it, how it is written as records again, and what others ask of it. */
+/**
+ * The mirror section of the metadata image: its queries, how records change it, and how it is written to a snapshot.
+ */
 import { present } from '../../../base/assert.ts'
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { PersistentMap } from '../../../base/persistent-map.ts'
@@ -10,7 +12,7 @@ import {
 } from '../records/mirror.ts'
 
 export interface MirrorsImage {
-  /** By the id of their source. Their settings hold secrets. */
+  /** Keyed by source cluster ID. The settings contain secrets. */
   readonly sources: PersistentMap<string, MirrorRecord>
   /** A topic stays here after its promotion, until it is deleted. */
   readonly topics: PersistentMap<TopicId, MirroredTopicRecord>
@@ -25,7 +27,7 @@ export const noMirrors: MirrorsImage = {
 
 const noCopy: PartitionCopy = { version: 0, stretches: [], isSealed: false }
 
-/** The note about a partition's copy. */
+/** The mirroring state that a partition's leader last reported. */
 export function copyAt(
   { copies }: MirrorsImage,
   place: { readonly topicId: TopicId; readonly partition: PartitionIndex },
@@ -33,7 +35,6 @@ export function copyAt(
   return copies.get(place.topicId)?.get(place.partition) ?? noCopy
 }
 
-/** The topics of one mirror. */
 export function topicsOfMirror(
   { topics }: MirrorsImage,
   sourceId: string,
@@ -60,14 +61,14 @@ export function applyMirrorRecord(mirrors: MirrorsImage, record: AnyMirrorRecord
   }
 }
 
-/** The mirrors after a topic was deleted. */
+/** Removes the state of a deleted topic. */
 export function withoutTopic(mirrors: MirrorsImage, id: TopicId): MirrorsImage {
   const { topics, copies } = mirrors
   if (!topics.has(id)) return mirrors
   return { ...mirrors, topics: topics.delete(id), copies: copies.delete(id) }
 }
 
-/** The records of a snapshot. */
+/** The records that recreate this section in a snapshot. */
 export function* mirrorRecords(mirrors: MirrorsImage): Generator<AnyMirrorRecord> {
   yield* mirrors.sources.values()
   yield* mirrors.topics.values()

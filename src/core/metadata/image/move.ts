@@ -1,6 +1,6 @@
 /**
- * A partition on its way to other brokers (KIP-455). Until the new replicas are in sync, `replicas` has the old and
- * the new ones, and two lists say which they are. A partition that goes from [1, 2, 3] to [4, 2, 3] has
+ * Reads the replica lists of a partition that is being reassigned (KIP-455). Until the new replicas are in sync,
+ * `replicas` contains both the old and the new ones. A reassignment from [1, 2, 3] to [4, 2, 3] has:
  *
  *     replicas [1, 4, 2, 3]   addingReplicas [4]   removingReplicas [1]
  */
@@ -9,28 +9,28 @@ import { type PartitionRegistration } from './image.ts'
 
 type Lists = Pick<PartitionRegistration, 'replicas' | 'addingReplicas' | 'removingReplicas'>
 
-/** True while replicas are on their way in or out. */
 export function isMoving({ addingReplicas, removingReplicas }: Lists): boolean {
   return addingReplicas.length > 0 || removingReplicas.length > 0
 }
 
 /**
- * The replicas from before the move. `min.insync.replicas` follows their number alone, so that replicas which
- * still copy the log stop no writes.
+ * The replicas from before the reassignment. The effective `min.insync.replicas` depends only on their number, so that
+ * replicas that are still catching up do not block writes.
  */
 export function settledReplicas({ replicas, addingReplicas }: Lists): readonly NodeId[] {
   return without(replicas, addingReplicas)
 }
 
-/** The replicas that the partition has once it has moved, the preferred leader first. */
+/** The replicas after the reassignment, with the preferred leader first. */
 export function targetReplicas({ replicas, removingReplicas }: Lists): readonly NodeId[] {
   return without(replicas, removingReplicas)
 }
 
 /**
- * Whether a replica that saw `before` and sees `now` may have left the partition in between and come back. While it was
- * away, compaction on the others could drop tombstones that its log lacks: deleted keys would live again in it. `before`
- * is absent when nothing is known. One that counts as in sync, or did when it was last heard of, has come back for good.
+ * Whether a replica that saw `before` and now sees `now` may have been removed and added again in between. In that
+ * time, compaction on the other replicas could have dropped tombstones that its log lacks, which would resurrect
+ * deleted keys. `before` is absent if unknown. A replica in the ISR or ELR has already caught up, so the result is
+ * false.
  */
 export function mayHaveLeft(
   id: NodeId,
@@ -40,7 +40,7 @@ export function mayHaveLeft(
   const { addingReplicas, isr, elr } = now
   if (!addingReplicas.includes(id) || isr.includes(id) || elr.includes(id)) return false
   if (before?.addingReplicas.includes(id) !== true) return true
-  // To leave and to come back takes two changes, the first of which begins a leader epoch.
+  // Removing and adding a replica takes two changes, and the first one starts a new leader epoch.
   return now.leaderEpoch > before.leaderEpoch && now.partitionEpoch > before.partitionEpoch + 1
 }
 

@@ -1,14 +1,14 @@
-/** Says why a topic takes no records of this cluster: each would take an offset that belongs to a record of the source. */
+/** Rejects writes to a mirror topic. A local record would take an offset that belongs to a record of the source. */
 import { type TopicId } from '../../../base/id.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { type MetadataImage } from './image.ts'
 
-/** Undefined for a topic that is no copy, or was promoted. */
+/** Returns undefined if the topic is not a mirror topic or has been promoted. */
 export function refuseCopy({ mirrors, topics }: MetadataImage, id: TopicId): Refusal | undefined {
   const mirrored = mirrors.topics.size === 0 ? undefined : mirrors.topics.get(id)
   if (mirrored === undefined || mirrored.phase === 'promoted') return undefined
   const name = topics.get(id)?.name ?? id
-  // This broker may hear of the promotion's end a moment after the producer did.
+  // The error is retriable, because this broker may learn that the promotion is complete just after the producer does.
   if (mirrored.phase === 'promoting') return refuse('NOT_READY', `${name} is being promoted`)
   const from = mirrors.sources.get(mirrored.sourceId)?.settings.from ?? mirrored.sourceId
   return refuse(

@@ -1,4 +1,4 @@
-/** Records about brokers: a registration, and changes of one. Source: KIP-631, KIP-841, KIP-858. */
+/** The metadata records that register, change and unregister brokers (KIP-631, KIP-841, KIP-858). */
 import {
   brokerEpoch,
   directoryId,
@@ -17,7 +17,7 @@ import {
 } from '../../api/shape.ts'
 import { changes, featureLevel, numbered, port, record } from './layout.ts'
 
-/** A broker process registers; it begins fenced. Its broker epoch is the offset of this record. */
+/** Registers a broker process, initially fenced. Its broker epoch is the offset of this record. */
 export const registerBroker = record('register-broker', 0, {
   brokerId: nodeId,
   incarnationId,
@@ -37,22 +37,22 @@ export const registerBroker = record('register-broker', 0, {
 })
 export type RegisterBrokerRecord = Value<typeof registerBroker>
 
-/** Follows the registration of a broker that is not the first of its machine. Since level 4 of `metadata.version`. */
+/** Follows the registration of an additional broker on a host. Since `metadata.version` 4. */
 export const brokerMachine = record('broker-machine', 1002, { brokerId: nodeId, machine: nodeId })
 
-/** A broker that has stopped for good is forgotten. Since level 2 of `metadata.version`. */
+/** Removes a permanently stopped broker. Since `metadata.version` 2. */
 export const unregisterBroker = record('unregister-broker', 1, {
   brokerId: nodeId,
-  /** Epoch of the registration that ends. */
+  /** The epoch of the registration to remove. */
   brokerEpoch,
 })
 export type UnregisterBrokerRecord = Value<typeof unregisterBroker>
 
-/** Changes the present registration of a broker. */
+/** Changes a broker's current registration. */
 export const brokerRegistrationChange = changes('broker-registration-change', 17, {
   fields: {
     brokerId: nodeId,
-    /** Epoch of the registration that is changed. */
+    /** The epoch of the registration to change. */
     brokerEpoch,
   },
   changed: {

@@ -1,15 +1,16 @@
 /**
- * Writes and reads the records of the metadata log by their shapes (`core/api/shape.ts`). The fields follow each other in the order of
- * the shape:
+ * Derives the binary encoding of metadata records from their shapes (`core/api/shape.ts`). Fields are written in
+ * declaration order:
  *
- *     node id, partition, epoch, level   zigzag varint      offset, broker epoch, producer id   8 bytes
- *     port                               2 bytes            uuid                                16 bytes
- *     text, bytes, list                  length, content    flag, word                          1 byte
+ *     node ID, partition, epoch, level   zigzag varint      offset, broker epoch, producer ID   8 bytes
+ *     port                               2 bytes            UUID                                16 bytes
+ *     string, bytes, list                length, content    boolean, enum                       1 byte
  *
- * A field that may be absent has a flag before it. A record of changes (`changes`) has one bit for each of them, before all of them.
+ * An optional field is preceded by a presence byte. A change record (`changes`) instead has one bit mask before all of
+ * its optional fields.
  *
- * Invariant: the bytes of a record type and version never change. Whatever does not fit its field throws `MalformedBytesError`, so that
- * damaged bytes never look like a defect of Sluice.
+ * Invariant: the encoding of a given record type and version never changes. An out-of-range value throws
+ * `MalformedBytesError`, so that corruption is never mistaken for a bug.
  */
 import { assert, Defect, present } from '../../../base/assert.ts'
 import {
@@ -30,18 +31,18 @@ import {
 } from '../../api/shape.ts'
 import { wordOf } from '../../security/numbers.ts'
 
-/** How values of one kind are written and read. */
+/** The encoder and decoder for one kind of value. */
 interface Layout {
-  /** How many bytes a value takes at least: a count that does not fit the bytes behind it is damage. */
+  /** The minimum encoded size. A list count that needs more than the remaining bytes indicates corruption. */
   readonly bytesMin: number
   readonly write: (writer: ByteWriter, value: unknown) => void
   readonly read: (reader: ByteReader) => unknown
 }
 
-/** One type of record. The compiler finds its values in the field `values`, as with a kind. */
+/** One record type. `values` exists only for type inference, as in a `Kind`. */
 export interface RecordType<R = unknown> extends Pick<Layout, 'write' | 'read'> {
   readonly type: string
-  /** The type's number on disk: Kafka's, where Kafka has the record. */
+  /** The type ID on disk. It is Kafka's ID if Kafka has the record. */
   readonly number: number
   /** The version that is written, and the highest one that is read. */
   readonly version: number
@@ -60,22 +61,22 @@ interface FieldLayout {
 }
 
 const portMax = 0xffff
-/** Greater numbers than this have 8 bytes. */
+/** A number whose maximum exceeds this is encoded in 8 bytes. */
 const int32Max = 0x7fffffff
 
 export const port = number('a port', 0, portMax)
 export const featureLevel = number('a feature level', 0, 0x7fff)
-/** How often something happened. */
+/** A non-negative 32-bit count. */
 export const times = number('a count', 0, int32Max)
 
-/** One of several words, each with its number on disk. */
+/** A string enum that is stored as a number. */
 export function numbered<W extends string>(
   numbers: Readonly<Record<W, number>>,
 ): Kind<W> & NumberedWords {
   return { is: 'word', words: Object.keys(numbers), numbers }
 }
 
-/** A record with these fields. */
+/** Defines a record type. */
 export function record<const T extends string, const F extends Fields>(
   type: T,
   number: number,
@@ -85,14 +86,17 @@ export function record<const T extends string, const F extends Fields>(
   return { type, number, version: 1, write, read }
 }
 
-/** A record that changes something: `fields` say what, and each of `changed` stays as it is where it is absent. */
+/**
+ * Defines a change record. `fields` identify the subject; each field of `changed` is optional and means "unchanged"
+ * when absent.
+ */
 export function changes<const T extends string, const F extends Fields, const C extends Fields>(
   type: T,
   number: number,
   { fields, changed }: { readonly fields: F; readonly changed: C },
 ): RecordType<RecordValue<T, F & C>> {
   const head = fieldsLayout(fields, { type })
-  // A field of one of several kinds has a bit for each of them.
+  // A union field has one bit per alternative.
   const bits = Object.entries(changed).flatMap(([key, kind]) =>
     (kind.is === 'either' ? kind.kinds : [kind]).map((one) => ({
       key,
@@ -129,7 +133,7 @@ export function changes<const T extends string, const F extends Fields, const C 
   }
 }
 
-/** The kind that a value has: the one of exactly this value, if there is one. */
+/** Picks the union alternative for a value, preferring a matching literal. */
 function kindOf(value: unknown, kinds: readonly Kind[]): Kind | undefined {
   if (value === undefined) return undefined
   return (
@@ -184,7 +188,7 @@ function layoutOf(kind: Kind): Layout {
     case 'number':
       return numberLayout(kind)
     case 'word':
-      assert('numbers' in kind, 'a word on disk has a number')
+      assert('numbers' in kind, 'a stored enum needs numbers')
       return wordLayout((kind as Kind & NumberedWords).numbers)
     case 'list':
       return listLayout(layoutOf(kind.of))
@@ -217,8 +221,8 @@ const flagLayout: Layout = {
 
 const uuidBytes = 16
 /**
- * Ids that were written or read lately. A few ids fill most records, and with these the partitions of an image share
- * the texts of their directories.
+ * Caches of recently encoded and decoded UUIDs. A few IDs appear in most records, and the cache lets the partitions of
+ * an image share their directory ID strings.
  */
 const recentBytes = new RecentMap<string, Uint8Array>(256)
 const recentTexts = new RecentMap<number, string>(256)
@@ -252,7 +256,7 @@ const bytesLayout: Layout = {
     const bytes = value as Uint8Array
     writer.varint(bytes.length).bytes(bytes)
   },
-  // A copy: the batch that is read may be a part of much longer bytes, which a view would keep in memory.
+  // Copies the bytes. The batch may be part of a much larger buffer, which a view would keep alive.
   read: (reader) => Uint8Array.from(reader.bytes(reader.count(1))),
 }
 

@@ -1,4 +1,7 @@
-/** Records about mirrors. Since level 4 of `metadata.version`. Each holds all of its thing, and replaces the one before. */
+/**
+ * The metadata records for mirrors. Each holds the full state of its subject and replaces the previous record. Since
+ * `metadata.version` 4.
+ */
 import {
   copiedConfigs,
   copyPhase,
@@ -18,39 +21,42 @@ import {
 } from '../../api/shape.ts'
 import { record } from './layout.ts'
 
-/** The mirror of one source. */
+/** The mirror of one source cluster. */
 const mirror = record('mirror', 1120, {
   sourceId: text,
   phase: mirrorPhase,
   settings: mirrorSettings,
-  /** Topics that were promoted: they are not copied again when they are deleted here. */
+  /** Promoted topics. They are not mirrored again if they are deleted in this cluster. */
   promotedNames: list(text),
-  /** The access entries that the mirror added, by `aclKey`: it removes them when the source does. */
+  /** The `aclKey` of each ACL that the mirror added. The mirror removes them when the source does. */
   aclKeys: list(text),
   users: list(text),
 })
 export type MirrorRecord = Value<typeof mirror>
 
-/** A mirror without topics is gone. */
+/** Removes a mirror that has no topics. */
 const removeMirror = record('remove-mirror', 1121, { sourceId: text })
 
-/** A topic is the copy of the source's topic of the same name. It follows the topic's own record in the same batch. */
+/**
+ * Marks a topic as the mirror of the source topic with the same name. First written right after the topic's records, in
+ * the same batch.
+ */
 const mirroredTopic = record('mirrored-topic', 1122, {
   topicId,
   sourceId: text,
   sourceTopicId: optional(text),
-  /** The settings as the source had them last: one that is changed here stays until the source changes it. */
+  /** The configs as last seen at the source. A local override stays until the source changes that config. */
   configs: copiedConfigs,
   phase: copyPhase,
   /** The promotion does not wait for the source. */
   isNow: flag,
-  /** By partition, at the promotion; none when the source did not say. */
+  /** The source's end offset of each partition at promotion. Empty if the source did not report them. */
   sourceEnds: list(offset),
   areGroupsBehind: flag,
 })
 export type MirroredTopicRecord = Value<typeof mirroredTopic>
 
-/** A leader's note about the copy of its partition. */
+/** A partition's mirroring state, as reported by its leader. */
 const mirroredPartition = record('mirrored-partition', 1123, {
   topicId,
   partition,

@@ -1,4 +1,4 @@
-/** Records about partitions: a new one, and changes of one. Source: KIP-631, KIP-858, KIP-966. */
+/** The metadata records that create and change partitions (KIP-631, KIP-858, KIP-966). */
 import {
   directoryId,
   either,
@@ -20,7 +20,7 @@ export const newPartition = record('partition', 3, {
   topicId,
   partition,
   replicas: nodeIds,
-  /** Directory of each replica, same order. */
+  /** The log directory of each replica, in the same order. */
   directories: list(directoryId),
   isr: nodeIds,
   elr: nodeIds,
@@ -32,8 +32,8 @@ export const newPartition = record('partition', 3, {
 export type PartitionRecord = Value<typeof newPartition>
 
 /**
- * Changes a partition. Its replay raises the partition epoch by one, and the leader epoch by one when `leader` is
- * present, also when it names the same broker again.
+ * Changes a partition. Replaying it increments the partition epoch. It also increments the leader epoch if `leader` is
+ * present, even if the leader is the same broker.
  */
 export const partitionChange = changes('partition-change', 5, {
   fields: { topicId, partition },
@@ -46,7 +46,7 @@ export const partitionChange = changes('partition-change', 5, {
     removingReplicas: optional(nodeIds),
     directories: optional(list(directoryId)),
     leader: optional(either(nodeId, exactly('none'))),
-    /** True when the election that this records may have lost committed records. */
+    /** Set if this election may have lost committed records. */
     isUnclean: optional(mark),
   },
 })

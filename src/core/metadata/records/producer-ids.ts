@@ -1,12 +1,12 @@
-/** The record about producer ids. Source: KIP-730. */
+/** The metadata record for producer ID allocation (KIP-730). */
 import { brokerEpoch, nodeId, producerId, type Value } from '../../api/shape.ts'
 import { record } from './layout.ts'
 
-/** A broker was given a block of ids. */
+/** Allocates a block of producer IDs to a broker. */
 export const producerIds = record('producer-ids', 15, {
   brokerId: nodeId,
   brokerEpoch,
-  /** The first id of the next block. */
+  /** The first ID of the next block. */
   nextProducerId: producerId,
 })
 export type ProducerIdsRecord = Value<typeof producerIds>

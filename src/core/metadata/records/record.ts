@@ -1,4 +1,4 @@
-/** Every record of the metadata log; the quorum's own control records live in `core/record`. */
+/** Lists every metadata record type. The quorum's control records are defined in `core/record`. */
 import { type Value } from '../../api/shape.ts'
 import {
   brokerMachine,
@@ -41,5 +41,5 @@ export const recordTypes = [
   partitionState,
 ] as const
 
-/** One change of the cluster's metadata. */
+/** One change to the cluster's metadata. */
 export type MetadataRecord = Value<(typeof recordTypes)[number]>

@@ -1,4 +1,4 @@
-/** Records about access control lists and users. Since level 3 of `metadata.version`. Sources: KIP-801, KIP-900. */
+/** The metadata records for ACLs and SCRAM credentials (KIP-801, KIP-900). Since `metadata.version` 3. */
 import { ownBytes, text, type Value } from '../../api/shape.ts'
 import {
   mechanismNumbers,
@@ -19,19 +19,19 @@ const acl = {
   permission: numbered(permissionNumbers),
 }
 
-/** An entry of the access control lists is in force. */
+/** Creates an ACL. */
 export const accessControlEntry = record('access-control-entry', 18, acl)
 
-/** The entry with these fields is gone. In Kafka the record has an id instead of the fields. */
+/** Deletes the ACL with these fields. Kafka's record identifies the ACL by an ID instead. */
 export const removeAccessControlEntry = record('remove-access-control-entry', 19, acl)
 
 const login = {
-  /** Without `User:`. */
+  /** The user name, without the `User:` prefix. */
   name: text,
   mechanism: numbered(mechanismNumbers),
 }
 
-/** A user can log in by a mechanism, with this credential from now on. */
+/** Sets a user's credential for one mechanism. */
 export const userScramCredential = record('user-scram-credential', 11, {
   ...login,
   iterations: times,
@@ -41,6 +41,6 @@ export const userScramCredential = record('user-scram-credential', 11, {
 })
 export type UserScramCredentialRecord = Value<typeof userScramCredential>
 
-/** A user can no longer log in by a mechanism. */
+/** Deletes a user's credential for one mechanism. */
 export const removeUserScramCredential = record('remove-user-scram-credential', 22, login)
 export type RemoveUserScramCredentialRecord = Value<typeof removeUserScramCredential>

@@ -1,6 +1,6 @@
 /**
- * Records that only a snapshot has: the part of the state that follows from where records stood in the log. Each
- * comes behind the record of its broker or partition. The numbers are Sluice's own.
+ * Records that appear only in snapshots. They store the state that replay derives from the order and offsets of records
+ * in the log. Each follows the record of its broker or partition. Their type IDs are specific to Sluice.
  */
 import {
   brokerEpoch,

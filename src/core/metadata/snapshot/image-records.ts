@@ -1,6 +1,6 @@
 /**
- * An image as records: applied to the empty image, they give the same image again. A field of the image that no
- * function here writes does not compile, because it would be lost with the log.
+ * Converts an image to records that recreate it when applied to the empty image. Adding an image field without a writer
+ * here is a compile error, because the field would be lost when the log's prefix is deleted.
  */
 import { brokerEpoch, nodeId, partitionIndex } from '../../../base/id.ts'
 import { type BrokerRegistration, type MetadataImage, type TopicImage } from '../image/image.ts'
@@ -8,7 +8,7 @@ import { mirrorRecords } from '../image/mirrors.ts'
 import { scramMechanisms } from '../../security/scram.ts'
 import { type MetadataRecord } from '../records/record.ts'
 
-/** `topicIds` follow from the topics; a snapshot's name says offset and epoch. */
+/** `topicIds` is derived from the topics, and the snapshot ID holds the offset and epoch. */
 type SnapshotField = Exclude<keyof MetadataImage, 'offset' | 'epoch' | 'topicIds'>
 
 const parts: { readonly [K in SnapshotField]: (image: MetadataImage) => Iterable<MetadataRecord> } =
@@ -38,13 +38,13 @@ const parts: { readonly [K in SnapshotField]: (image: MetadataImage) => Iterable
       }
     },
     *nextProducerId({ nextProducerId }) {
-      // The broker that got the last block does not matter any more.
+      // A snapshot does not need to know which broker got the last block.
       const nobody = { brokerId: nodeId(0), brokerEpoch: brokerEpoch(0) }
       yield { type: 'producer-ids', ...nobody, nextProducerId }
     },
   }
 
-/** The records, one by one: whoever writes them may pause in between, since the image never changes. */
+/** Yields the records lazily. The image is immutable, so the caller may pause between them. */
 export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
   for (const part of Object.values(parts)) yield* part(image)
 }

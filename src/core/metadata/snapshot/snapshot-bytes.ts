@@ -1,10 +1,10 @@
 /**
- * A snapshot of the metadata log as bytes: record batches, as Kafka's snapshots are (KIP-630).
+ * Encodes and decodes metadata snapshots. As in Kafka (KIP-630), a snapshot is a sequence of record batches:
  *
  *     voters (control) | records of the image … | footer (control)
  *
- * Each batch has its checksum, offsets are dense, and without its footer a snapshot is not whole. The same state
- * gives the same bytes on every node of one build, so that a copy can go on from another node.
+ * Each batch has a checksum, offsets have no gaps, and a snapshot without its footer is incomplete. Nodes of the same
+ * build encode the same state to the same bytes, so an interrupted download can resume from another node.
  */
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { int32At } from '../../../base/fields.ts'
@@ -32,18 +32,17 @@ import { decodeRecord, encodeRecord } from '../record-codec.ts'
 import { type MetadataRecord } from '../records/record.ts'
 import { imageRecords } from './image-records.ts'
 
-/** The state that a snapshot keeps. */
 export interface SnapshotContents {
   readonly image: MetadataImage
-  /** The voter set in force at its end. */
+  /** The voter set at the snapshot's end offset. */
   readonly voters: VoterSet
 }
 
-/** A batch is small, so that making or reading one does not hold up a node: it takes about a millisecond. */
+/** Batches are small, so that encoding or decoding one blocks the node for only about a millisecond. */
 const recordCountMax = 100
 const recordBytesMax = 64 * 1024
 
-/** The batches one by one: whoever writes them lets others work in between. */
+/** Yields one batch at a time, so that the caller can run other work in between. */
 export function* encodeSnapshot({ image, voters }: SnapshotContents): Generator<Uint8Array> {
   let end = offset(0)
   const batch = (records: readonly RecordToEncode[], isControlBatch: boolean): Uint8Array => {
@@ -65,7 +64,7 @@ export function* encodeSnapshot({ image, voters }: SnapshotContents): Generator<
   yield batch([encodeControlRecord({ type: 'snapshot-footer' }, 0)], true)
 }
 
-/** Puts the state together again, from whole batches in order. */
+/** Rebuilds the state from complete batches, added in order. */
 export class SnapshotReader {
   readonly #id: SnapshotId
   #image = emptyImage
@@ -77,7 +76,7 @@ export class SnapshotReader {
     this.#id = id
   }
 
-  /** The state below the end of the snapshot; throws `MalformedBytesError` when a part is missing. */
+  /** Returns the snapshot's contents. Throws `MalformedBytesError` if the snapshot is incomplete. */
   finish(): SnapshotContents {
     const { endOffset, epoch } = this.#id
     if (!this.#hasFooter || this.#voters === undefined) {
@@ -90,8 +89,8 @@ export class SnapshotReader {
   }
 
   /**
-   * Takes whole batches and yields after each of them, so that others can work in between. Throws
-   * `MalformedBytesError` for one that is damaged, out of order, or unknown to this build.
+   * Applies complete batches, and yields after each so that the caller can run other work. Throws `MalformedBytesError`
+   * for a batch that is corrupt, out of order, or unknown to this build.
    */
   *add(bytes: Uint8Array): Generator<undefined, void> {
     for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
@@ -100,7 +99,7 @@ export class SnapshotReader {
       if (baseOffset(bytes, at) !== this.#end || this.#hasFooter) {
         throw new MalformedBytesError(`a batch at ${baseOffset(bytes, at)} after ${this.#end}`)
       }
-      // The checksum does not cover the epoch, so it may be no epoch at all.
+      // The checksum does not cover the epoch, so it is read as a raw integer that may be invalid.
       const epoch = int32At(bytes, at + 12)
       if (epoch !== this.#id.epoch) throw new MalformedBytesError(`a batch of epoch ${epoch}`)
       this.#end = nextOffset(bytes, at)

@@ -1,3 +1,4 @@
+/** Tests how metadata records change the image, and the deltas that they produce. */
 import { expect, test } from 'vitest'
 import { Defect } from '../../../../src/base/assert.ts'
 import {
@@ -61,7 +62,7 @@ const start = after(
   partition(two, 0),
 )
 
-test('an image stands behind the last record, in the epoch of its batch', () => {
+test("an image has the offset after its last record and the epoch of that batch", () => {
   expect(start.offset).toBe(5)
   expect(start.epoch).toBe(3)
   const behindControl = applyRecords(start, [], { offset: offset(6), epoch: epoch(4) }).image
@@ -69,7 +70,7 @@ test('an image stands behind the last record, in the epoch of its batch', () => 
   expect(behindControl.epoch).toBe(4)
 })
 
-test('what a batch does not touch is shared with the image before', () => {
+test("unchanged topics and partitions are shared with the previous image", () => {
   const change: MetadataRecord = {
     type: 'partition-change',
     topicId: one,
@@ -84,7 +85,7 @@ test('what a batch does not touch is shared with the image before', () => {
   expect([...delta.topicIdsChanged]).toEqual([one])
 })
 
-test('every change raises the partition epoch, every word about the leader the leader epoch', () => {
+test("every change bumps the partition epoch, and every leader field bumps the leader epoch", () => {
   const place = { type: 'partition-change', topicId: one, partition: partitionIndex(0) } as const
   const image = after(
     start,
@@ -98,7 +99,7 @@ test('every change raises the partition epoch, every word about the leader the l
   expect(changed).not.toHaveProperty('leader')
 })
 
-test('a broker epoch is the offset of its registration, and a change of another epoch is a defect', () => {
+test("the broker epoch is the offset of the registration, and a change with another epoch is a bug", () => {
   const image = after(start, registration)
   expect(image.brokers.get(nodeId(1))).toMatchObject({ epoch: 5, isFenced: true, changeOffset: 5 })
   const change = {
@@ -111,7 +112,7 @@ test('a broker epoch is the offset of its registration, and a change of another 
   expect(() => after(image, { ...change, brokerEpoch: brokerEpoch(4) })).toThrow(Defect)
 })
 
-test('a log is no longer unclean once its replica is in the ISR again', () => {
+test("a log is no longer unclean once its replica rejoins the ISR", () => {
   const registered = after(start, registration)
   const place = { type: 'partition-change', topicId: one, partition: partitionIndex(1) } as const
   const out = after(registered, { ...place, isr: [nodeId(2)], leader: nodeId(2) })
@@ -120,13 +121,13 @@ test('a log is no longer unclean once its replica is in the ISR again', () => {
   expect(back.brokers.get(nodeId(1))?.uncleanLogs).toEqual([])
 })
 
-test('a place in an ISR does not vouch for a registration later in the same batch', () => {
+test("joining the ISR does not clear the unclean logs of a later registration in the same batch", () => {
   const place = { type: 'partition-change', topicId: one, partition: partitionIndex(1) } as const
   const image = after(start, registration, { ...place, isr: [nodeId(1)] }, registration)
   expect(image.brokers.get(nodeId(1))?.uncleanLogs).toHaveLength(1)
 })
 
-test('a removed topic takes its configs along, and its name is free again', () => {
+test("removing a topic removes its configs and frees its name", () => {
   const config: MetadataRecord = { type: 'config', resource: 'topic/one', key: 'k', value: 'v' }
   const image = after(start, config, { type: 'remove-topic', topicId: one })
   expect(image.configs.size).toBe(0)
@@ -135,7 +136,7 @@ test('a removed topic takes its configs along, and its name is free again', () =
   expect(again.topics.size).toBe(2)
 })
 
-test('equal configs are equal texts, whatever the order in which they were set', () => {
+test("equal configs serialize identically regardless of the order in which they were set", () => {
   const set = (key: string, value?: string): MetadataRecord => ({
     type: 'config',
     resource: 'cluster/',
@@ -150,7 +151,7 @@ test('equal configs are equal texts, whatever the order in which they were set',
   expect(after(left, set('a'), set('b')).configs.has('cluster/')).toBe(false)
 })
 
-test('records that contradict the image are defects', () => {
+test("a record that contradicts the image fails an assertion", () => {
   expect(() => after(start, { type: 'topic', name: 'one', topicId: two })).toThrow(Defect)
   expect(() => after(start, partition(one, 3))).toThrow(Defect)
   const place = { type: 'partition-change', topicId: one, partition: partitionIndex(0) } as const
@@ -159,7 +160,7 @@ test('records that contradict the image are defects', () => {
   expect(() => applyRecords(start, [], { offset: offset(2), epoch: epoch(3) })).toThrow(Defect)
 })
 
-test('merged deltas name a topic as removed only, and everything else that either changed', () => {
+test("a merged delta has the changes of both, and lists a removed topic only as removed", () => {
   const earlier = {
     ...emptyDelta,
     topicIdsChanged: new Set([one, two]),

@@ -1,3 +1,4 @@
+/** Pins the binary encoding of metadata records, and tests the errors for unknown ones. */
 import { expect, test } from 'vitest'
 import {
   brokerEpoch,
@@ -173,13 +174,13 @@ function hex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
 }
 
-test('the bytes of each record are these, so that old logs stay readable', () => {
+test("the encoding of each record is stable, so that old logs stay readable", () => {
   for (const [bytes, record] of golden) {
     expect(hex(encodeRecord(record))).toBe(bytes.replaceAll(' ', ''))
   }
 })
 
-test('an unknown type, version or frame is refused by name', () => {
+test("an unknown type, version or frame is an error that names it", () => {
   expect(decodeRecord(Uint8Array.of(1, 0, 99, 1))).toEqual({
     ok: false,
     message: 'metadata record type 99 is unknown.',
