@@ -348,7 +348,10 @@ export class QuorumState {
 
   /** Appends fetched records as a follower. */
   appendFetched(run: FetchedRun): void {
-    assert(run.baseOffset === this.#logEnd, `fetched records at ${run.baseOffset} do not follow the log end ${this.#logEnd}`)
+    assert(
+      run.baseOffset === this.#logEnd,
+      `fetched records at ${run.baseOffset} do not follow the log end ${this.#logEnd}`,
+    )
     for (const entry of run.epochs) {
       assert(entry.epoch <= this.epoch(), `an entry of epoch ${entry.epoch} in ${this.epoch()}`)
       this.#epochs.assign(entry.epoch, entry.startOffset)

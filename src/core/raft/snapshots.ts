@@ -110,7 +110,10 @@ export function epochsFrom(
   log: { readonly epochs: EpochHistory; readonly endOffset: Offset },
 ): EpochHistory {
   if (start.endOffset === 0) return log.epochs
-  assert(start.endOffset <= log.endOffset, `a log that ends at ${log.endOffset} is trimmed beyond its end`)
+  assert(
+    start.endOffset <= log.endOffset,
+    `a log that ends at ${log.endOffset} is trimmed beyond its end`,
+  )
   const before = { epoch: start.epoch, startOffset: offset(start.endOffset - 1) }
   const rest = new EpochHistory(log.epochs.entries())
   rest.truncateStart(start.endOffset, log.endOffset)

@@ -1,13 +1,13 @@
 /**
- * A replicated machine: state that only the records of one log change. Deciders look at the state and return
- * records with an answer, or a refusal; `replay` applies records that are in the log. `engine/term` runs
- * machines: it appends, replays, waits for the commit and answers.
+ * The contract of a replicated state machine, whose state changes only through the records of one log. A decider reads
+ * the state and returns records with a response, or a rejection. `replay` applies records that are in the log.
+ * `engine/state-machine` appends, replays, waits for the commit and responds.
  */
 import { type Offset } from '../../base/id.ts'
 import { type Refusal } from '../api/error-code.ts'
 
 /**
- * A record of a machine's log. Compaction keeps the newest record of each key; one without a value is a
+ * A record in a state machine's log. Compaction keeps the newest record of each key. A record without a value is a
  * tombstone, which deletes the key.
  */
 export interface KeyedRecord {
@@ -16,9 +16,9 @@ export interface KeyedRecord {
 }
 
 /**
- * The result of a decision: records to append as one atomic batch, and the answer to give after their commit;
- * or a refusal. Without records it is a read, answered once all records on which it depends are committed.
- * `reply` gets the offset of the first record.
+ * The result of a decision: records to append as one atomic batch and the response to send once they commit, or a
+ * rejection. A decision without records is a read, and completes once all records that it depends on are committed.
+ * `reply` receives the offset of the first record.
  */
 export type Decision<R, T> =
   | {
@@ -28,24 +28,27 @@ export type Decision<R, T> =
     }
   | Refusal
 
-/** A decision whose answer does not depend on the records' offsets. */
+/** Creates a decision whose response does not depend on the records' offsets. */
 export function decided<R, T>(records: readonly R[], reply: T): Decision<R, T> {
   return { ok: true, records, reply: () => reply }
 }
 
 /**
- * State made from the records of one log and from nothing else: the same records give the same state on every
- * replica. The log is compacted, so a record may be replayed without those that it replaced, and a tombstone
- * without the value that it deletes.
+ * State that is derived only from the records of one log, so that every replica computes the same state. The log is
+ * compacted: a record may be replayed without the ones that it replaced, and a tombstone without the value that it
+ * deletes.
  */
 export interface Machine<R> {
-  /** Applies a record that is in the log at `at`: the only thing that changes state. */
+  /** Applies the record at offset `at`. This is the only method that changes state. */
   readonly replay: (record: R, at: Offset) => void
 }
 
-/** Turns a machine's records into those of its log and back. */
+/** Converts between a state machine's typed records and log records. */
 export interface RecordCodec<R> {
   readonly encode: (record: R) => KeyedRecord
-  /** Undefined for a record of a kind that this version does not know: it is skipped. Throws `MalformedBytesError`. */
+  /**
+   * Returns undefined for a record type that this version does not know, which is skipped. Throws
+   * `MalformedBytesError`.
+   */
   readonly decode: (record: KeyedRecord) => R | undefined
 }

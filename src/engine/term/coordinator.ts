@@ -1,7 +1,7 @@
 /**
- * The machines that run on an internal topic, for the rest of the broker. Each replica of a partition here
- * has one (`machine-replica.ts`); where this broker leads the partition, it answers requests through a
- * `Seat`.
+ * Hosts the state machines of one internal topic, like Kafka's `CoordinatorRuntime`. Each local replica has a state
+ * machine (`state-machine-replica.ts`). For the partitions that this broker leads, requests go through a
+ * `CoordinatorShard`.
  */
 import { type PartitionIndex } from '../../base/id.ts'
 import { type Outcome, type Refusal } from '../../core/api/error-code.ts'
@@ -21,9 +21,8 @@ export interface CoordinatorOptions<M extends Machine<R>, R> {
   readonly background: Lifecycle
 }
 
-/** The machines of one topic's partitions. */
 export class Coordinator<M extends Machine<R>, R> {
-  /** Rings when a seat is taken or lost. */
+  /** Notified when a shard is loaded or unloaded. */
   readonly changed = new Bell()
   readonly #options: CoordinatorOptions<M, R>
   readonly #replicas = new Map<PartitionIndex, MachineReplica<M, R>>()
@@ -32,7 +31,7 @@ export class Coordinator<M extends Machine<R>, R> {
     this.#options = options
   }
 
-  /** This broker has a replica of a partition: a machine follows its log from now on. */
+  /** Starts a state machine that replays the log of a new local replica. */
   host(log: ReplicaLog): void {
     const { plan, clock, telemetry, background } = this.#options
     const replica = new MachineReplica({
@@ -47,12 +46,12 @@ export class Coordinator<M extends Machine<R>, R> {
     this.#replicas.set(log.partition, replica)
     background.spawn('machine', async (signal) => {
       await replica.run(signal)
-      // Meanwhile the partition may have come back, with another log and machine.
+      // The partition may have been assigned here again in the meantime, with a new log and state machine.
       if (this.#replicas.get(log.partition) === replica) this.#replicas.delete(log.partition)
     })
   }
 
-  /** The seats held now. */
+  /** The shards that are currently loaded. */
   seats(): readonly Seat<M, R>[] {
     return [...this.#replicas.values()].flatMap((replica) => {
       const seat = replica.seat()
@@ -60,7 +59,7 @@ export class Coordinator<M extends Machine<R>, R> {
     })
   }
 
-  /** Resolves once all partitions led here are loaded; with a refusal when that takes longer than `ms`. */
+  /** Resolves once all partitions that this broker leads are loaded, or with a rejection after `ms`. */
   async loaded(ms: number): Promise<Refusal | undefined> {
     const timeout = { clock: this.#options.clock, ms }
     await this.changed.until(() => this.#loading() === undefined, { timeout })
@@ -75,7 +74,7 @@ export class Coordinator<M extends Machine<R>, R> {
     return undefined
   }
 
-  /** The seat of a partition, or why there is none: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS. */
+  /** Returns a partition's shard, or fails with NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS. */
   seat(partition: PartitionIndex): Outcome<Seat<M, R>> {
     return (
       this.#replicas.get(partition)?.seat() ?? notCoordinator(this.#options.plan.topic, partition)

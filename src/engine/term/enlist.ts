@@ -1,11 +1,11 @@
-/** Adds partitions to a producer's transaction. */
+/** The callback with which a broker registers partitions with a producer's transaction. */
 import { type Outcome } from '../../core/api/error-code.ts'
 import {
   type AddPartitionsToTransactionRequest,
   type AddPartitionsToTransactionResponse,
 } from '../../core/api/transactions.ts'
 
-/** Asks the coordinator of the transactional id to add the partitions. */
+/** Sends AddPartitionsToTransaction to the coordinator of the transactional ID. */
 export type Enlist = (
   request: AddPartitionsToTransactionRequest,
   deadlineAtMs: number,

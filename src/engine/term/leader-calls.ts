@@ -1,7 +1,7 @@
 /**
  * Sends a broker's requests to the leader of a partition, and holds the retry policy for them. A request is abandoned
- * when the leader changes, because a leader that hangs would otherwise hold its caller for the whole timeout.
- * `isRetriable` (`core/api/error-code.ts`) says which error codes are transient.
+ * when the leader changes, because a hung leader would otherwise block the caller for the whole timeout. `isRetriable`
+ * (`core/api/error-code.ts`) defines which error codes are transient.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'

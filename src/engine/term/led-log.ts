@@ -1,46 +1,47 @@
 /**
- * A replicated log in one epoch in which this node leads it: the metadata log, or a partition. A `Term` is
- * its only writer.
+ * The interface of a replicated log during one epoch of this node's leadership. Both the metadata log and partitions
+ * implement it, and a `LeaderTerm` appends to it.
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
 import { type Refusal } from '../../core/api/error-code.ts'
 import { type KeyedRecord } from '../../core/term/machine.ts'
 
-/** A batch that was appended. */
+/** An appended batch. */
 export interface Proposed {
   readonly ok: true
-  /** Offset of the first record; the others follow without gaps. */
+  /** The offset of the first record. The others follow without gaps. */
   readonly baseOffset: Offset
   /**
-   * True once the batch is committed. False when this node cannot know: it lost its leadership or its disk,
-   * and another leader may keep the batch or not. It stays open while replicas are missing.
+   * Resolves to true once the batch is committed. Resolves to false if the outcome is unknown: this node lost its
+   * leadership or its disk, and the next leader may or may not keep the batch. Stays pending while replicas are
+   * unavailable.
    */
   readonly committed: Promise<boolean>
 }
 
-/** One log, led here in one epoch. */
 export interface LedLog {
   readonly epoch: Epoch
-  /** False once this node knows that it no longer leads the epoch; it never becomes true again. */
+  /** False once this node knows that it no longer leads the epoch. It never becomes true again. */
   readonly isLed: () => boolean
-  /**
-   * False while this node may have been fenced without knowing it: then the state here is not good for answers.
-   */
+  /** False while this node may have been fenced without knowing it. Its state must not be used for responses then. */
   readonly isCertain: () => boolean
   /**
-   * Asks the followers whether this node still leads. Undefined when no other leader had committed anything at the
-   * time of the call, else why that is not known. The metadata log does not have it.
+   * Confirms with the followers that this node still leads. Resolves to undefined if no other leader had committed
+   * anything at the time of the call, or otherwise to a rejection. The metadata log does not implement this.
    */
   readonly confirm?: (deadlineAtMs: number) => Promise<Refusal | undefined>
   /**
-   * Where the next record goes. Only the metadata log has it: there the quorum itself writes too, when its
-   * voters change, and the term goes on behind that. Absent: the term is the only writer.
+   * The log end offset. Only the metadata log implements this, because the quorum also appends voter changes, which the
+   * term must skip. If absent, the term is the only writer.
    */
   readonly endOffset?: () => Offset
-  /** Why nothing can be appended now. While it is undefined, `propose` in the same turn is not refused. */
+  /**
+   * Returns why an append would be rejected now. If it returns undefined, a `propose` in the same synchronous run
+   * succeeds.
+   */
   readonly refusal: () => Refusal | undefined
   /**
-   * Appends one atomic batch. Refused, and nothing appended, when this node does not lead or too few replicas
+   * Appends one atomic batch. Appends nothing and returns a rejection if this node does not lead or too few replicas
    * are in sync.
    */
   readonly propose: (batch: { readonly records: readonly KeyedRecord[] }) => Proposed | Refusal

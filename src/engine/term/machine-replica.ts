@@ -1,12 +1,12 @@
 /**
- * The machine of one replica of a partition. Every replica replays committed records, so that a new leader
- * has only the last few to replay. The leader replays to the end of its log and takes the seat once its high
- * watermark has reached that end: before that the machine may hold changes that the next leader will not have.
+ * Runs the state machine of one partition replica. Every replica replays committed records, so a new leader has little
+ * left to load. The leader replays to its log end offset, and activates the shard once the high watermark reaches that
+ * offset. Before that, the state may include changes that the next leader will not have.
  *
  * Invariants:
- * - The machine is the replay of the log up to `#end`. When the log is cut below that or fetched anew, the
- *   machine is thrown away.
- * - While a term is on, only the term changes the machine.
+ * - The state equals the replay of the log up to `#end`. If the log is truncated below that offset or fetched again
+ *   from the start, the state is discarded.
+ * - While a term is active, only the term changes the state.
  */
 import { offset, type Epoch, type Offset, type PartitionIndex } from '../../base/id.ts'
 import { refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
@@ -21,7 +21,7 @@ import { Bell } from '../runtime/bell.ts'
 import { type MachinePlan, type Seat } from './seat.ts'
 import { Term } from './term.ts'
 
-/** While an append is on its way to the other replicas, the next decisions are gathered for so long at most. */
+/** While an append is being replicated, the next decisions are batched for at most this long. */
 const gatherMs = 5
 const readAgainMs = 200
 
@@ -30,7 +30,7 @@ export interface MachineReplicaOptions<M extends Machine<R>, R> {
   readonly log: ReplicaLog
   readonly clock: Clock
   readonly telemetry: Telemetry
-  /** Called when the seat was taken or lost. */
+  /** Called when the shard is loaded or unloaded. */
   readonly changed: () => void
 }
 
@@ -43,12 +43,12 @@ export class MachineReplica<M extends Machine<R>, R> {
   readonly #options: MachineReplicaOptions<M, R>
   readonly #cursor = new RecordCursor()
   #machine: M
-  /** Offset after the last record that was replayed, and that record's leader epoch. */
+  /** The offset after the last replayed record, and that record's leader epoch. */
   #end: Offset
   #epoch: Epoch | undefined
   #taken: TakenSeat<M, R> | undefined
   readonly #moved = new Bell()
-  /** Whether the log has moved since it was last looked at. */
+  /** Whether the log has changed since the replay loop last checked it. */
   #hasMoved = false
 
   constructor(options: MachineReplicaOptions<M, R>) {
@@ -57,18 +57,18 @@ export class MachineReplica<M extends Machine<R>, R> {
     this.#end = options.log.startOffset()
   }
 
-  /** The seat while this replica has it, else why it has none. */
+  /** Returns the shard if it is loaded, or the reason why it is not. */
   seat(): Outcome<Seat<M, R>> {
     const { log, plan } = this.#options
     if (this.#taken?.term.isOn() === true) return { ok: true, value: this.#taken.seat }
-    // A term may end without a move of the log, so this looks again.
+    // A term can end without any change to the log, so wake the replay loop.
     if (this.#taken !== undefined) this.#look()
     if (log.leadership() === undefined) return notCoordinator(plan.topic, log.partition)
     const message = `${plan.topic}-${log.partition} is being loaded: try again shortly.`
     return refuse('COORDINATOR_LOAD_IN_PROGRESS', message)
   }
 
-  /** Follows the log until `signal` aborts or the partition leaves this broker. */
+  /** Replays the log until `signal` aborts or the replica is removed from this broker. */
   async run(signal: AbortSignal): Promise<void> {
     const { log, clock } = this.#options
     log.keepFor(() => this.#end)
@@ -91,7 +91,7 @@ export class MachineReplica<M extends Machine<R>, R> {
   }
 
   /**
-   * Replays all records that may be replayed now, and takes the seat after the last one. False when they
+   * Replays all records that may be replayed now, then activates the shard if this node leads. Returns false if the log
    * cannot be read.
    */
   async #catchUp(signal: AbortSignal): Promise<boolean> {
@@ -101,7 +101,7 @@ export class MachineReplica<M extends Machine<R>, R> {
       const led = log.leadership()
       const upTo = led === undefined ? log.highWatermark() : log.endOffset()
       if (this.#end >= upTo) {
-        // The start of the epoch is not enough: a full directory that reopens may bring records back after it.
+        // Reaching the epoch's start offset is not enough: a full directory that reopens may restore records beyond it.
         if (led !== undefined && log.highWatermark() >= upTo) this.#takeSeat(led)
         return true
       }
@@ -163,8 +163,8 @@ export class MachineReplica<M extends Machine<R>, R> {
     if (this.#taken === undefined) return
     const { term } = this.#taken
     this.#taken = undefined
-    // The term ended though this node still leads: the log has more records than the machine or, after a
-    // defect, fewer.
+    // The term ended although this node still leads, so the state may not match the log. The log has more records than
+    // were replayed or, after a bug, fewer.
     if (term.signal.aborted && this.#options.log.leadership()?.epoch === term.epoch) this.#forget()
     term.end()
     this.#told('coordinator-inactive', term)
@@ -191,7 +191,7 @@ function keyedRecordOf(view: RecordView): KeyedRecord {
   return { ...(key && { key }), ...(value && { value }) }
 }
 
-/** The answer of a broker that does not coordinate a partition. */
+/** The error of a broker that is not the coordinator for a partition. */
 export function notCoordinator(topic: string, partition: PartitionIndex): Refusal {
   const message = `This broker does not lead ${topic}-${partition}: find the coordinator again.`
   return refuse('NOT_COORDINATOR', message)

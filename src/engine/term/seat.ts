@@ -1,36 +1,36 @@
 /**
- * Describes the machine that runs on the partitions of an internal topic, and how the leader of a partition
- * uses it.
+ * The types that a coordinator is built from: the definition of the state machine that runs on an internal topic, and
+ * the shard through which a partition's leader uses it.
  */
 import { type Epoch, type PartitionIndex } from '../../base/id.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type Decision, type Machine, type RecordCodec } from '../../core/term/machine.ts'
 
 export interface MachinePlan<M extends Machine<R>, R> {
-  /** The internal topic; it is compacted. */
+  /** The internal topic, which must be compacted. */
   readonly topic: string
-  /** Makes the machine as it is before the first record. */
+  /** Creates an empty state machine. */
   readonly newMachine: (partition: PartitionIndex) => M
   readonly codec: RecordCodec<R>
 }
 
 /**
- * The machine of one partition while this broker coordinates it: from when it is loaded until the leadership
- * ends.
+ * One partition's state machine while this broker is its coordinator, from the end of loading until leadership is lost.
  */
 export interface Seat<M extends Machine<R>, R> {
   readonly partition: PartitionIndex
-  /** Leader epoch of the partition: greater than that of all earlier seats. */
+  /** The partition's leader epoch, which is greater than that of every earlier shard. */
   readonly epoch: Epoch
-  /** Aborted when the seat ends: sessions, timers and waiting requests end with it. */
+  /** Aborted when the shard is unloaded. Sessions, timers and delayed requests must end with it. */
   readonly signal: AbortSignal
   /**
-   * Calls `decide` on the machine, appends and replays the records, and answers when they are committed.
-   * `decide` is called once, within a few milliseconds, and must not await; the decisions of that time share
-   * one batch. After `deadlineAtMs` the answer is REQUEST_TIMED_OUT, and the records may be committed or not.
+   * Calls `decide` on the state machine, appends and replays the records, and resolves once they are committed.
+   * `decide` must be synchronous. It is called once, within a few milliseconds, and decisions in that window share one
+   * batch. After `deadlineAtMs` the result is REQUEST_TIMED_OUT, and the records may or may not be committed.
    *
-   * A decision without records costs a round trip to the followers, which confirm that this broker still leads. `mayBeOld`
-   * saves that where the answer of a replaced leader does no harm: for upkeep, metrics, lists and heartbeats.
+   * A decision without records costs a round trip to the followers, which confirm that this broker still leads.
+   * `allowsStale` skips that where a deposed leader's result is harmless: maintenance, metrics, listings and
+   * heartbeats.
    */
   readonly ask: <T>(
     decide: (machine: M) => Decision<R, T>,

@@ -1,11 +1,11 @@
 /**
- * Runs a machine while this node leads its log: decides, appends, replays, and answers when the records are
- * committed. The first three happen without an `await` between them, so one request is handled at a time and
- * the machine always is the replay of the log. A term is the only writer of its log. Once ended it decides
- * nothing more, and it never begins again.
+ * Runs a state machine while this node leads its log: decide, append, replay, then respond once the records are
+ * committed. The first three steps run without an `await`, so requests are handled one at a time and the state always
+ * matches the log. A term is the only writer of its log, and cannot be restarted once it has ended.
  *
- * Invariants: no answer leaves before all records on which it depends are committed; when it cannot be known
- * whether a batch was committed, its requests are told so and the term ends.
+ * Invariants:
+ * - No response is sent before all records that it depends on are committed.
+ * - If a batch's outcome is unknown, its requests fail with UNKNOWN_OUTCOME and the term ends.
  */
 import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
@@ -15,32 +15,31 @@ import { type Clock, type Timer } from '../ports/clock.ts'
 import { TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
 import { type LedLog } from './led-log.ts'
 
-/** Requests that may wait for an answer at once; others are refused. */
+/** The limit on pending requests. Further ones are rejected with THROTTLED. */
 const waitingCountMax = 16_384
-/** A batch of this size takes no more decisions. */
+/** A batch is closed once it reaches this size. */
 const batchBytesMin = 256 * 1024
 const wheelSlotMs = 10
 
 export interface TermOptions<R> {
   readonly log: LedLog
   readonly clock: Clock
-  /** The log's end, up to which the machine has replayed it. */
+  /** The log end offset, up to which the state machine has been replayed. */
   readonly endOffset: Offset
   readonly encode: (record: R) => KeyedRecord
-  /** Replays records that are appended in this turn. */
+  /** Replays records that are appended in the same synchronous run. */
   readonly replay: (records: readonly R[], baseOffset: Offset) => void
   /**
-   * While a batch is on its way to the other replicas, the next decisions wait for its commit, so long at
-   * most, and are then appended together: 20 000 requests a second are some hundred appends, and a request
-   * that comes alone waits for nothing. With 0 each decision is appended by itself, in the turn of its
-   * request.
+   * While a batch is being replicated, later decisions wait up to this long for its commit and are then appended
+   * together. This turns 20,000 requests per second into a few hundred appends, and a lone request does not wait. With
+   * 0, each decision is appended separately and synchronously.
    */
   readonly gatherMs: number
-  /** The answer to requests that come after the term has ended. */
+  /** Creates the error for requests that arrive after the term has ended. */
   readonly ended: () => Refusal
 }
 
-/** A request for which `decide` was not called yet. */
+/** A request whose `decide` has not been called yet. */
 interface PendingDecision<R> {
   readonly decide: () => DecidedRecords<R>
   readonly refuse: (refusal: Refusal) => void
@@ -78,7 +77,7 @@ export class Term<R> {
   #gathering: Timer | undefined
   #appendedAtMs = -Infinity
   #endOffset: Offset
-  // The batch that was appended last. Batches commit in order, so once it is committed all are.
+  // The last appended batch. Batches commit in order, so once it is committed, all are.
   #newest: Batch | undefined
   #waitingCount = 0
 
@@ -94,12 +93,12 @@ export class Term<R> {
     return this.#abort.signal
   }
 
-  /** True while this node may decide. */
+  /** True while this node may make decisions. */
   isOn(): boolean {
     return !this.#abort.signal.aborted && this.#options.log.isLed()
   }
 
-  /** Ends the term. Appended batches may still be committed, so the machine must not be used any more. */
+  /** Ends the term. Appended batches may or may not be committed later, so the state machine must not be used again. */
   end(): void {
     if (this.#abort.signal.aborted) return
     this.#abort.abort()
@@ -107,10 +106,10 @@ export class Term<R> {
   }
 
   /**
-   * Calls `decide` once, now or within `gatherMs`, appends and replays its records, and answers when they are
-   * committed. With `gatherMs`, decisions that are asked for in one turn are in one batch. After the deadline
-   * the answer is REQUEST_TIMED_OUT, and the records may be committed or not. A decision without records waits for
-   * the followers' confirmation instead, unless its answer `mayBeOld`.
+   * Calls `decide` once, now or within `lingerMs`, appends and replays its records, and resolves once they are
+   * committed. With a linger, decisions submitted in the same synchronous run share a batch. After the deadline the
+   * result is REQUEST_TIMED_OUT, and the records may or may not be committed. A decision without records also waits for
+   * the followers to confirm leadership, unless `allowsStale` is set.
    */
   async ask<T>(
     decide: () => Decision<R, T>,
@@ -183,7 +182,7 @@ export class Term<R> {
     try {
       this.#decideAll(requests)
     } catch (cause) {
-      // A defect half-way: log and machine may differ, so no more decisions can be made from it.
+      // A bug interrupted the batch. The log and the state may now differ, so the term must end.
       for (const request of requests) request.fail(cause)
       this.end()
     }
@@ -214,8 +213,8 @@ export class Term<R> {
   }
 
   /**
-   * Answers a request that appended nothing. Its decision depends on all appended batches, so it waits until
-   * they are committed.
+   * Completes a request that appended nothing. It may have read the effects of any appended batch, so it waits until
+   * all are committed.
    */
   #answerRead(request: PendingDecision<R>, answer: (baseOffset: Offset) => void): void {
     const read = (): void => {
@@ -274,11 +273,11 @@ export class Term<R> {
   #append(batch: Batch): void {
     const { log, clock } = this.#options
     const proposed = log.propose(batch)
-    assert(proposed.ok, 'a log refused what it would have taken in the same turn')
+    assert(proposed.ok, 'the log rejected an append that it had just allowed')
     const { baseOffset, committed } = proposed
     assert(
       baseOffset === batch.baseOffset,
-      `a batch at ${baseOffset}, the machine was at ${batch.baseOffset}`,
+      `a batch was appended at ${baseOffset}, but replayed at ${batch.baseOffset}`,
     )
     this.#appendedAtMs = clock.nowMs()
     const settle = (isCommitted: boolean): void => {

@@ -59,7 +59,10 @@ export function applyRecords(
   records: readonly MetadataRecord[],
   at: LogPosition,
 ): { readonly image: MetadataImage; readonly delta: MetadataDelta } {
-  assert(at.offset >= image.offset, `records at offset ${at.offset} precede the image at ${image.offset}`)
+  assert(
+    at.offset >= image.offset,
+    `records at offset ${at.offset} precede the image at ${image.offset}`,
+  )
   const draft = new Draft(image)
   records.forEach((record, index) => {
     draft.apply(record, offsetOf(at.offset + index))
@@ -134,7 +137,10 @@ class Draft {
       case 'no-op':
         return
       case 'broker-machine': {
-        const broker = present(this.#image.brokers.get(record.brokerId), 'the broker of a broker-machine record')
+        const broker = present(
+          this.#image.brokers.get(record.brokerId),
+          'the broker of a broker-machine record',
+        )
         this.#setBroker({ ...broker, machine: record.machine })
         return
       }
@@ -299,7 +305,10 @@ class Draft {
 
   #takeProducerIds({ nextProducerId }: ProducerIdsRecord): void {
     const before = this.#image.nextProducerId
-    assert(nextProducerId >= before, `the next producer ID decreases from ${before} to ${nextProducerId}`)
+    assert(
+      nextProducerId >= before,
+      `the next producer ID decreases from ${before} to ${nextProducerId}`,
+    )
     this.#image = { ...this.#image, nextProducerId }
   }
 

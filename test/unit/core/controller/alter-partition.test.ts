@@ -42,7 +42,7 @@ function codeOf(clerk: Clerk, changes: Partial<PartitionAlteration>, from = 1): 
   return outcome.ok ? (outcome.value.partitions[0]?.error?.code ?? 'ok') : outcome.code
 }
 
-test("a partition that is listed twice in a request is changed once", () => {
+test('a partition that is listed twice in a request is changed once', () => {
   const clerk = withTopic()
   const { leaderEpoch, partitionEpoch: before } = clerk.partition('t', 0)
   const memberOf = (id: number): PartitionAlteration['newIsr'][number] => ({
@@ -64,7 +64,7 @@ test("a partition that is listed twice in a request is changed once", () => {
   expect(clerk.partition('t', 0)).toMatchObject(after)
 })
 
-test("only the current leader with the current epochs can change the ISR", () => {
+test('only the current leader with the current epochs can change the ISR', () => {
   const clerk = withTopic()
   expect(codeOf(clerk, {})).toBe('ok')
   expect(codeOf(clerk, { partitionEpoch: partitionEpoch(0) })).toBe('INVALID_UPDATE_VERSION')
@@ -75,13 +75,13 @@ test("only the current leader with the current epochs can change the ISR", () =>
   expect(codeOf(clerk, { leaderEpoch: epoch(0) }, 2)).toBe('FENCED_LEADER_EPOCH')
 })
 
-test("an unknown topic and an unknown partition get distinct errors", () => {
+test('an unknown topic and an unknown partition get distinct errors', () => {
   const clerk = withTopic()
   expect(codeOf(clerk, { topicId: topicId(idOf('none')) })).toBe('UNKNOWN_TOPIC_ID')
   expect(codeOf(clerk, { partition: partitionIndex(7) })).toBe('UNKNOWN_TOPIC_OR_PARTITION')
 })
 
-test("a replica with a stale broker epoch cannot join the ISR", () => {
+test('a replica with a stale broker epoch cannot join the ISR', () => {
   const clerk = withTopic()
   clerk.alter('t', 0, { isr: [1, 3] })
   const stale = clerk.image().brokers.get(nodeId(2))?.epoch ?? brokerEpoch(0)
@@ -96,7 +96,7 @@ test("a replica with a stale broker epoch cannot join the ISR", () => {
   expect(codeOf(clerk, {})).toBe('ok')
 })
 
-test("the response carries the new partition state, and a repeated request writes nothing", () => {
+test('the response carries the new partition state, and a repeated request writes nothing', () => {
   const clerk = withTopic()
   expect(clerk.alter('t', 0, { isr: [1, 2] })).toMatchObject({
     value: { partitions: [{ leader: 1, leaderEpoch: 0, isr: [1, 2], partitionEpoch: 1 }] },
@@ -105,7 +105,7 @@ test("the response carries the new partition state, and a repeated request write
   expect(clerk.records()).toEqual([])
 })
 
-test("a preferred election succeeds only if it is needed and the preferred replica is in the ISR", () => {
+test('a preferred election succeeds only if it is needed and the preferred replica is in the ISR', () => {
   const clerk = withTopic()
   clerk.register(1)
   clerk.heartbeat(1)
@@ -125,7 +125,7 @@ test("a preferred election succeeds only if it is needed and the preferred repli
   expect(clerk.ask('elect-leaders', {})).toEqual({ ok: true, value: { partitions: [] } })
 })
 
-test("a requested unclean election gives a leaderless partition an out-of-sync leader", () => {
+test('a requested unclean election gives a leaderless partition an out-of-sync leader', () => {
   const clerk = withTopic()
   clerk.configure({ type: 'topic', name: 't' }, 'min.insync.replicas', '1')
   clerk.alter('t', 0, { isr: [1] })
@@ -143,7 +143,7 @@ test("a requested unclean election gives a leaderless partition an out-of-sync l
   expect(elect()).toEqual({ ok: true, value: { partitions: [] } })
 })
 
-test("automatic rebalance returns leadership only to a stable broker", () => {
+test('automatic rebalance returns leadership only to a stable broker', () => {
   const clerk = withTopic()
   clerk.register(1)
   clerk.heartbeat(1)

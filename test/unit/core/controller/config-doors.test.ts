@@ -56,7 +56,7 @@ function alter(
 
 const inherited = ['constructor', '__proto__', 'toString', 'hasOwnProperty']
 
-test.each(doors)("Object.prototype members are not valid config keys through %s", (door) => {
+test.each(doors)('Object.prototype members are not valid config keys through %s', (door) => {
   const clerk = withTopic()
   for (const name of [...inherited, 'listener.name.client.constructor']) {
     expect(create(clerk, door, name, '1'), name).toBe('INVALID_CONFIG')
@@ -85,7 +85,7 @@ test.each([
     '2147483647',
     { 'max.message.bytes': String(settings['message.max.bytes'].max) },
   ],
-])("a topic accepts %s=%s through every protocol", (name, value, stored) => {
+])('a topic accepts %s=%s through every protocol', (name, value, stored) => {
   for (const door of doors) {
     const clerk = withTopic()
     expect(create(clerk, door, name, value)).toBe('ok')
@@ -97,6 +97,9 @@ test.each([
   }
 })
 
-test.each(doors)("an invalid flush.messages value is rejected through %s instead of disabling fsync", (door) => {
-  expect(create(withTopic(), door, 'flush.messages', 'always')).toBe('INVALID_CONFIG')
-})
+test.each(doors)(
+  'an invalid flush.messages value is rejected through %s instead of disabling fsync',
+  (door) => {
+    expect(create(withTopic(), door, 'flush.messages', 'always')).toBe('INVALID_CONFIG')
+  },
+)

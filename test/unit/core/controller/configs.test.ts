@@ -21,7 +21,7 @@ function codeOf(clerk: Clerk, resource: ConfigResource, key: string, value?: str
   return outcome.ok ? (outcome.value.resources[0]?.error?.code ?? 'ok') : outcome.code
 }
 
-test("config precedence is topic, then broker, then cluster, then the configuration file", () => {
+test('config precedence is topic, then broker, then cluster, then the configuration file', () => {
   const clerk = withTopic()
   const viewer = { nodeId: 1, settings: settingsWith({ 'message.max.bytes': 2000 }) }
   const value = (): number => topicConfig(clerk.image(), viewer, 't')['max.message.bytes']
@@ -41,7 +41,7 @@ test("config precedence is topic, then broker, then cluster, then the configurat
   expect(value()).toBe(4000)
 })
 
-test("a client uses its own quotas and falls back to the default client quotas", () => {
+test('a client uses its own quotas and falls back to the default client quotas', () => {
   const clerk = withTopic()
   const client: ConfigResource = { type: 'client', name: 'billing/eu' }
   expect(codeOf(clerk, client, 'producer_byte_rate', '1000')).toBe('ok')
@@ -59,7 +59,7 @@ test("a client uses its own quotas and falls back to the default client quotas",
   ])
 })
 
-test("users, user and client ID pairs, and IP addresses accept the same quotas as in Kafka", () => {
+test('users, user and client ID pairs, and IP addresses accept the same quotas as in Kafka', () => {
   const clerk = withTopic()
   const ann: ConfigResource = { type: 'user', name: 'ann' }
   const address: ConfigResource = { type: 'ip', name: '10.0.0.1' }
@@ -89,7 +89,7 @@ test("users, user and client ID pairs, and IP addresses accept the same quotas a
   expect(clerk.image().quotas.has('ip/10.0.0.1')).toBe(false)
 })
 
-test("replication throttles are accepted in the format of Kafka’s tools", () => {
+test('replication throttles are accepted in the format of Kafka’s tools', () => {
   const clerk = withTopic()
   for (const end of ['leader', 'follower']) {
     const [rate, replicas] = ['rate', 'replicas'].map(
@@ -109,7 +109,7 @@ test("replication throttles are accepted in the format of Kafka’s tools", () =
   }
 })
 
-test("an unknown key, an invalid value, a static key and an unknown resource are rejected", () => {
+test('an unknown key, an invalid value, a static key and an unknown resource are rejected', () => {
   const clerk = withTopic()
   expect(codeOf(clerk, topic, 'nonsense', '1')).toBe('INVALID_CONFIG')
   expect(codeOf(clerk, topic, 'nonsense')).toBe('INVALID_CONFIG')
@@ -129,7 +129,7 @@ test("an unknown key, an invalid value, a static key and an unknown resource are
   expect(clerk.image().configs.size).toBe(0)
 })
 
-test("a minimum compaction lag above the maximum is rejected on create and on alter", () => {
+test('a minimum compaction lag above the maximum is rejected on create and on alter', () => {
   const clerk = withTopic()
   const created = clerk.create('lags', {
     configs: { 'min.compaction.lag.ms': '10', 'max.compaction.lag.ms': '5' },
@@ -142,7 +142,7 @@ test("a minimum compaction lag above the maximum is rejected on create and on al
   expect(codeOf(clerk, topic, 'min.compaction.lag.ms', '6')).toBe('ok')
 })
 
-test("a config set at the wrong level gets its synonym as a suggestion", () => {
+test('a config set at the wrong level gets its synonym as a suggestion', () => {
   const clerk = withTopic()
   const told = (resource: ConfigResource, key: string): string =>
     JSON.stringify(clerk.configure(resource, key, '5000'))
@@ -151,14 +151,14 @@ test("a config set at the wrong level gets its synonym as a suggestion", () => {
   expect(told(cluster, 'segment.ms')).toContain('did you mean log.roll.ms?')
 })
 
-test("an unchanged value writes no record", () => {
+test('an unchanged value writes no record', () => {
   const clerk = withTopic()
   expect(codeOf(clerk, topic, 'flush', 'interval')).toBe('ok')
   expect(codeOf(clerk, topic, 'flush', ' interval ')).toBe('ok')
   expect(clerk.records()).toEqual([])
 })
 
-test("one invalid key rejects all changes to the resource", () => {
+test('one invalid key rejects all changes to the resource', () => {
   const clerk = withTopic()
   clerk.ask('alter-configs', {
     validateOnly: false,

@@ -25,7 +25,7 @@ function upWith(clerk: Clerk, directories: readonly string[]): void {
   clerk.heartbeat(1)
 }
 
-test("new partitions go to the online directory with the fewest replicas", () => {
+test('new partitions go to the online directory with the fewest replicas', () => {
   const clerk = new Clerk()
   upWith(clerk, ['a', 'b'])
   clerk.create('first', { partitions: 3, replication: 1 })
@@ -37,7 +37,7 @@ test("new partitions go to the online directory with the fewest replicas", () =>
   expect(counts(homes(clerk, 'third'))).toEqual({ [directoryOf('b')]: 2 })
 })
 
-test("an offline directory affects only its own partitions", () => {
+test('an offline directory affects only its own partitions', () => {
   const clerk = new Clerk()
   upWith(clerk, ['a', 'b'])
   clerk.create('t', { partitions: 2, replication: 1 })
@@ -47,7 +47,7 @@ test("an offline directory affects only its own partitions", () => {
   expect(clerk.partition('t', 1).leader).toBeUndefined()
 })
 
-test("replicas in a removed directory restart empty, spread over the remaining directories", () => {
+test('replicas in a removed directory restart empty, spread over the remaining directories', () => {
   const clerk = new Clerk()
   upWith(clerk, ['a'])
   clerk.create('t', { partitions: 4, replication: 1 })
@@ -58,7 +58,7 @@ test("replicas in a removed directory restart empty, spread over the remaining d
   expect(clerk.partition('t', 0)).toMatchObject({ isr: [], elr: [] })
 })
 
-test("replicas in a directory that failed to open stay assigned to it", () => {
+test('replicas in a directory that failed to open stay assigned to it', () => {
   const clerk = new Clerk()
   upWith(clerk, ['a', 'b'])
   clerk.create('t', { partitions: 2, replication: 1 })
@@ -71,7 +71,7 @@ test("replicas in a directory that failed to open stay assigned to it", () => {
   expect(clerk.partition('t', 0).leader).toBe(1)
 })
 
-test("all replicas in a directory that may be missing logs are unclean", () => {
+test('all replicas in a directory that may be missing logs are unclean', () => {
   const clerk = new Clerk()
   for (const id of [1, 2]) clerk.bringUp(id)
   clerk.create('t', { partitions: 2, replication: 2 })

@@ -5,7 +5,7 @@ import { Clerk } from '../../../golden/controller/clerk.ts'
 
 const mark = 'cordoned.log.dirs'
 
-test("a cordoned broker keeps its replicas and gets no new ones", () => {
+test('a cordoned broker keeps its replicas and gets no new ones', () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2, 3, 4)
   clerk.create('old', { assignments: [[4, 1]] })
@@ -32,7 +32,7 @@ test("a cordoned broker keeps its replicas and gets no new ones", () => {
   })
 })
 
-test("a stopped broker without replicas can be unregistered, which also removes its configs", () => {
+test('a stopped broker without replicas can be unregistered, which also removes its configs', () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2)
   clerk.create('t', { assignments: [[2]] })

@@ -44,7 +44,7 @@ function copyCount(before: readonly PlacedReplicas[], next: readonly PlacedRepli
   return copied.length
 }
 
-test("a new broker gets its share of replicas and leaders, and nothing else moves", () => {
+test('a new broker gets its share of replicas and leaders, and nothing else moves', () => {
   const partitions = topic(...Array.from({ length: 8 }, (_, at) => rotated([1, 2, 3], at)))
   const next = after(partitions, planEvenOut({ brokers: brokers(1, 2, 3, 4), partitions }))
   expect(counts(next, [1, 2, 3, 4])).toEqual([6, 6, 6, 6])
@@ -52,19 +52,19 @@ test("a new broker gets its share of replicas and leaders, and nothing else move
   expect(copyCount(partitions, next)).toBe(6)
 })
 
-test("a balanced cluster needs no reassignment", () => {
+test('a balanced cluster needs no reassignment', () => {
   const partitions = topic([1, 2], [2, 3], [3, 1])
   expect(planEvenOut({ brokers: brokers(1, 2, 3), partitions })).toEqual([])
 })
 
-test("an unlisted broker is drained, and there is no plan if too few brokers remain", () => {
+test('an unlisted broker is drained, and there is no plan if too few brokers remain', () => {
   const partitions = topic([1, 2, 3], [2, 3, 1])
   const next = after(partitions, planEvenOut({ brokers: brokers(1, 2, 4), partitions }))
   expect(counts(next, [1, 2, 3, 4])).toEqual([2, 2, 0, 2])
   expect(planEvenOut({ brokers: brokers(1, 2), partitions })).toBeUndefined()
 })
 
-test("a broker that is temporarily down neither gains nor loses replicas", () => {
+test('a broker that is temporarily down neither gains nor loses replicas', () => {
   const partitions = topic([1, 2], [1, 2], [1, 2], [1, 2])
   const next = after(
     partitions,
@@ -73,7 +73,7 @@ test("a broker that is temporarily down neither gains nor loses replicas", () =>
   expect(counts(next, [1, 2, 3])).toEqual([4, 2, 2])
 })
 
-test("partitions stay spread across racks", () => {
+test('partitions stay spread across racks', () => {
   const racks = [1, 2, 3, 4].map((id) => ({ id, rack: id < 3 ? 'a' : 'b' }))
   const partitions = topic([1, 3], [1, 3], [1, 3], [1, 3])
   const next = after(partitions, planEvenOut({ brokers: racks, partitions }))
@@ -82,7 +82,7 @@ test("partitions stay spread across racks", () => {
     expect(new Set(replicas.map((id) => (id < 3 ? 'a' : 'b'))).size).toBe(2)
 })
 
-test("any layout is balanced by moving only the excess replicas", () => {
+test('any layout is balanced by moving only the excess replicas', () => {
   const ids = [1, 2, 3, 4, 5]
   const replicas = fc.shuffledSubarray(ids, { minLength: 1, maxLength: 3 })
   fc.assert(

@@ -23,7 +23,7 @@ function levelOf(clerk: Clerk, name: string): number | undefined {
   return describeFeatures(clerk.image()).find((feature) => feature.name === name)?.level
 }
 
-test("a feature starts at its first level, and only an explicit downgrade lowers it", () => {
+test('a feature starts at its first level, and only an explicit downgrade lowers it', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   expect(levelOf(clerk, 'transaction.version')).toBe(1)
@@ -33,14 +33,14 @@ test("a feature starts at its first level, and only an explicit downgrade lowers
   expect(levelOf(clerk, 'transaction.version')).toBe(1)
 })
 
-test("a broker that does not support a finalized level cannot register", () => {
+test('a broker that does not support a finalized level cannot register', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   update(clerk, 'transaction.version', 2)
   expect(clerk.register(2, { features: [] })).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
 })
 
-test("an unsupported level and an unknown feature are rejected", () => {
+test('an unsupported level and an unknown feature are rejected', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   expect(update(clerk, 'transaction.version', 3)).toMatch(/at levels 1 to 2, not at 3/)
@@ -112,7 +112,7 @@ test.each<{
     answer:
       /: broker 4, which is down, supports level 2 at most, controller 8 supports level 2 at most\.[^]*^ {2}sluice broker decommission 4$/m,
   },
-])("a metadata.version upgrade checks every node: $who", (given) => {
+])('a metadata.version upgrade checks every node: $who', (given) => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   update(clerk, 'metadata.version', 2, true)
@@ -122,7 +122,7 @@ test.each<{
   expect(levelOf(clerk, 'metadata.version')).toBe(given.answer.test('ok') ? 3 : 2)
 })
 
-test("at level 1 the error does not suggest decommissioning an old broker, which is unsupported", () => {
+test('at level 1 the error does not suggest decommissioning an old broker, which is unsupported', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   update(clerk, 'metadata.version', 1, true)
@@ -132,7 +132,7 @@ test("at level 1 the error does not suggest decommissioning an old broker, which
   )
 })
 
-test("an upgrade is retriable while a controller may still send its first fetch", () => {
+test('an upgrade is retriable while a controller may still send its first fetch', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   update(clerk, 'metadata.version', 2, true)
@@ -142,7 +142,7 @@ test("an upgrade is retriable while a controller may still send its first fetch"
   expect(outcome).toMatchObject({ ok: false, code: 'NOT_READY' })
 })
 
-test("reassignment requires level 2, and blocks a downgrade while it is in progress", () => {
+test('reassignment requires level 2, and blocks a downgrade while it is in progress', () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2)
   clerk.create('t', { assignments: [[1]] })
@@ -155,7 +155,7 @@ test("reassignment requires level 2, and blocks a downgrade while it is in progr
   )
 })
 
-test("a new cluster supports the extensions, and at level 3 the error says how to upgrade", () => {
+test('a new cluster supports the extensions, and at level 3 the error says how to upgrade', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   expect(refuseExtension(clerk.image(), 'A share group')).toBeUndefined()
@@ -169,7 +169,7 @@ test("a new cluster supports the extensions, and at level 3 the error says how t
   })
 })
 
-test("a quota that older nodes would ignore requires level 4 and blocks a downgrade", () => {
+test('a quota that older nodes would ignore requires level 4 and blocks a downgrade', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   const set = (type: 'user' | 'client', key: string, value?: string): string | undefined => {
@@ -189,7 +189,7 @@ test("a quota that older nodes would ignore requires level 4 and blocks a downgr
   expect(set('client', 'request_percentage', '10')).toBe('UNSUPPORTED_VERSION')
 })
 
-test("metadata.version cannot go below 3 once the metadata log has been trimmed", () => {
+test('metadata.version cannot go below 3 once the metadata log has been trimmed', () => {
   const to = (level: number): UpdateFeaturesRequest => ({
     updates: [{ name: 'metadata.version', level, mayLower: true }],
     validateOnly: false,

@@ -41,7 +41,7 @@ const named = (all: readonly (readonly number[])[]) =>
   all.map((replicas, partition) => ({ topic: 't', partition, replicas }))
 const wish = { partitionCount: 24, replicationFactor: 3, existing: [], seed: 's' }
 
-test("placement, balancing and draining never put two replicas on one host", () => {
+test('placement, balancing and draining never put two replicas on one host', () => {
   const counts = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 4, maxLength: 6 })
   fc.assert(
     fc.property(counts, fc.string(), (each, seed) => {
@@ -61,7 +61,7 @@ test("placement, balancing and draining never put two replicas on one host", () 
   )
 })
 
-test("on identical hosts all brokers get equal load, and each partition stays at one rank", () => {
+test('on identical hosts all brokers get equal load, and each partition stays at one rank', () => {
   const placed = placeReplicas(brokersOf([4, 4, 4]), wish)
   expect(new Set(placed.map(ranksOf))).toEqual(new Set([1]))
   for (const { id } of brokersOf([4, 4, 4])) {
@@ -70,27 +70,27 @@ test("on identical hosts all brokers get equal load, and each partition stays at
   }
 })
 
-test("the leaders of a small topic are on different hosts", () => {
+test('the leaders of a small topic are on different hosts', () => {
   for (const seed of ['a', 'b', 'c', 'd']) {
     const placed = placeReplicas(brokersOf([4, 4, 4]), { ...wish, partitionCount: 3, seed })
     expect(machinesOf(placed.flatMap(([leader]) => leader ?? []))).toBe(3)
   }
 })
 
-test("brokers added to every host get their share, with each partition at one rank", () => {
+test('brokers added to every host get their share, with each partition at one rank', () => {
   const partitions = named(placeReplicas(brokersOf([1, 1, 1]), wish))
   const moves = planEvenOut({ brokers: brokersOf([2, 2, 2]), partitions }) ?? []
   expect(moves.filter(({ replicas }) => replicas.some((id) => id > 1000))).toHaveLength(12)
   expect(new Set(moves.map(({ replicas }) => ranksOf(replicas)))).toEqual(new Set([1]))
 })
 
-test("balancing separates two replicas on one host, and draining never creates such a pair", () => {
+test('balancing separates two replicas on one host, and draining never creates such a pair', () => {
   const moves = planEvenOut({ brokers: brokersOf([2, 1]), partitions: named([[1, 1001]]) })
   expect(moves?.map(({ replicas }) => replicas)).toEqual([[1, 2]])
   expect(planLeave({ brokers: brokersOf([2]), partitions: named([[1, 2]]) })).toBeUndefined()
 })
 
-test("the number of hosts sets the default and the maximum replication factor", () => {
+test('the number of hosts sets the default and the maximum replication factor', () => {
   const clerk = clusterOf([3, 1])
   clerk.create('usual', {})
   expect(clerk.partition('usual', 0).replicas).toHaveLength(2)
@@ -100,7 +100,7 @@ test("the number of hosts sets the default and the maximum replication factor", 
   })
 })
 
-test("an additional broker and a node cannot take each other’s ID, even while one is down", () => {
+test('an additional broker and a node cannot take each other’s ID, even while one is down', () => {
   const clerk = clusterOf([2])
   clerk.bringUp(2001)
   for (const id of [1001, 2001]) clerk.fence(id)
@@ -110,7 +110,7 @@ test("an additional broker and a node cannot take each other’s ID, even while 
   expect(clerk.register(1001, { machine: 1, directories: ['other'] })).toMatchObject({ ok: true })
 })
 
-test("a snapshot preserves the host of each broker", () => {
+test('a snapshot preserves the host of each broker', () => {
   const image = clusterOf([2]).image()
   const { image: again } = applyRecords(emptyImage, [...imageRecords(image)], image)
   expect(again.brokers.get(nodeId(1001))).toMatchObject({ machine: 1 })

@@ -25,7 +25,7 @@ function catchUp(clerk: Clerk): void {
     clerk.alter(offsets, index, { isr: replicas })
 }
 
-test("new brokers get one replica per partition at a time, once the previous one is in sync", () => {
+test('new brokers get one replica per partition at a time, once the previous one is in sync', () => {
   const clerk = began()
   expect(clerk.addReplicas()).toMatchObject({ value: { addedCount: 0 } })
   clerk.bringUp(2, 3)
@@ -43,7 +43,7 @@ test("new brokers get one replica per partition at a time, once the previous one
   expect(clerk.partition('orders', 0).replicas).toEqual([1])
 })
 
-test("new brokers end up leading their share of the partitions", () => {
+test('new brokers end up leading their share of the partitions', () => {
   const clerk = began()
   clerk.bringUp(2, 3)
   for (let round = 0; round < 2; round++) {
@@ -55,7 +55,7 @@ test("new brokers end up leading their share of the partitions", () => {
   expect([1, 2, 3].map((id) => leaders.filter((leader) => leader === id).length)).toEqual([2, 2, 2])
 })
 
-test("a broker gets no replicas while it is fenced or has only just joined", () => {
+test('a broker gets no replicas while it is fenced or has only just joined', () => {
   const clerk = began()
   clerk.bringUp(2, 3)
   clerk.fence(3)

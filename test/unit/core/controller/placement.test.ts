@@ -31,7 +31,7 @@ test('leaders and replicas are spread evenly', () => {
   for (const count of counts(placed.flat())) expect(Math.abs(count - 30)).toBeLessThan(2)
 })
 
-test("the followers of one leader are spread, so that failover load is shared", () => {
+test('the followers of one leader are spread, so that failover load is shared', () => {
   const placed = placeReplicas(brokers(4), {
     partitionCount: 24,
     replicationFactor: 2,
@@ -44,7 +44,7 @@ test("the followers of one leader are spread, so that failover load is shared", 
   }
 })
 
-test("the replicas of a partition span as many racks as possible", () => {
+test('the replicas of a partition span as many racks as possible', () => {
   const all = brokers(6, 3)
   const placed = placeReplicas(all, {
     partitionCount: 30,
@@ -57,7 +57,7 @@ test("the replicas of a partition span as many racks as possible", () => {
   }
 })
 
-test("an inactive broker never leads and is used only when necessary", () => {
+test('an inactive broker never leads and is used only when necessary', () => {
   const [first, ...others] = brokers(4)
   const all = [{ id: nodeId(1), ...first, isActive: false }, ...others]
   const place = (replicationFactor: number): readonly (readonly NodeId[])[] =>
@@ -66,7 +66,7 @@ test("an inactive broker never leads and is used only when necessary", () => {
   for (const replicas of place(4)) expect(replicas.indexOf(nodeId(1))).toBe(3)
 })
 
-test("new partitions take the topic’s existing partitions into account", () => {
+test('new partitions take the topic’s existing partitions into account', () => {
   const placed = placeReplicas(brokers(2), {
     partitionCount: 2,
     replicationFactor: 1,
@@ -76,7 +76,7 @@ test("new partitions take the topic’s existing partitions into account", () =>
   expect(placed).toEqual([[2], [2]])
 })
 
-test("the seed determines the first broker of a topic", () => {
+test('the seed determines the first broker of a topic', () => {
   const starts = Array.from({ length: 40 }, (_, seed) =>
     placeReplicas(brokers(3), {
       partitionCount: 1,

@@ -4,7 +4,7 @@ import { brokerEpoch, nodeId } from '../../../../src/base/id.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { Clerk } from '../../../golden/controller/clerk.ts'
 
-test("each block of producer IDs is allocated once", () => {
+test('each block of producer IDs is allocated once', () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2)
   const firsts = [1, 2, 1].map((id) => {
@@ -21,7 +21,7 @@ test("each block of producer IDs is allocated once", () => {
   expect(clerk.image().nextProducerId).toBe(3000)
 })
 
-test("an unregistered broker or a stale broker epoch gets no producer IDs", () => {
+test('an unregistered broker or a stale broker epoch gets no producer IDs', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   const ask = (id: number): unknown =>

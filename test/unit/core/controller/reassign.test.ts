@@ -16,7 +16,7 @@ function codeOf(outcome: ReturnType<Clerk['move']>): string {
   return outcome.ok ? (outcome.value.partitions[0]?.error?.code ?? 'ok') : outcome.code
 }
 
-test("old replicas stay until all new ones are in sync, then one record completes the reassignment", () => {
+test('old replicas stay until all new ones are in sync, then one record completes the reassignment', () => {
   const clerk = withTopic([1, 2, 3], 1, 2, 3, 4)
   expect(codeOf(clerk.move('t', 0, [4, 2, 3]))).toBe('ok')
   const moving = { replicas: [1, 4, 2, 3], addingReplicas: [4], removingReplicas: [1] }
@@ -39,14 +39,14 @@ test("old replicas stay until all new ones are in sync, then one record complete
   expect(clerk.ask('list-reassignments', {})).toEqual({ ok: true, value: { partitions: [] } })
 })
 
-test("removing a replica starts a new leader epoch even if the leader stays", () => {
+test('removing a replica starts a new leader epoch even if the leader stays', () => {
   const clerk = withTopic([1, 2], 1, 2, 3)
   clerk.move('t', 0, [1, 3])
   clerk.alter('t', 0, { isr: [1, 2, 3] })
   expect(clerk.partition('t', 0)).toMatchObject({ replicas: [1, 3], leader: 1, leaderEpoch: 1 })
 })
 
-test("adding replicas do not raise min ISR, so they never block writes", () => {
+test('adding replicas do not raise min ISR, so they never block writes', () => {
   const clerk = withTopic([1, 2], 1, 2, 3, 4)
   const minIsr = (): number => {
     const replicaCount = settledReplicas(clerk.partition('t', 0)).length
@@ -61,7 +61,7 @@ test("adding replicas do not raise min ISR, so they never block writes", () => {
   expect(minIsr()).toBe(2)
 })
 
-test("cancelling restores the original replicas and preferred leader", () => {
+test('cancelling restores the original replicas and preferred leader', () => {
   const clerk = withTopic([1, 2, 3], 1, 2, 3, 4, 5, 6)
   expect(codeOf(clerk.move('t', 0))).toBe('NO_REASSIGNMENT_IN_PROGRESS')
   const before = clerk.partition('t', 0)
@@ -78,7 +78,7 @@ test("cancelling restores the original replicas and preferred leader", () => {
   })
 })
 
-test("cancelling keeps new in-sync replicas until enough original ones are in sync", () => {
+test('cancelling keeps new in-sync replicas until enough original ones are in sync', () => {
   const clerk = withTopic([1, 2, 3], 1, 2, 3, 4, 5, 6)
   clerk.move('t', 0, [4, 5, 6])
   clerk.alter('t', 0, { isr: [1, 2, 3, 4, 5] })
@@ -91,7 +91,7 @@ test("cancelling keeps new in-sync replicas until enough original ones are in sy
   expect(clerk.partition('t', 0)).toMatchObject({ replicas: [1, 2, 3], isr: [1, 2], leader: 1 })
 })
 
-test("a new target replaces the reassignment in progress", () => {
+test('a new target replaces the reassignment in progress', () => {
   const clerk = withTopic([1, 2, 3], 1, 2, 3, 4, 5)
   clerk.move('t', 0, [4, 2, 3])
   clerk.move('t', 0, [5, 2, 3])
@@ -101,7 +101,7 @@ test("a new target replaces the reassignment in progress", () => {
   expect(clerk.partition('t', 0)).toMatchObject({ replicas: [3, 2, 1], addingReplicas: [] })
 })
 
-test("a reassignment does not wait for a fenced source broker, but waits for a fenced target", () => {
+test('a reassignment does not wait for a fenced source broker, but waits for a fenced target', () => {
   const clerk = withTopic([1, 2], 1, 2, 3, 4)
   clerk.fence(2)
   clerk.fence(4)
@@ -112,7 +112,7 @@ test("a reassignment does not wait for a fenced source broker, but waits for a f
   expect(clerk.partition('t', 0)).toMatchObject({ replicas: [1, 4], isr: [1, 4], leader: 1 })
 })
 
-test("each invalid target is rejected with its reason", () => {
+test('each invalid target is rejected with its reason', () => {
   const clerk = withTopic([1, 2], 1, 2, 3)
   clerk.heartbeat(3, { offline: ['dir3'] })
   const refused = (replicas: readonly number[]): unknown => {
@@ -127,7 +127,7 @@ test("each invalid target is rejected with its reason", () => {
   expect(clerk.partition('t', 0).replicas).toEqual([1, 2])
 })
 
-test("new partitions of a topic being reassigned get the target replication factor", () => {
+test('new partitions of a topic being reassigned get the target replication factor', () => {
   const clerk = withTopic([1, 2], 1, 2, 3, 4)
   clerk.move('t', 0, [3, 4])
   const topics = [{ name: 't', partitionCount: 2 }]
@@ -135,7 +135,7 @@ test("new partitions of a topic being reassigned get the target replication fact
   expect(clerk.partition('t', 1).replicas).toHaveLength(2)
 })
 
-test("a replica that may have been removed and added again between two images distrusts its log", () => {
+test('a replica that may have been removed and added again between two images distrusts its log', () => {
   const clerk = withTopic([1, 2], 1, 2, 3)
   const settled = clerk.partition('t', 0)
   clerk.move('t', 0, [1, 3])

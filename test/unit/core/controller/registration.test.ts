@@ -25,7 +25,7 @@ function requestOf(changes: Partial<RegisterBrokerRequest>): RegisterBrokerReque
   }
 }
 
-test("the broker epoch is the offset of the registration, and a retry gets the same epoch", () => {
+test('the broker epoch is the offset of the registration, and a retry gets the same epoch', () => {
   const clerk = new Clerk()
   const first = clerk.ask('register-broker', requestOf({}))
   expect(first).toEqual({ ok: true, value: { brokerEpoch: 1 } })
@@ -34,7 +34,7 @@ test("the broker epoch is the offset of the registration, and a retry gets the s
   expect(clerk.records()).toEqual([])
 })
 
-test("a wrong cluster ID, missing directories or listeners, and an unsupported version are rejected", () => {
+test('a wrong cluster ID, missing directories or listeners, and an unsupported version are rejected', () => {
   const clerk = new Clerk()
   const codeOf = (changes: Partial<RegisterBrokerRequest>): string => {
     const outcome = clerk.ask('register-broker', requestOf(changes))
@@ -48,7 +48,7 @@ test("a wrong cluster ID, missing directories or listeners, and an unsupported v
   )
 })
 
-test("a heartbeat with a stale broker epoch is rejected", () => {
+test('a heartbeat with a stale broker epoch is rejected', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   const before = clerk.image().brokers.get(nodeId(1))
@@ -86,7 +86,7 @@ test('a fenced broker is unfenced only when it has applied its own fencing', () 
   expect(clerk.heartbeat(1)).toMatchObject({ value: { isFenced: false } })
 })
 
-test("fencing an already fenced broker writes nothing", () => {
+test('fencing an already fenced broker writes nothing', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
   clerk.fence(1)
@@ -94,7 +94,7 @@ test("fencing an already fenced broker writes nothing", () => {
   expect(clerk.records()).toEqual([])
 })
 
-test("an unclean log leaves the ISR and ELR in the same batch as the registration", () => {
+test('an unclean log leaves the ISR and ELR in the same batch as the registration', () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2, 3)
   clerk.create('t', { assignments: [[1, 2, 3]] })
@@ -124,7 +124,7 @@ test('a broker without an online directory gets no replicas', () => {
 })
 
 // A process exits on DUPLICATE_BROKER_REGISTRATION. On STALE_BROKER_EPOCH it would register again indefinitely.
-test("a replaced process gets a duplicate ID error, and a delayed request from the same directory is stale", () => {
+test('a replaced process gets a duplicate ID error, and a delayed request from the same directory is stale', () => {
   const clerk = new Clerk()
   const earlier = { incarnation: 'earlier', directories: ['first'] }
   clerk.register(1, earlier)

@@ -23,7 +23,7 @@ function levelTo(clerk: Clerk, level: number): unknown {
   return clerk.ask('update-features', { updates, validateOnly: false })
 }
 
-test("ACLs are stored once, and are described and deleted by filter", () => {
+test('ACLs are stored once, and are described and deleted by filter', () => {
   const clerk = new Clerk(guarded)
   const write: Acl = { ...acl, operation: 'write' }
   const wrong: Acl = { ...acl, principal: 'ann' }
@@ -41,13 +41,13 @@ test("ACLs are stored once, and are described and deleted by filter", () => {
   expect(clerk.image().acls.size).toBe(0)
 })
 
-test("ACL requests are rejected while authorization is disabled", () => {
+test('ACL requests are rejected while authorization is disabled', () => {
   const clerk = new Clerk()
   expect(clerk.ask('create-acls', { acls: [acl] })).toMatchObject({ code: 'SECURITY_DISABLED' })
   expect(clerk.ask('describe-acls', { filter: {} })).toMatchObject({ code: 'SECURITY_DISABLED' })
 })
 
-test("the credential changes of one user are atomic", () => {
+test('the credential changes of one user are atomic', () => {
   const clerk = new Clerk()
   const ann = { name: 'ann', mechanism: 'SCRAM-SHA-256' } as const
   const other = { name: 'ann', mechanism: 'SCRAM-SHA-512' } as const
@@ -72,7 +72,7 @@ test("the credential changes of one user are atomic", () => {
   })
 })
 
-test("users and ACLs require metadata.version 3 and block a downgrade", () => {
+test('users and ACLs require metadata.version 3 and block a downgrade', () => {
   const clerk = new Clerk(guarded)
   clerk.bringUp(1)
   levelTo(clerk, 2)

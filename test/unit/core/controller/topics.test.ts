@@ -20,7 +20,7 @@ function codeOf(clerk: Clerk, topic: Partial<NewTopic>): string {
   return outcome.value.topics[0]?.error?.code ?? 'ok'
 }
 
-test("a topic uses the cluster defaults for partition count and replication factor", () => {
+test('a topic uses the cluster defaults for partition count and replication factor', () => {
   const outcome = cluster().create('t')
   expect(outcome).toMatchObject({
     value: { topics: [{ name: 't', partitionCount: 1, replicationFactor: 3 }] },
@@ -30,7 +30,7 @@ test("a topic uses the cluster defaults for partition count and replication fact
   })
 })
 
-test("invalid and duplicate topic names are rejected", () => {
+test('invalid and duplicate topic names are rejected', () => {
   const clerk = cluster()
   for (const name of ['', '.', '..', 'a b', 'ä', 'a/b', 'x'.repeat(250), '__cluster_metadata']) {
     expect(codeOf(clerk, { name })).toBe('INVALID_TOPIC_EXCEPTION')
@@ -39,7 +39,7 @@ test("invalid and duplicate topic names are rejected", () => {
   expect(codeOf(clerk, { name: 'A.b_c-9' })).toBe('TOPIC_ALREADY_EXISTS')
 })
 
-test("no topic is deleted while delete.topic.enable is false", () => {
+test('no topic is deleted while delete.topic.enable is false', () => {
   const clerk = new Clerk({ 'delete.topic.enable': false })
   clerk.bringUp(1)
   clerk.create('t')
@@ -50,7 +50,7 @@ test("no topic is deleted while delete.topic.enable is false", () => {
   expect(codeOf(clerk, { name: 't' })).toBe('TOPIC_ALREADY_EXISTS')
 })
 
-test("invalid partition counts and replication factors are rejected", () => {
+test('invalid partition counts and replication factors are rejected', () => {
   const clerk = cluster()
   for (const partitionCount of [0, -1, 1e9, 100_001, 1.5, 20_000]) {
     expect(codeOf(clerk, { partitionCount })).toBe('INVALID_PARTITIONS')
@@ -60,7 +60,7 @@ test("invalid partition counts and replication factors are rejected", () => {
   }
 })
 
-test("a replication factor above the broker count is rejected with a clear message", () => {
+test('a replication factor above the broker count is rejected with a clear message', () => {
   const outcome = cluster(2).create('t', { partitions: 1, replication: 3 })
   expect(outcome).toMatchObject({
     value: {
@@ -75,7 +75,7 @@ test("a replication factor above the broker count is rejected with a clear messa
   })
 })
 
-test("invalid manual assignments are rejected", () => {
+test('invalid manual assignments are rejected', () => {
   const clerk = cluster()
   const ids = (
     ...assignment: readonly number[][]
@@ -94,7 +94,7 @@ test("invalid manual assignments are rejected", () => {
   expect(clerk.partition('t', 0)).toMatchObject({ isr: [2], leader: 2, elr: [] })
 })
 
-test("an invalid config is rejected, and the closest known key is suggested", () => {
+test('an invalid config is rejected, and the closest known key is suggested', () => {
   const clerk = cluster()
   expect(codeOf(clerk, { configs: { 'retention.ms': 'soon' } })).toBe('INVALID_CONFIG')
   const outcome = clerk.create('t', { configs: { 'segment.byte': '1' } })
@@ -112,7 +112,7 @@ test("an invalid config is rejected, and the closest known key is suggested", ()
   })
 })
 
-test("validateOnly changes nothing", () => {
+test('validateOnly changes nothing', () => {
   const clerk = cluster()
   const topic = { name: 't', partitionCount: 3, replicationFactor: 3, configs: {} }
   const outcome = clerk.ask('create-topics', { topics: [topic], validateOnly: true })
@@ -120,7 +120,7 @@ test("validateOnly changes nothing", () => {
   expect(clerk.image().topics.size).toBe(0)
 })
 
-test("deleting a topic removes its configs, and recreating it assigns a new ID", () => {
+test('deleting a topic removes its configs, and recreating it assigns a new ID', () => {
   const clerk = cluster()
   clerk.create('t', { configs: { flush: 'interval' } })
   const before = clerk.image().topicIds.get('t')
@@ -134,7 +134,7 @@ test("deleting a topic removes its configs, and recreating it assigns a new ID",
   })
 })
 
-test("the partition count can only increase, and existing partitions are unchanged", () => {
+test('the partition count can only increase, and existing partitions are unchanged', () => {
   const clerk = cluster()
   clerk.create('t', { partitions: 2, replication: 2 })
   const grow = (partitionCount: number): string => {
@@ -152,7 +152,7 @@ test("the partition count can only increase, and existing partitions are unchang
   expect(grow(1e9)).toBe('INVALID_PARTITIONS')
 })
 
-test("min ISR defaults to 2 for three or more replicas, otherwise 1, and never exceeds the replica count", () => {
+test('min ISR defaults to 2 for three or more replicas, otherwise 1, and never exceeds the replica count', () => {
   const clerk = cluster()
   const minIsr = (replicaCount: number): number =>
     minInsyncReplicas(clerk.image(), { name: 't', replicaCount })

@@ -62,7 +62,7 @@ const start = after(
   partition(two, 0),
 )
 
-test("an image has the offset after its last record and the epoch of that batch", () => {
+test('an image has the offset after its last record and the epoch of that batch', () => {
   expect(start.offset).toBe(5)
   expect(start.epoch).toBe(3)
   const behindControl = applyRecords(start, [], { offset: offset(6), epoch: epoch(4) }).image
@@ -70,7 +70,7 @@ test("an image has the offset after its last record and the epoch of that batch"
   expect(behindControl.epoch).toBe(4)
 })
 
-test("unchanged topics and partitions are shared with the previous image", () => {
+test('unchanged topics and partitions are shared with the previous image', () => {
   const change: MetadataRecord = {
     type: 'partition-change',
     topicId: one,
@@ -85,7 +85,7 @@ test("unchanged topics and partitions are shared with the previous image", () =>
   expect([...delta.topicIdsChanged]).toEqual([one])
 })
 
-test("every change bumps the partition epoch, and every leader field bumps the leader epoch", () => {
+test('every change bumps the partition epoch, and every leader field bumps the leader epoch', () => {
   const place = { type: 'partition-change', topicId: one, partition: partitionIndex(0) } as const
   const image = after(
     start,
@@ -99,7 +99,7 @@ test("every change bumps the partition epoch, and every leader field bumps the l
   expect(changed).not.toHaveProperty('leader')
 })
 
-test("the broker epoch is the offset of the registration, and a change with another epoch is a bug", () => {
+test('the broker epoch is the offset of the registration, and a change with another epoch is a bug', () => {
   const image = after(start, registration)
   expect(image.brokers.get(nodeId(1))).toMatchObject({ epoch: 5, isFenced: true, changeOffset: 5 })
   const change = {
@@ -112,7 +112,7 @@ test("the broker epoch is the offset of the registration, and a change with anot
   expect(() => after(image, { ...change, brokerEpoch: brokerEpoch(4) })).toThrow(Defect)
 })
 
-test("a log is no longer unclean once its replica rejoins the ISR", () => {
+test('a log is no longer unclean once its replica rejoins the ISR', () => {
   const registered = after(start, registration)
   const place = { type: 'partition-change', topicId: one, partition: partitionIndex(1) } as const
   const out = after(registered, { ...place, isr: [nodeId(2)], leader: nodeId(2) })
@@ -121,13 +121,13 @@ test("a log is no longer unclean once its replica rejoins the ISR", () => {
   expect(back.brokers.get(nodeId(1))?.uncleanLogs).toEqual([])
 })
 
-test("joining the ISR does not clear the unclean logs of a later registration in the same batch", () => {
+test('joining the ISR does not clear the unclean logs of a later registration in the same batch', () => {
   const place = { type: 'partition-change', topicId: one, partition: partitionIndex(1) } as const
   const image = after(start, registration, { ...place, isr: [nodeId(1)] }, registration)
   expect(image.brokers.get(nodeId(1))?.uncleanLogs).toHaveLength(1)
 })
 
-test("removing a topic removes its configs and frees its name", () => {
+test('removing a topic removes its configs and frees its name', () => {
   const config: MetadataRecord = { type: 'config', resource: 'topic/one', key: 'k', value: 'v' }
   const image = after(start, config, { type: 'remove-topic', topicId: one })
   expect(image.configs.size).toBe(0)
@@ -136,7 +136,7 @@ test("removing a topic removes its configs and frees its name", () => {
   expect(again.topics.size).toBe(2)
 })
 
-test("equal configs serialize identically regardless of the order in which they were set", () => {
+test('equal configs serialize identically regardless of the order in which they were set', () => {
   const set = (key: string, value?: string): MetadataRecord => ({
     type: 'config',
     resource: 'cluster/',
@@ -151,7 +151,7 @@ test("equal configs serialize identically regardless of the order in which they 
   expect(after(left, set('a'), set('b')).configs.has('cluster/')).toBe(false)
 })
 
-test("a record that contradicts the image fails an assertion", () => {
+test('a record that contradicts the image fails an assertion', () => {
   expect(() => after(start, { type: 'topic', name: 'one', topicId: two })).toThrow(Defect)
   expect(() => after(start, partition(one, 3))).toThrow(Defect)
   const place = { type: 'partition-change', topicId: one, partition: partitionIndex(0) } as const
@@ -160,7 +160,7 @@ test("a record that contradicts the image fails an assertion", () => {
   expect(() => applyRecords(start, [], { offset: offset(2), epoch: epoch(3) })).toThrow(Defect)
 })
 
-test("a merged delta has the changes of both, and lists a removed topic only as removed", () => {
+test('a merged delta has the changes of both, and lists a removed topic only as removed', () => {
   const earlier = {
     ...emptyDelta,
     topicIdsChanged: new Set([one, two]),

@@ -42,11 +42,11 @@ test('an image is a tree of brokers, topics, partitions, configs and features', 
   expect(findNode(tree(), '/cluster')?.value).toMatchObject({ brokerCount: 3, partitionCount: 2 })
 })
 
-test("each value in the tree has a path", () => {
+test('each value in the tree has a path', () => {
   expect(findNode(tree(), '/cluster/brokerCount')?.value).toEqual({ brokerCount: 3 })
   expect(findNode(tree(), '/cluster/brokerCount/x')).toBeUndefined()
 })
 
-test("an unknown path has no node", () => {
+test('an unknown path has no node', () => {
   expect(findNode(tree(), '/topics/nothing')).toBeUndefined()
 })

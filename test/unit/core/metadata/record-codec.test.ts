@@ -174,13 +174,13 @@ function hex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
 }
 
-test("the encoding of each record is stable, so that old logs stay readable", () => {
+test('the encoding of each record is stable, so that old logs stay readable', () => {
   for (const [bytes, record] of golden) {
     expect(hex(encodeRecord(record))).toBe(bytes.replaceAll(' ', ''))
   }
 })
 
-test("an unknown type, version or frame is an error that names it", () => {
+test('an unknown type, version or frame is an error that names it', () => {
   expect(decodeRecord(Uint8Array.of(1, 0, 99, 1))).toEqual({
     ok: false,
     message: 'metadata record type 99 is unknown.',

@@ -38,9 +38,12 @@ test.each([
   ['the new directory is behind', 'old@200 new@3000:behind', 3100, /^OPERATION_NOT_ATTEMPTED/],
   ['the new directory has not fetched yet', 'old@200', 3100, /^OPERATION_NOT_ATTEMPTED/],
   ['the old directory may be in a long poll', 'old@200 new@300', 400, /^OPERATION_NOT_ATTEMPTED/],
-])("add-voter never adds a dead directory or asks the operator to choose: %s", (_, fetches, nowMs, result) => {
-  expect(addVoter(fetches, nowMs)).toMatch(result)
-})
+])(
+  'add-voter never adds a dead directory or asks the operator to choose: %s',
+  (_, fetches, nowMs, result) => {
+    expect(addVoter(fetches, nowMs)).toMatch(result)
+  },
+)
 
 test.each([
   ['both fetch', 'old@200 new@300 old@500 new@600', 700],

@@ -13,7 +13,7 @@ function id(last: number, end: number): SnapshotId {
 
 const free = { mayCut: true, neededFrom: Infinity }
 
-test("the log is trimmed at the older of two snapshots", () => {
+test('the log is trimmed at the older of two snapshots', () => {
   const snapshots = new Snapshots(logBeginning, [])
   snapshots.add(id(1, 10), free)
   expect(snapshots.start()).toEqual(logBeginning)
@@ -27,7 +27,7 @@ test("the log is trimmed at the older of two snapshots", () => {
   ])
 })
 
-test("a snapshot that a follower is downloading is kept, along with the log after it", () => {
+test('a snapshot that a follower is downloading is kept, along with the log after it', () => {
   const snapshots = new Snapshots(id(1, 10), [id(1, 10), id(1, 20)])
   for (const end of [30, 40, 50]) snapshots.add(id(1, end), { mayCut: true, neededFrom: 20 })
   expect([snapshots.start(), snapshots.has(id(1, 20))]).toEqual([id(1, 20), true])
@@ -35,14 +35,14 @@ test("a snapshot that a follower is downloading is kept, along with the log afte
   expect([snapshots.start(), snapshots.has(id(1, 20))]).toEqual([id(1, 50), false])
 })
 
-test("a local snapshot is ignored if a newer one was installed from the leader", () => {
+test('a local snapshot is ignored if a newer one was installed from the leader', () => {
   const snapshots = new Snapshots(logBeginning, [id(1, 10)])
   snapshots.replaceBy(id(3, 40))
   snapshots.add(id(1, 20), free)
   expect([snapshots.start(), snapshots.newest()]).toEqual([id(3, 40), id(3, 40)])
 })
 
-test("a download resumes only for the same snapshot", () => {
+test('a download resumes only for the same snapshot', () => {
   const snapshots = new Snapshots(logBeginning, [])
   snapshots.noteLoaded(id(1, 10), 500)
   expect([id(1, 10), id(2, 10), id(1, 11)].map((one) => snapshots.positionIn(one))).toEqual([
@@ -60,7 +60,7 @@ function started(start: number, ...snapshots: readonly SnapshotId[]): LogStart {
   return planStart({ startOffset: offset(start), endOffset: offset(30), epochs, snapshots })
 }
 
-test("a node starts from the newest snapshot that its log reaches", () => {
+test('a node starts from the newest snapshot that its log reaches', () => {
   expect(started(0)).toEqual({ type: 'whole', start: logBeginning, snapshots: [] })
   const both = [id(1, 10), id(2, 25)]
   expect(started(0, ...both)).toEqual({ type: 'whole', start: logBeginning, snapshots: both })
@@ -69,19 +69,19 @@ test("a node starts from the newest snapshot that its log reaches", () => {
   expect(started(10, id(2, 25))).toMatchObject({ type: 'whole', start: id(2, 25) })
 })
 
-test("a snapshot beyond the log or diverging from it replaces the log", () => {
+test('a snapshot beyond the log or diverging from it replaces the log', () => {
   expect(started(0, id(2, 31))).toEqual({ type: 'superseded', by: id(2, 31) })
   expect(started(0, id(3, 25))).toEqual({ type: 'superseded', by: id(3, 25) })
 })
 
-test("the state is lost if no snapshot reaches the log start offset", () => {
+test('the state is lost if no snapshot reaches the log start offset', () => {
   expect(started(10)).toEqual({ type: 'lost' })
   expect(started(10, id(1, 5))).toEqual({ type: 'lost' })
 })
 
 const limits = { bytesMax: 1000, intervalMs: 60, retentionBytes: 5000, retentionMs: 700 }
 
-test("a snapshot is due after enough bytes, or after the interval if anything was appended", () => {
+test('a snapshot is due after enough bytes, or after the interval if anything was appended', () => {
   const due = [
     { bytes: 999, ms: 59 },
     { bytes: 1000, ms: 0 },
@@ -93,7 +93,7 @@ test("a snapshot is due after enough bytes, or after the interval if anything wa
   expect(msToSnapshot({ bytes: 1, ms: 20 }, limits)).toBe(40)
 })
 
-test("the log is trimmed when it is too large or too old", () => {
+test('the log is trimmed when it is too large or too old', () => {
   const logs = [
     { bytes: 5000, oldestMs: 700 },
     { bytes: 5001, oldestMs: 0 },

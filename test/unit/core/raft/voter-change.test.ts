@@ -16,7 +16,7 @@ function plan(change: VoterChange, replicas: readonly SeenReplica[], count = 3):
   return outcome.value.voters.map((one) => `${one.nodeId}/${one.directoryId.slice(-3)}`).join(' ')
 }
 
-test("a node’s old directory must be removed before its new one is added", () => {
+test('a node’s old directory must be removed before its new one is added', () => {
   const { nodeId } = key(3)
   const replicas = [...three.slice(0, 2), replaced]
   expect(plan({ api: 'add-voter', nodeId }, replicas)).toMatch('sluice quorum remove-voter 3')
@@ -24,7 +24,7 @@ test("a node’s old directory must be removed before its new one is added", () 
   expect(plan({ api: 'add-voter', nodeId }, replicas, 2)).toBe('1/001 2/002 3/ewA')
 })
 
-test("add-voter picks the live directory of a node, and needs a directory ID if two are live", () => {
+test('add-voter picks the live directory of a node, and needs a directory ID if two are live', () => {
   const add = { api: 'add-voter', nodeId: key(3).nodeId } as const
   const old = { key: key(3), endpoint, keepsUp: false }
   expect(plan(add, [...three.slice(0, 2), old, replaced], 2)).toBe('1/001 2/002 3/ewA')
@@ -33,11 +33,11 @@ test("add-voter picks the live directory of a node, and needs a directory ID if 
   expect(plan({ ...add, directoryId: newDisk }, both, 2)).toBe('1/001 2/002 3/ewA')
 })
 
-test("remove-voter is rejected if the directory ID does not match", () => {
+test('remove-voter is rejected if the directory ID does not match', () => {
   const change = { api: 'remove-voter', nodeId: key(3).nodeId, directoryId: newDisk } as const
   expect(plan(change, three)).toMatch(`not ${newDisk}`)
 })
 
-test("the only voter cannot be removed", () => {
+test('the only voter cannot be removed', () => {
   expect(plan({ api: 'remove-voter', nodeId: key(1).nodeId }, three, 1)).toMatch('the only voter')
 })

@@ -11,7 +11,7 @@ function topic(name: string): CreateTopicsRequest {
   }
 }
 
-test("an inactive controller rejects requests with NOT_CONTROLLER", async () => {
+test('an inactive controller rejects requests with NOT_CONTROLLER', async () => {
   const stage = new Stage()
   await stage.play(
     async () => {
@@ -25,7 +25,7 @@ test("an inactive controller rejects requests with NOT_CONTROLLER", async () => 
   )
 })
 
-test("only the first active controller writes the bootstrap records", async () => {
+test('only the first active controller writes the bootstrap records', async () => {
   const stage = new Stage({ 'min.insync.replicas': 2 })
   await stage.play(async () => {
     expect(stage.metadata.current().features.get('metadata.version')).toBe(4)
@@ -38,7 +38,7 @@ test("only the first active controller writes the bootstrap records", async () =
   })
 })
 
-test("a broker is unfenced by its first heartbeat after it has applied its registration", async () => {
+test('a broker is unfenced by its first heartbeat after it has applied its registration', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -46,7 +46,7 @@ test("a broker is unfenced by its first heartbeat after it has applied its regis
   })
 })
 
-test("the controller keeps working after a voter change takes an offset in the log", async () => {
+test('the controller keeps working after a voter change takes an offset in the log', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -59,7 +59,7 @@ test("the controller keeps working after a voter change takes an offset in the l
   })
 })
 
-test("no response is sent before the commit", async () => {
+test('no response is sent before the commit', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -77,7 +77,7 @@ test("no response is sent before the commit", async () => {
   })
 })
 
-test("losing leadership fails an uncommitted change with UNKNOWN_OUTCOME and discards its state", async () => {
+test('losing leadership fails an uncommitted change with UNKNOWN_OUTCOME and discards its state', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -96,7 +96,7 @@ test("losing leadership fails an uncommitted change with UNKNOWN_OUTCOME and dis
   })
 })
 
-test("a controller resigns if the outcome of its batch is unknown", async () => {
+test('a controller resigns if the outcome of its batch is unknown', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -110,7 +110,7 @@ test("a controller resigns if the outcome of its batch is unknown", async () => 
   })
 })
 
-test("requests are throttled without effect while the log has no capacity", async () => {
+test('requests are throttled without effect while the log has no capacity', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -121,7 +121,7 @@ test("requests are throttled without effect while the log has no capacity", asyn
   })
 })
 
-test("two concurrent requests do not create the same topic twice", async () => {
+test('two concurrent requests do not create the same topic twice', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
@@ -136,7 +136,7 @@ test("two concurrent requests do not create the same topic twice", async () => {
   })
 })
 
-test("a restarted broker leads again only in a higher epoch", async () => {
+test('a restarted broker leads again only in a higher epoch', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     const broker = await stage.broker(1)
@@ -148,7 +148,7 @@ test("a restarted broker leads again only in a higher epoch", async () => {
   })
 })
 
-test("a controlled shutdown completes once the other brokers have applied it", async () => {
+test('a controlled shutdown completes once the other brokers have applied it', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -161,7 +161,7 @@ test("a controlled shutdown completes once the other brokers have applied it", a
   })
 })
 
-test("leadership returns to the preferred replica some time after it rejoins the ISR", async () => {
+test('leadership returns to the preferred replica some time after it rejoins the ISR', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -180,7 +180,8 @@ test("leadership returns to the preferred replica some time after it rejoins the
     }))
     const leader = present.find(({ brokerId }) => brokerId === nodeId(two.id))
     const topicId = stage.metadata.current().topicIds.get('t')
-    if (leader === undefined || topicId === undefined) throw new Error('the leader or the topic is missing')
+    if (leader === undefined || topicId === undefined)
+      throw new Error('the leader or the topic is missing')
     await stage.ask('alter-partition', {
       ...leader,
       partitions: [

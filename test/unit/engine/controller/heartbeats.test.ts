@@ -7,7 +7,7 @@ const id = nodeId(1)
 const old = { id, epoch: brokerEpoch(3) }
 const now = { id, epoch: brokerEpoch(5) }
 
-test("requests with a stale broker epoch do not affect the current session", () => {
+test('requests with a stale broker epoch do not affect the current session', () => {
   const heartbeats = new Heartbeats({ sessionMs: 3000 })
   heartbeats.hear(now, 0, offset(10))
   heartbeats.hear(old, 1000, offset(4))
@@ -19,7 +19,7 @@ test("requests with a stale broker epoch do not affect the current session", () 
   expect(heartbeats.absenceMs(now, 3000)).toBe(3000)
 })
 
-test("a new broker epoch starts a new session", () => {
+test('a new broker epoch starts a new session', () => {
   const heartbeats = new Heartbeats({ sessionMs: 3000 })
   heartbeats.hear(old, 0, offset(10))
   heartbeats.hear(now, 1000)

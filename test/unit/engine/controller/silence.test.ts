@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { Stage } from './stage.ts'
 
-test("a killed broker is fenced on crash evidence, long before its session expires", async () => {
+test('a killed broker is fenced on crash evidence, long before its session expires', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -16,7 +16,7 @@ test("a killed broker is fenced on crash evidence, long before its session expir
   })
 })
 
-test("a paused broker still accepts connections, so only the session timeout fences it", async () => {
+test('a paused broker still accepts connections, so only the session timeout fences it', async () => {
   const stage = new Stage({ 'broker.session.timeout.ms': 3000 })
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -31,7 +31,7 @@ test("a paused broker still accepts connections, so only the session timeout fen
   })
 })
 
-test("an unreachable host is not crash evidence", async () => {
+test('an unreachable host is not crash evidence', async () => {
   const stage = new Stage({ 'broker.session.timeout.ms': 3000 })
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -44,7 +44,7 @@ test("an unreachable host is not crash evidence", async () => {
   })
 })
 
-test("with crash evidence disabled, only the session timeout fences a broker", async () => {
+test('with crash evidence disabled, only the session timeout fences a broker', async () => {
   const stage = new Stage({
     'broker.session.timeout.ms': 3000,
     'controller.crash.evidence.enable': false,
@@ -59,7 +59,7 @@ test("with crash evidence disabled, only the session timeout fences a broker", a
   })
 })
 
-test("a new controller probes each broker that does not send heartbeats", async () => {
+test('a new controller probes each broker that does not send heartbeats', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     const one = await stage.broker(1)
@@ -73,7 +73,7 @@ test("a new controller probes each broker that does not send heartbeats", async 
   })
 })
 
-test("a controller that was paused itself does not fence the brokers", async () => {
+test('a controller that was paused itself does not fence the brokers', async () => {
   const stage = new Stage({ 'broker.session.timeout.ms': 3000 })
   await stage.play(async () => {
     const one = await stage.broker(1)

@@ -23,7 +23,7 @@ async function change(
   return outcome.value.voters.map((voter) => voter.nodeId)
 }
 
-test("an observer replaces a dead voter without a restart, and then counts toward the majority", async () => {
+test('an observer replaces a dead voter without a restart, and then counts toward the majority', async () => {
   const stage = new QuorumStage({ voters: 3, spares: 1, observers: 1 })
   await stage.play(async () => {
     const dead = await stage.elected()
@@ -40,7 +40,7 @@ test("an observer replaces a dead voter without a restart, and then counts towar
   })
 })
 
-test("a removed leader resigns and becomes an observer", async () => {
+test('a removed leader resigns and becomes an observer', async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const former = await stage.elected()

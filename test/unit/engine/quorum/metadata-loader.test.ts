@@ -6,7 +6,7 @@ import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { loadMetadata } from '../../../../src/engine/quorum/metadata-loader.ts'
 import { MetadataPublisher } from '../../../../src/engine/quorum/metadata-publisher.ts'
 
-test("a batch may exceed the argument limit of a call, as when a large broker is fenced", async () => {
+test('a batch may exceed the argument limit of a call, as when a large broker is fenced', async () => {
   const record = { value: encodeRecord({ type: 'no-op' }), timestampMs: 0 }
   const batchOf = (from: number, length: number): Uint8Array =>
     encodeBatch({

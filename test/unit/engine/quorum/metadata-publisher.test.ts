@@ -12,7 +12,7 @@ function imageAt(at: number): MetadataImage {
 
 const never = new AbortController().signal
 
-test("a reader gets the changes since its previous image", async () => {
+test('a reader gets the changes since its previous image', async () => {
   const publisher = new MetadataPublisher()
   publisher.publish(imageAt(3), { ...emptyDelta, configsChanged: new Set(['topic/a']) })
   publisher.publish(imageAt(5), { ...emptyDelta, configsChanged: new Set(['topic/b']) })
@@ -29,14 +29,14 @@ test('a reader that is up to date waits for the next image', async () => {
   expect((await waiting)?.image.offset).toBe(1)
 })
 
-test("a reader that lags too far must reload", async () => {
+test('a reader that lags too far must reload', async () => {
   const publisher = new MetadataPublisher()
   for (let at = 1; at <= 300; at++) publisher.publish(imageAt(at), emptyDelta)
   expect((await publisher.next(offset(0), never))?.delta).toBe('reload')
   expect((await publisher.next(offset(299), never))?.delta).toEqual(emptyDelta)
 })
 
-test("an aborted wait resolves to undefined", async () => {
+test('an aborted wait resolves to undefined', async () => {
   const abort = new AbortController()
   const waiting = new MetadataPublisher().next(offset(0), abort.signal)
   abort.abort()

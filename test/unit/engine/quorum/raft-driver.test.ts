@@ -5,7 +5,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { epoch } from '../../../../src/base/id.ts'
 import { QuorumStage } from './quorum-stage.ts'
 
-test("three voters elect a leader, and its proposals commit on every node", async () => {
+test('three voters elect a leader, and its proposals commit on every node', async () => {
   const stage = new QuorumStage({ voters: 3, observers: 1 })
   await stage.play(async () => {
     await stage.elected()
@@ -18,7 +18,7 @@ test("three voters elect a leader, and its proposals commit on every node", asyn
   })
 })
 
-test("a sole voter commits on its own", async () => {
+test('a sole voter commits on its own', async () => {
   const stage = new QuorumStage({ voters: 1 })
   await stage.play(async () => {
     await stage.elected()
@@ -27,7 +27,7 @@ test("a sole voter commits on its own", async () => {
   })
 })
 
-test("a killed leader is replaced in under a second", async () => {
+test('a killed leader is replaced in under a second', async () => {
   const pauses: number[] = []
   for (let seed = 1; seed <= 10; seed++) {
     const stage = new QuorumStage({ voters: 3, observers: 1, seed })
@@ -45,7 +45,7 @@ test("a killed leader is replaced in under a second", async () => {
   expect(Math.max(...pauses)).toBeLessThan(1000)
 })
 
-test("an observer finds the next leader even if its only bootstrap server is down", async () => {
+test('an observer finds the next leader even if its only bootstrap server is down', async () => {
   const stage = new QuorumStage({ voters: 3, observers: 1, bootstrap: [1] })
   await stage.play(async () => {
     while ((await stage.elected()).id !== 1) await stage.active()?.quorum?.resign()
@@ -58,7 +58,7 @@ test("an observer finds the next leader even if its only bootstrap server is dow
   })
 })
 
-test("committed records survive a power loss on all nodes", async () => {
+test('committed records survive a power loss on all nodes', async () => {
   const stage = new QuorumStage({ voters: 3, observers: 1 })
   await stage.play(async () => {
     await stage.elected()
@@ -72,7 +72,7 @@ test("committed records survive a power loss on all nodes", async () => {
   })
 })
 
-test("a leader that resigns is replaced immediately", async () => {
+test('a leader that resigns is replaced immediately', async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const former = await stage.elected()
@@ -86,7 +86,7 @@ test("a leader that resigns is replaced immediately", async () => {
   })
 })
 
-test("a proposal for another epoch or on a non-leader is rejected", async () => {
+test('a proposal for another epoch or on a non-leader is rejected', async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const leader = await stage.elected()
@@ -98,7 +98,7 @@ test("a proposal for another epoch or on a non-leader is rejected", async () => 
   })
 })
 
-test("a partitioned leader resigns, and its uncommitted proposals have an unknown outcome", async () => {
+test('a partitioned leader resigns, and its uncommitted proposals have an unknown outcome', async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const leader = await stage.elected()
@@ -117,7 +117,7 @@ test("a partitioned leader resigns, and its uncommitted proposals have an unknow
   })
 })
 
-test("a node whose storage fails stops and reports it, and the others continue", async () => {
+test('a node whose storage fails stops and reports it, and the others continue', async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const leader = await stage.elected()
@@ -136,7 +136,7 @@ test("a node whose storage fails stops and reports it, and the others continue",
   })
 })
 
-test("a node whose disk was full rejoins with all committed records once space is free", async () => {
+test('a node whose disk was full rejoins with all committed records once space is free', async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const leader = await stage.elected()
@@ -153,7 +153,7 @@ test("a node whose disk was full rejoins with all committed records once space i
   })
 })
 
-test("a sole voter whose disk was full leads again once space is free", async () => {
+test('a sole voter whose disk was full leads again once space is free', async () => {
   const stage = new QuorumStage({ voters: 1 })
   await stage.play(async () => {
     const only = await stage.elected()
@@ -167,7 +167,7 @@ test("a sole voter whose disk was full leads again once space is free", async ()
   })
 })
 
-test("a read error while recovering from a full disk ends in leadership or a reported failure", async () => {
+test('a read error while recovering from a full disk ends in leadership or a reported failure', async () => {
   for (let readCount = 0; readCount < 40; readCount++) {
     const stage = new QuorumStage({ voters: 1 })
     await stage.play(async () => {
@@ -181,7 +181,7 @@ test("a read error while recovering from a full disk ends in leadership or a rep
   }
 })
 
-test("an idle quorum sends only one fetch per follower per wait interval", async () => {
+test('an idle quorum sends only one fetch per follower per wait interval', async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     await stage.elected()
@@ -196,7 +196,7 @@ test("an idle quorum sends only one fetch per follower per wait interval", async
   })
 })
 
-test("only the leader serves DescribeQuorum", async () => {
+test('only the leader serves DescribeQuorum', async () => {
   const stage = new QuorumStage({ voters: 3, observers: 1 })
   await stage.play(async () => {
     const leader = await stage.elected()

@@ -46,7 +46,7 @@ function stateOf(node: StagedNode): readonly (Offset | undefined)[] {
   return [node.log?.startOffset(), node.quorum?.committed.takeSnapshot(0 as Offset)?.offset]
 }
 
-test("a node behind the leader’s log start offset downloads the newest snapshot and resumes there", async () => {
+test('a node behind the leader’s log start offset downloads the newest snapshot and resumes there', async () => {
   const stage = new QuorumStage({ voters: 3, observers: 1 })
   await stage.play(async () => {
     await stage.elected()
@@ -72,7 +72,7 @@ test("a node behind the leader’s log start offset downloads the newest snapsho
   })
 })
 
-test("a node starts from the newest snapshot, or from the previous one if that is corrupt", async () => {
+test('a node starts from the newest snapshot, or from the previous one if that is corrupt', async () => {
   const stage = new QuorumStage({ voters: 1 })
   await stage.play(async () => {
     const { leader, taken } = await cutLeader(stage)
@@ -89,7 +89,7 @@ test("a node starts from the newest snapshot, or from the previous one if that i
   })
 })
 
-test("a sole voter whose snapshots are all corrupt fails to start and says why", async () => {
+test('a sole voter whose snapshots are all corrupt fails to start and says why', async () => {
   const stage = new QuorumStage({ voters: 1 })
   await stage.play(async () => {
     const { leader, taken } = await cutLeader(stage)
@@ -99,7 +99,7 @@ test("a sole voter whose snapshots are all corrupt fails to start and says why",
   })
 })
 
-test("a voter whose snapshots are all corrupt fetches its state from the leader", async () => {
+test('a voter whose snapshots are all corrupt fetches its state from the leader', async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const { leader, taken } = await cutLeader(stage)
@@ -114,7 +114,7 @@ test("a voter whose snapshots are all corrupt fetches its state from the leader"
   })
 })
 
-test("the requested snapshot is installed even if a late response completed another one", async () => {
+test('the requested snapshot is installed even if a late response completed another one', async () => {
   const stage = new QuorumStage({ voters: 3 })
   await stage.play(async () => {
     const { leader, taken } = await cutLeader(stage)

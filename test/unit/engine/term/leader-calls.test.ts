@@ -1,4 +1,4 @@
-/** The retry policy for a broker's requests to a partition leader. */
+/** Tests the retry policy for a broker's requests to a partition leader. */
 import { expect, test } from 'vitest'
 import { type NodeId, nodeId } from '../../../../src/base/id.ts'
 import { type ErrorCode, refuse } from '../../../../src/core/api/error-code.ts'

@@ -1,4 +1,6 @@
-/** Lists of groups and of transactions may be old, so they need no confirmation by the followers. */
+/**
+ * Tests that ListGroups and ListTransactions allow stale reads, and so do not wait for followers to confirm leadership.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { onBrokers } from '../broker/stage.ts'
@@ -11,7 +13,7 @@ const settings = {
 test.each([
   { api: 'list-groups', type: 'group', topic: '__consumer_offsets' },
   { api: 'list-transactions', type: 'transaction', topic: '__transaction_state' },
-] as const)('$api is answered at once while a follower hangs', async ({ api, type, topic }) => {
+] as const)('$api responds immediately while a follower hangs', async ({ api, type, topic }) => {
   await onBrokers(
     3,
     async (stage) => {

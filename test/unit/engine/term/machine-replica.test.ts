@@ -1,3 +1,4 @@
+/** Tests how a partition's state machine loads on a leader change, and reloads after truncation. */
 import { expect, test } from 'vitest'
 import { epoch, offset, partitionIndex, type Offset } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
@@ -14,7 +15,7 @@ import {
 import { SimMachine } from '../../../../src/sim/sim-machine.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 
-/** One record a batch; the test says what is committed, who leads and what is cut. */
+/** A log with one record per batch. The test controls its commits, leadership and truncation. */
 class HandReplica implements ReplicaLog {
   readonly partition = partitionIndex(0)
   readonly counts: number[] = []
@@ -59,7 +60,7 @@ class HandReplica implements ReplicaLog {
     this.#lowestCut = end
   }
 
-  /** This node leads from the present end on. */
+  /** Makes this node the leader from the current log end. */
   lead(): void {
     this.led = {
       epoch: epoch(2),
@@ -77,7 +78,7 @@ class HandReplica implements ReplicaLog {
   }
 }
 
-test('a new leader loads until its whole log is committed, then knows all', async () => {
+test('a new leader is loading until its whole log is committed, then serves the latest state', async () => {
   const sim = new SimScheduler({ seed: 1, host: openSimHost() })
   const { clock, telemetry } = new SimMachine(sim, 'node').start().ports
   const log = new HandReplica()
@@ -109,7 +110,7 @@ test('a new leader loads until its whole log is committed, then knows all', asyn
     expect(await countNow()).toBe('COORDINATOR_LOAD_IN_PROGRESS')
     log.committed = 3
     expect(await countNow()).toBe(3)
-    // Another leader cuts what was not committed there, and has other records in its place.
+    // Another leader truncates the log and writes different records in their place.
     log.led = undefined
     log.cutTo(1)
     log.counts.push(7, 8)

@@ -1,4 +1,6 @@
-/** A coordinator answers no read from a state that another leader has gone beyond. */
+/**
+ * Tests that coordinator reads are linearizable: a deposed leader never serves state that a newer leader has changed.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { partitionIndex } from '../../../../src/base/id.ts'
@@ -13,15 +15,15 @@ const partition = partitionIndex(0)
 
 interface Play {
   readonly stage: BrokerStage
-  /** The brokers of the replicas, the leader first. None of them is the active controller. */
+  /** The replicas, leader first. None of them is the active controller. */
   readonly ids: readonly [number, number, number]
   readonly controller: number
-  /** The count that a broker answers, or its refusal. */
+  /** Returns the count that a broker reports, or its error code. */
   readonly ask: (id: number, type: CounterWish['type']) => Promise<number | string>
   readonly cut: (id: number, others: readonly number[], how?: 'cut' | 'heal') => void
 }
 
-/** Runs a test on five nodes, three of which keep a counter that stands at 1. */
+/** Runs a test on five nodes, three of which replicate a counter that starts at 1. */
 async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
   const settings = {
     'replica.lag.time.max.ms': '1000',
@@ -65,7 +67,7 @@ async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
   )
 }
 
-test('a read takes a round trip to the followers, and does not wait for their fetches to end', async () => {
+test('a read takes one round trip to the followers, without waiting out their long polls', async () => {
   await onCounter(async ({ stage, ids: [leader], ask }) => {
     await stage.sleep(100)
     const fromMs = stage.nowMs()
@@ -74,7 +76,7 @@ test('a read takes a round trip to the followers, and does not wait for their fe
   })
 })
 
-test('a leader that was moved away within its session, unheard of, answers no read', async () => {
+test('a leader that was replaced without its knowledge serves no read, even within its session', async () => {
   await onCounter(async ({ stage, ids: [old, next, third], controller, ask, cut }) => {
     cut(old, [controller])
     const replicas = [next, third].map((id) => stage.node(id).planned.id) as never
@@ -86,7 +88,7 @@ test('a leader that was moved away within its session, unheard of, answers no re
   })
 })
 
-test('a follower that confirms nothing leaves the ISR though it has every record, and comes back', async () => {
+test('a follower that stops confirming leaves the ISR despite having every record, and rejoins later', async () => {
   await onCounter(async ({ stage, ids: [leader, follower], ask, cut }) => {
     const isrCount = () => stage.replica(leader, 'counters')?.state.registration()?.isr.length
     cut(follower, [leader])
@@ -97,7 +99,7 @@ test('a follower that confirms nothing leaves the ISR though it has every record
   })
 })
 
-test('a leader without followers in sync that was held up beyond its session answers no read', async () => {
+test('a leader alone in the ISR serves no read after a pause longer than its session', async () => {
   await onCounter(async ({ stage, ids: [old, ...others], ask, cut }) => {
     cut(old, others)
     expect(await ask(old, 'read')).toBe(1)
@@ -113,9 +115,9 @@ test('a leader without followers in sync that was held up beyond its session ans
 })
 
 test.each([
-  ['of a follower is', 1],
-  ['of all replicas are', 3],
-])('reads go on while the disk %s full, and nobody leaves the ISR for them', async (_, count) => {
+  ['one follower', 1],
+  ['all replicas', 3],
+])('reads continue without shrinking the ISR while the disk is full on %s', async (_, count) => {
   await onCounter(async ({ stage, ids, ask }) => {
     const [leader] = ids
     const nodes = ids.slice(-count).map((id) => stage.node(id))

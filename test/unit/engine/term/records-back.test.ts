@@ -1,4 +1,7 @@
-/** A full directory that reopens brings back records whose writes were taken for failed. They may be on no other replica. */
+/**
+ * Tests a coordinator whose full log directory reopens and restores records whose writes were reported as failed. Those
+ * records may be on no other replica.
+ */
 import { expect, test } from 'vitest'
 import { assert, present } from '../../../../src/base/assert.ts'
 import { partitionIndex } from '../../../../src/base/id.ts'
@@ -13,7 +16,10 @@ import { type BrokerStage, onBrokers } from '../broker/stage.ts'
 
 const settings = { 'log.dir.reserve.bytes': '0', 'log.dir.ballast.bytes': '0' }
 
-/** Keeps a counter on these brokers. It is read as upkeep reads, which is how markers are sent. */
+/**
+ * Replicates a counter on these brokers. Reads allow stale results, like the maintenance reads that send transaction
+ * markers.
+ */
 async function counterOn(stage: BrokerStage, ids: readonly number[]) {
   await stage.topic('counters', ids, { 'cleanup.policy': 'compact' })
   const plan = { topic: 'counters', newMachine: () => new Counters(), codec: counterCodec }
@@ -29,7 +35,7 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
     const outcome = seat.ok ? await seat.value.ask(decide, how) : seat
     return outcome.ok ? outcome.value.count : outcome.code
   }
-  /** Another write of the directory finds the disk full while the next append is being synced. */
+  /** Makes another write in the directory hit a full disk while the next append is being synced. */
   const fillDuringAppend = async (id: number): Promise<void> => {
     const { log } = replica(id)
     const { disk } = stage.node(id).machine
@@ -53,7 +59,7 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
   return { replica, seatOf, ask, fillDuringAppend, makeRoom }
 }
 
-test('a coordinator answers nothing from records that came back until they are committed', async () => {
+test('a coordinator serves nothing from restored records until they are committed', async () => {
   await onBrokers(
     5,
     async (stage) => {
@@ -89,7 +95,7 @@ test('a coordinator answers nothing from records that came back until they are c
   )
 })
 
-test('an only replica coordinates again after records came back', async () => {
+test('a sole replica becomes the coordinator again after records are restored', async () => {
   await onBrokers(
     3,
     async (stage) => {

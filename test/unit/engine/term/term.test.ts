@@ -1,3 +1,4 @@
+/** Tests `LeaderTerm`: batching, read ordering, deadlines and unknown outcomes. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { type Outcome, refuse } from '../../../../src/core/api/error-code.ts'
@@ -10,7 +11,7 @@ import { Term } from '../../../../src/engine/term/term.ts'
 import { SimMachine } from '../../../../src/sim/sim-machine.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 
-/** A log in memory: what is appended is committed when the test says so. */
+/** An in-memory log whose batches commit only when the test says so. */
 class HandLog implements LedLog {
   readonly epoch = epoch(1)
   readonly batches: (readonly KeyedRecord[])[] = []
@@ -31,13 +32,13 @@ class HandLog implements LedLog {
     return { ok: true, baseOffset, committed }
   }
 
-  /** All that is appended is committed, or nobody knows. */
+  /** Resolves all pending batches as committed or unknown. */
   settle(isCommitted: boolean): void {
     for (const settle of this.#settle.splice(0)) settle(isCommitted)
   }
 }
 
-/** A machine that adds numbers. */
+/** A state machine that sums numbers. */
 interface Stage {
   readonly log: HandLog
   readonly clock: Clock
@@ -72,7 +73,7 @@ async function onStage(work: (stage: Stage) => Promise<void>): Promise<void> {
   )
 }
 
-test('requests of one turn are appended at once, later ones when that is committed, or after 5 ms', async () => {
+test('concurrent requests share a batch, and later ones wait for its commit or 5 ms', async () => {
   await onStage(async ({ log, clock, add }) => {
     const lengths = async (): Promise<readonly number[]> => {
       await sleep(clock, 1)
@@ -94,7 +95,7 @@ test('requests of one turn are appended at once, later ones when that is committ
   })
 })
 
-test('a read waits for the commit of what it was decided from', async () => {
+test('a read waits until the records that it depends on are committed', async () => {
   await onStage(async ({ log, clock, add, read }) => {
     const added = add(7)
     let answer: Outcome<number> | undefined
@@ -107,7 +108,7 @@ test('a read waits for the commit of what it was decided from', async () => {
   })
 })
 
-test('while too few replicas are in sync changes are refused and undone nowhere, and reads go on', async () => {
+test('with too few in-sync replicas, writes are rejected without effect and reads continue', async () => {
   await onStage(async ({ log, add, read }) => {
     log.isRefusing = true
     expect(await add(7)).toMatchObject({ ok: false, code: 'COORDINATOR_NOT_AVAILABLE' })
@@ -116,7 +117,7 @@ test('while too few replicas are in sync changes are refused and undone nowhere,
   })
 })
 
-test('past its deadline a change is answered with an unknown outcome, and the term goes on', async () => {
+test('a write times out at its deadline but may still commit, and the term continues', async () => {
   await onStage(async ({ log, clock, add, read }) => {
     expect(await add(7, clock.nowMs() + 100)).toMatchObject({ code: 'REQUEST_TIMED_OUT' })
     log.settle(true)
@@ -125,7 +126,7 @@ test('past its deadline a change is answered with an unknown outcome, and the te
   })
 })
 
-test('a batch whose fate is unknown is answered so, and ends the term', async () => {
+test('a batch with an unknown outcome fails its requests and ends the term', async () => {
   await onStage(async ({ log, clock, add, read }) => {
     const [added, seen] = [add(7), read()]
     await sleep(clock, 10)

@@ -12,18 +12,18 @@ function candidate(): ReturnType<typeof startNode> {
   return node
 }
 
-test("a candidate rejects another candidate of the same epoch", () => {
+test('a candidate rejects another candidate of the same epoch', () => {
   const answer = ask(candidate(), voteRequest({ from: 2, to: 1, epoch: 1, last: [0, 9] }), 130)
   expect(answer).toMatchObject({ isGranted: false })
 })
 
-test("a candidate follows the winner of its epoch", () => {
+test('a candidate follows the winner of its epoch', () => {
   const node = candidate()
   ask(node, beginRequest({ from: 2, to: 1, epoch: epoch(1) }), 130)
   expect(node.status()).toMatchObject({ role: 'follower', leader: { leaderId: 2 } })
 })
 
-test("a candidate that lost retries soon with a pre-vote, without bumping the epoch", () => {
+test('a candidate that lost retries soon with a pre-vote, without bumping the epoch', () => {
   const node = candidate()
   const response = { api: 'vote' as const, leader: { epoch: epoch(1) }, isGranted: false }
   node.step({ type: 'response', requestId: 3, response }, 130)
@@ -36,7 +36,7 @@ test("a candidate that lost retries soon with a pre-vote, without bumping the ep
   ])
 })
 
-test("a late pre-vote grant does not count as a vote", () => {
+test('a late pre-vote grant does not count as a vote', () => {
   const node = candidate()
   const response = { api: 'vote' as const, leader: { epoch: epoch(0) }, isGranted: true }
   node.step({ type: 'response', requestId: 2, response }, 130)

@@ -24,7 +24,7 @@ function answer(
   }
 }
 
-test("the high watermark is capped at the log end offset", () => {
+test('the high watermark is capped at the log end offset', () => {
   const node = follower()
   const response = answer({ run: runOf(1, 1, 5), highWatermark: offset(9) })
   expect(node.step({ type: 'response', requestId: 1, response }, 10).highWatermark).toBe(5)
@@ -35,12 +35,12 @@ test('a batch that does not continue the log is not appended', () => {
   expect(follower().step({ type: 'response', requestId: 1, response }, 10).log).toEqual([])
 })
 
-test("a response to a stale fetch is ignored", () => {
+test('a response to a stale fetch is ignored', () => {
   const response = answer({ run: runOf(1, 1, 5) })
   expect(follower().step({ type: 'response', requestId: 77, response }, 10).log).toEqual([])
 })
 
-test("after the fetch timeout a voter starts a pre-vote and an observer rediscovers the leader", () => {
+test('after the fetch timeout a voter starts a pre-vote and an observer rediscovers the leader', () => {
   const voter = follower()
   expect(voter.step({ type: 'tick' }, 1124).sends).toEqual([])
   voter.step({ type: 'tick' }, 1125)
@@ -54,7 +54,7 @@ test("after the fetch timeout a voter starts a pre-vote and an observer rediscov
   expect(sends.map((send) => send.to)).toEqual([{ type: 'bootstrap' }])
 })
 
-test("the fetch timeout doubles after a failed pre-vote", () => {
+test('the fetch timeout doubles after a failed pre-vote', () => {
   const node = follower()
   node.step({ type: 'tick' }, 1125)
   expect(node.status().role).toBe('prospective')
@@ -66,14 +66,14 @@ test("the fetch timeout doubles after a failed pre-vote", () => {
   expect(node.status().role).toBe('prospective')
 })
 
-test("each fetch response resets the fetch timeout", () => {
+test('each fetch response resets the fetch timeout', () => {
   const node = follower()
   node.step({ type: 'response', requestId: 1, response: answer() }, 1000)
   node.step({ type: 'tick' }, 2124)
   expect(node.status().role).toBe('follower')
 })
 
-test("a follower does not wait for the fetch timeout after NOT_LEADER_OR_FOLLOWER", () => {
+test('a follower does not wait for the fetch timeout after NOT_LEADER_OR_FOLLOWER', () => {
   const node = follower()
   const response = answer({ error: 'NOT_LEADER_OR_FOLLOWER', leader: { epoch: epoch(1) } })
   node.step({ type: 'response', requestId: 1, response }, 10)
@@ -81,7 +81,7 @@ test("a follower does not wait for the fetch timeout after NOT_LEADER_OR_FOLLOWE
   expect(node.nextDeadlineMs()).toBeLessThan(10 + 500)
 })
 
-test("a voter set takes effect when it is appended and is reverted by truncation", () => {
+test('a voter set takes effect when it is appended and is reverted by truncation', () => {
   const observer = startNode(2, { log: { endOffset: offset(0), epochs: [], voterSets: [] } })
   observer.step({ type: 'tick' }, 0)
   const leader = { epoch: epoch(1), leaderId: nodeId(1), leaderEndpoint: endpoint }

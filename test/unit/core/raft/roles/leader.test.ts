@@ -10,7 +10,7 @@ function leader(voterCount = 3): ReturnType<typeof startNode> {
   return node
 }
 
-test("nothing commits until a majority has an entry of the leader’s epoch", () => {
+test('nothing commits until a majority has an entry of the leader’s epoch', () => {
   const node = leader()
   ask(node, fetchRequest({ from: 2, at: 1, epoch: 1, lastEpoch: 0 }), 200)
   expect(node.status().highWatermark).toBe(0)
@@ -20,7 +20,7 @@ test("nothing commits until a majority has an entry of the leader’s epoch", ()
   expect(node.activeSince()).toEqual({ epoch: 1, offset: 2 })
 })
 
-test("the leader counts its own entries only once they are synced", () => {
+test('the leader counts its own entries only once they are synced', () => {
   const node = leader()
   node.step({ type: 'propose', epoch: epoch(1), recordCount: 3 }, 200)
   ask(node, fetchRequest({ from: 2, at: 5, epoch: 1 }), 201)
@@ -29,11 +29,11 @@ test("the leader counts its own entries only once they are synced", () => {
   expect(node.status().highWatermark).toBe(5)
 })
 
-test("a proposal for another epoch is not appended", () => {
+test('a proposal for another epoch is not appended', () => {
   expect(leader().step({ type: 'propose', epoch: epoch(2), recordCount: 1 }, 200).log).toEqual([])
 })
 
-test("an observer’s fetch offset does not count toward a commit", () => {
+test('an observer’s fetch offset does not count toward a commit', () => {
   const node = leader()
   ask(node, fetchRequest({ from: 9, at: 2, epoch: 1 }), 200)
   expect(node.status().highWatermark).toBe(0)
@@ -44,7 +44,7 @@ test("an observer’s fetch offset does not count toward a commit", () => {
   expect(node.describe(60_201)?.observers).toEqual([])
 })
 
-test("a delayed fetch completes when the high watermark passes the one that it knows", () => {
+test('a delayed fetch completes when the high watermark passes the one that it knows', () => {
   const node = leader()
   ask(node, fetchRequest({ from: 9, at: 2, epoch: 1 }), 200)
   const request = fetchRequest({ from: 2, at: 2, epoch: 1, highWatermark: 2 })
@@ -52,7 +52,7 @@ test("a delayed fetch completes when the high watermark passes the one that it k
   expect(answers).toMatchObject([{ requestId: 1, highWatermark: 2 }])
 })
 
-test("a fetch with an older or newer epoch is rejected", () => {
+test('a fetch with an older or newer epoch is rejected', () => {
   const node = leader()
   expect(ask(node, fetchRequest({ from: 2, at: 1, epoch: 0 }), 200)).toMatchObject({
     error: 'FENCED_LEADER_EPOCH',
@@ -63,12 +63,12 @@ test("a fetch with an older or newer epoch is rejected", () => {
   )
 })
 
-test("a diverging fetch gets the last common epoch and its end offset", () => {
+test('a diverging fetch gets the last common epoch and its end offset', () => {
   const answer = ask(leader(), fetchRequest({ from: 2, at: 9, epoch: 1 }), 200)
   expect(answer).toMatchObject({ diverging: { epoch: 1, endOffset: 2 } })
 })
 
-test("with five voters, check quorum needs fetches from two others", () => {
+test('with five voters, check quorum needs fetches from two others', () => {
   const node = leader(5)
   const second = fetchRequest({ from: 2, at: 1, epoch: 1, lastEpoch: 0 })
   node.step({ type: 'request', requestId: 1, request: second }, 1000)
@@ -78,7 +78,7 @@ test("with five voters, check quorum needs fetches from two others", () => {
   expect(node.status().role).toBe('resigned')
 })
 
-test("the leader resends BeginQuorumEpoch to a voter that does not fetch", () => {
+test('the leader resends BeginQuorumEpoch to a voter that does not fetch', () => {
   const node = leader()
   node.step({ type: 'no-answer', requestId: 5, isRefused: true }, 200)
   ask(node, fetchRequest({ from: 3, at: 2, epoch: 1 }), 200)
@@ -87,7 +87,7 @@ test("the leader resends BeginQuorumEpoch to a voter that does not fetch", () =>
   ])
 })
 
-test("a vote request for a higher epoch ends the leadership and fails delayed fetches", () => {
+test('a vote request for a higher epoch ends the leadership and fails delayed fetches', () => {
   const node = leader()
   ask(node, fetchRequest({ from: 3, at: 2, epoch: 1 }), 200)
   node.step(
@@ -107,7 +107,7 @@ test("a vote request for a higher epoch ends the leadership and fails delayed fe
   ])
 })
 
-test("snapshot requests count toward check quorum like fetches", () => {
+test('snapshot requests count toward check quorum like fetches', () => {
   const node = leader()
   const { clusterId } = fetchRequest({ from: 2, at: 2, epoch: 1 })
   for (let nowMs = 500; nowMs <= 5000; nowMs += 500) {

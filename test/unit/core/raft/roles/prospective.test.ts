@@ -11,7 +11,7 @@ function refusal(of: number): {
   return { api: 'vote', leader: { epoch: epoch(of) }, isGranted: false }
 }
 
-test("a lost pre-vote keeps the epoch and is retried after a backoff", () => {
+test('a lost pre-vote keeps the epoch and is retried after a backoff', () => {
   const node = startNode(1)
   node.step({ type: 'tick' }, 125)
   node.step({ type: 'response', requestId: 1, response: refusal(0) }, 130)
@@ -21,7 +21,7 @@ test("a lost pre-vote keeps the epoch and is retried after a backoff", () => {
   expect(node.nextDeadlineMs()).toBe(131 + 50 + 125)
 })
 
-test("a prospective node can vote for another candidate", () => {
+test('a prospective node can vote for another candidate', () => {
   const node = startNode(1)
   node.step({ type: 'tick' }, 125)
   const answer = ask(node, voteRequest({ from: 3, to: 1, epoch: 1, last: [0, 1] }), 126)
@@ -29,7 +29,7 @@ test("a prospective node can vote for another candidate", () => {
   expect(node.status().role).toBe('unattached')
 })
 
-test("a failed pre-vote request is retried after a backoff", () => {
+test('a failed pre-vote request is retried after a backoff', () => {
   const node = startNode(1)
   node.step({ type: 'tick' }, 125)
   node.step({ type: 'no-answer', requestId: 2, isRefused: true }, 130)

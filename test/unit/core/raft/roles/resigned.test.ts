@@ -10,7 +10,7 @@ function resigned(): ReturnType<typeof startNode> {
   return node
 }
 
-test("a resigned leader notifies every voter, and is done once each request completes or fails", () => {
+test('a resigned leader notifies every voter, and is done once each request completes or fails', () => {
   const node = resigned()
   expect(node.isResigning()).toBe(true)
   const response = { api: 'end-quorum-epoch' as const, leader: { epoch: epoch(1) } }
@@ -20,7 +20,7 @@ test("a resigned leader notifies every voter, and is done once each request comp
   expect(node.isResigning()).toBe(false)
 })
 
-test("a resigned leader rejects fetches and appends nothing", () => {
+test('a resigned leader rejects fetches and appends nothing', () => {
   const node = resigned()
   expect(ask(node, fetchRequest({ from: 2, at: 2, epoch: 1 }), 201)).toMatchObject({
     error: 'NOT_LEADER_OR_FOLLOWER',
@@ -29,7 +29,7 @@ test("a resigned leader rejects fetches and appends nothing", () => {
   expect(node.step({ type: 'propose', epoch: epoch(1), recordCount: 1 }, 202).log).toEqual([])
 })
 
-test("a resigned leader grants pre-votes, but votes only in a higher epoch", () => {
+test('a resigned leader grants pre-votes, but votes only in a higher epoch', () => {
   const node = resigned()
   const asked = { from: 2, to: 1, last: [1, 2] } as const
   expect(ask(node, voteRequest({ ...asked, epoch: 1, isPreVote: true }), 201)).toMatchObject({
@@ -39,7 +39,7 @@ test("a resigned leader grants pre-votes, but votes only in a higher epoch", () 
   expect(ask(node, voteRequest({ ...asked, epoch: 2 }), 203)).toMatchObject({ isGranted: true })
 })
 
-test("a resigned leader delays its own election so that the others go first", () => {
+test('a resigned leader delays its own election so that the others go first', () => {
   const node = resigned()
   node.step({ type: 'tick' }, 1449)
   expect(node.status().role).toBe('resigned')

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { clusterId, directoryId, epoch, nodeId, offset } from '../../../../../src/base/id.ts'
 import { ask, startNode, voteRequest } from '../quorum-under-test.ts'
 
-test("an observer never starts an election, and retries leader discovery after a backoff", () => {
+test('an observer never starts an election, and retries leader discovery after a backoff', () => {
   const observer = startNode(9)
   const first = observer.step({ type: 'tick' }, 0).sends
   expect(first.map((send) => send.to)).toEqual([{ type: 'bootstrap' }])
@@ -14,7 +14,7 @@ test("an observer never starts an election, and retries leader discovery after a
   expect(observer.status().role).toBe('unattached')
 })
 
-test("a request for another cluster or voter changes nothing", () => {
+test('a request for another cluster or voter changes nothing', () => {
   const node = startNode(1)
   const asked = voteRequest({ from: 2, to: 1, epoch: 7, last: [0, 1] })
   const foreign = { ...asked, clusterId: clusterId('otherotherotherotherot') }
@@ -24,7 +24,7 @@ test("a request for another cluster or voter changes nothing", () => {
   expect(node.status().leader.epoch).toBe(0)
 })
 
-test("a node with a wiped disk is a different replica and cannot cast the old vote", () => {
+test('a node with a wiped disk is a different replica and cannot cast the old vote', () => {
   const wiped = startNode(1, {
     local: { nodeId: nodeId(1), directoryId: directoryId('BBBBBBBBBBBBBBBBBBBBBB') },
   })
@@ -33,7 +33,7 @@ test("a node with a wiped disk is a different replica and cannot cast the old vo
   expect(wiped.status().isVoter).toBe(false)
 })
 
-test("an observer does not adopt an epoch that has no leader", () => {
+test('an observer does not adopt an epoch that has no leader', () => {
   const observer = startNode(9)
   observer.step({ type: 'tick' }, 0)
   const response = {
