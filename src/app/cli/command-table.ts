@@ -1,4 +1,4 @@
-/** The table of commands. A module is loaded only when its command is called, or described for a shell. */
+/** The table of CLI commands. A command's module is loaded only when the command runs, or for shell completion. */
 import { type Command } from 'commander'
 
 /** The exports of a command's module. */
@@ -11,7 +11,7 @@ interface CommandEntry {
   readonly load: () => Promise<CommandModule>
 }
 
-/** Every command but `completion`, which describes them all, in the order of the help. */
+/** All commands in help order, except `completion`, which depends on this table. */
 export const commands: Readonly<Record<string, CommandEntry>> = {
   dev: {
     summary: 'Run a development cluster in this process',

@@ -1,11 +1,11 @@
-/** Tells the user when a setting that was just set has no effect, is stored in another form, or weakens durability. */
+/** Warns when a setting that was just changed is ignored, is stored in another form, or weakens durability. */
 import { ownEntry } from '../../base/own-entry.ts'
 import { isIdleAtRunTime } from '../../core/config/kafka-keys.ts'
 import { topicConfigOf } from '../../core/config/kafka-names.ts'
 import { idleDoc, idleTopicSettings } from '../../core/config/topic-settings.ts'
 import { type Shell } from './shell.ts'
 
-/** Prints a note for each such setting among those set for a topic, a broker or the cluster. */
+/** Prints a note for each such setting in `changes`, which apply to a topic, a broker or the cluster. */
 export function noteIdleSettings(
   shell: Shell,
   type: string,

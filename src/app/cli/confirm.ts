@@ -1,7 +1,7 @@
-/** Asks whether a command may do what cannot be undone. */
+/** The confirmation prompt for irreversible commands. */
 import { createInterface } from 'node:readline/promises'
 
-/** The answer of whoever sits at the terminal; undefined where nobody does. */
+/** Returns whether the user confirmed, or undefined if stdin is not a terminal. */
 export async function confirm(question: string): Promise<boolean | undefined> {
   if (!process.stdin.isTTY) return undefined
   const terminal = createInterface({ input: process.stdin, output: process.stderr })

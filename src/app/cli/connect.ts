@@ -1,6 +1,6 @@
 /**
- * Gives a command the SDK's client. The SDK is loaded only by commands that need a cluster, and the client is
- * closed in any case.
+ * Creates the SDK client of a command and always closes it afterwards. The SDK is imported lazily, so that commands
+ * that need no cluster do not load it.
  */
 import { type SilentBroker } from '../../engine/client/ask-every-broker.ts'
 import type { UsedResources } from '../../engine/client/missing-rights.ts'
@@ -9,34 +9,34 @@ import { CommandError } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
 import { clientTls } from './tls.ts'
 
-/** How long a command without --timeout waits for an answer. */
+/** Connect and request timeout without --timeout. */
 const defaultTimeoutMs = 15_000
 /**
- * How long a command tries again when connections are refused: nobody listens there, while a slow broker
- * takes connections.
+ * How long refused connections are retried. This is short because a refusal means that nothing is listening: a slow
+ * broker still accepts connections.
  */
 const defaultRefusedMs = 3000
-/** How long a command waits for one broker of many whose answers make a list. */
+/** Timeout per broker when a request is sent to all brokers. */
 const oneOfManyMs = 5000
 
-/** Options of a question to one broker of many: one that is down holds up the list only for a short time. */
+/** Options for a request that is sent to all brokers, so that a broker that is down delays the result only briefly. */
 export function askedAsOneOfMany(shell: Shell): { readonly timeoutMs: number } {
   return { timeoutMs: shell.options.timeoutMs ?? oneOfManyMs }
 }
 
 /**
- * Brokers that did not answer when a list was made of the answers of all. The command prints the rest of the
+ * Collects the brokers that did not respond while a list was gathered from all brokers. The command prints the partial
  * list, then fails and names them.
  */
 export class SilentBrokers {
   readonly #silent: SilentBroker[] = []
 
-  /** To be given to the SDK's methods that make lists. */
+  /** Callback for the SDK's list methods. */
   readonly onSilentBroker = (broker: SilentBroker): void => {
     this.#silent.push(broker)
   }
 
-  /** Throws when a broker did not answer. `what`: what the list may lack, such as `groups`. */
+  /** Throws if a broker did not respond. `what` names the items that may be missing, such as `groups`. */
   throwIfAny(what: string): void {
     const [first] = this.#silent
     if (first === undefined) return
@@ -47,7 +47,7 @@ export class SilentBrokers {
   }
 }
 
-/** Prints on stderr why the SDK tries again, so that a command never waits in silence. */
+/** Prints the reason for SDK retries on stderr, so that a command never waits silently. */
 function waitingLogger(shell: Shell): Logger {
   const nothing = (): void => undefined
   return {
@@ -62,7 +62,7 @@ function waitingLogger(shell: Shell): Logger {
   }
 }
 
-/** Runs `work`. When a right is refused, the error names all that are missing for `used`. */
+/** Runs `work`. If authorization fails, the error lists all ACLs that are missing for `used`. */
 export async function namingRights<T>(
   client: Client,
   used: UsedResources,
@@ -76,7 +76,7 @@ export async function namingRights<T>(
   }
 }
 
-/** Calls `work` with a client of the cluster that the global options name. */
+/** Calls `work` with a client that is configured from the global options. */
 export async function withClient<T>(
   shell: Shell,
   work: (client: Client) => Promise<T>,

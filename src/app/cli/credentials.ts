@@ -1,28 +1,28 @@
-/** Where commands get names, passwords and access tokens: options, the environment, a file, or a prompt that does not show the letters. */
+/** Reads user names, passwords and access tokens from options, the environment, files or a prompt without echo. */
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
 import { decodeLoosely } from '../../base/encoding.ts'
 import { CommandError } from '../operations/failure.ts'
 
-/** Prints a remark for people. */
+/** Prints a note on stderr. */
 type Note = (text: string) => void
 
-/** The login of a command, as the SDK takes it. */
+/** A command's credentials, in the form of the SDK's `sasl` option. */
 export type CommandLogin =
   | { readonly username: string; readonly password: string }
   | { readonly token: () => string }
 
 /**
- * The login of a command: an access token in a file, or `--user NAME` with `SLUICE_PASSWORD` or a file; undefined
- * without either.
+ * Returns the credentials from `--token-file`, or from `--user NAME` with a password file or `SLUICE_PASSWORD`. Returns
+ * undefined if neither option is set.
  */
 export function loginOf(
   options: Readonly<Record<string, unknown>>,
   note: Note,
 ): CommandLogin | undefined {
   const { user, passwordFile, tokenFile } = options
-  // Read at every login: whoever renews tokens replaces the file.
+  // The file is read for every authentication, because a token is renewed by replacing the file.
   if (typeof tokenFile === 'string') return { token: () => tokenIn(tokenFile) }
   if (typeof user !== 'string' || user === '') return undefined
   if (typeof passwordFile === 'string')
@@ -35,10 +35,13 @@ export function loginOf(
   )
 }
 
-/** The beginning of a key or certificate in PEM, and that of an access token (JWT). */
+/** Matches the start of a PEM key or certificate, or of a JWT. */
 const secretText = /-----BEGIN |^eyJ[\w-]+\./
 
-/** The bytes of a file with a secret; `-` is standard input. A secret that is given in place of its path is not repeated. */
+/**
+ * Reads a file that holds a secret; `-` is stdin. A secret that was passed instead of its path is not echoed in the
+ * error.
+ */
 export function secretIn(path: string): Uint8Array {
   if (secretText.test(path))
     throw new CommandError(
@@ -53,7 +56,7 @@ export function secretIn(path: string): Uint8Array {
   }
 }
 
-/** Characters of a password that its writer does not see in an editor. */
+/** Password characters that are invisible in an editor. */
 const unseen: readonly (readonly [RegExp, string])[] = [
   [/\0/, 'zero bytes, as in UTF-16'],
   [/^\uFEFF/, 'a byte-order mark'],
@@ -62,8 +65,8 @@ const unseen: readonly (readonly [RegExp, string])[] = [
 ]
 
 /**
- * The first line of a file, read as UTF-8 with nothing taken off; `-` is standard input. A cluster may hold a password
- * that was set from this very file, so to take off a byte-order mark would lock its user out.
+ * Returns the first line of a file, decoded as UTF-8 with nothing stripped; `-` is stdin. The cluster may store a
+ * password that was set from this same file, so stripping a byte-order mark would lock the user out.
  */
 export function passwordIn(path: string, note: Note): string {
   const line = firstLine(Buffer.from(secretIn(path)).toString().split(/\r?\n/), path)
@@ -84,7 +87,7 @@ function firstLine([line = '']: readonly string[], path: string): string {
   return line
 }
 
-/** Asks for a new password twice, on a terminal; else takes the first line of standard input. */
+/** Prompts twice for a new password on a terminal. Otherwise reads the first line of stdin. */
 export async function newPassword(username: string, note: Note): Promise<string> {
   if (!process.stdin.isTTY) return passwordIn('-', note)
   const password = await ask(`New password for ${username}: `)

@@ -1,9 +1,9 @@
-/** Prints findings of the doctor: a line each, and status 1 when something is wrong. */
+/** Prints diagnostic findings, one per line, and sets exit status 1 if a check failed. */
 import { type Finding } from '../doctor/finding.ts'
 import { exitStatus } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
 
-/** Prints the findings, each once: two addresses of one cluster lead to the same findings on its brokers. */
+/** Duplicates are dropped, because two addresses of one cluster produce the same findings about its brokers. */
 export function tell(shell: Shell, all: readonly Finding[]): void {
   const findings = [...new Map(all.map((finding) => [finding.message, finding])).values()]
   const isOk = findings.every((finding) => finding.isOk)

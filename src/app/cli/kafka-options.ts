@@ -1,4 +1,4 @@
-/** Options of Kafka's own tools, and what does the same here: people who know those tools write them first. */
+/** Maps the options of Kafka's command-line tools to their Sluice equivalents, for "unknown option" errors. */
 
 const optionsHere: Readonly<Record<string, string>> = {
   '--bootstrap-server': '--bootstrap',
@@ -31,8 +31,8 @@ const optionsHere: Readonly<Record<string, string>> = {
 }
 
 /**
- * A refusal of an unknown option, with the name that the option has here, and without its value: that may be a password.
- * Other texts stay as they are.
+ * Adds the Sluice equivalent to an "unknown option" error, and removes the option's value, which may be a password.
+ * Other messages are returned unchanged.
  */
 export function withNameHere(text: string): string {
   return text.replace(/unknown option '([^'=]+)(?:=[^]*)?'/, (_, option: string) => {

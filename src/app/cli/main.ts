@@ -1,7 +1,6 @@
 /**
- * The command line. It has the names of all commands and their summaries; the code of a command is loaded
- * only when it is called, so that `--help` answers at once. The errors of all commands end here, as one
- * sentence on stderr (JSON with --json) and the exit status.
+ * The entry point of the `sluice` CLI. It loads only the module of the command that was called, so that `--help` is
+ * fast. The errors of all commands are handled here: one sentence on stderr (JSON with --json) and an exit status.
  */
 import { CommanderError } from 'commander'
 import { commands as described } from './command-table.ts'
@@ -21,7 +20,7 @@ const commands = {
 
 const program = createProgram().exitOverride()
 
-/** Options whose values may come from the environment. */
+/** The environment variable of each global option that has one. */
 const environment = {
   bootstrap: 'SLUICE_BOOTSTRAP',
   tlsCa: 'SLUICE_TLS_CA',
@@ -63,7 +62,7 @@ async function run(argv: readonly string[]): Promise<void> {
       else program.command(name).description(summary)
     }
     const isKnown = called === undefined || called === 'help' || Object.hasOwn(commands, called)
-    // Without this, the general help would be printed for a command that does not exist.
+    // For an unknown command, `--help` would print the general help instead of an error.
     const words = isKnown ? argv : argv.filter((word) => word !== '--help' && word !== '-h')
     await program.parseAsync(words.length === 0 ? ['--help'] : [...words], { from: 'user' })
     printForPrograms(undefined)
@@ -72,7 +71,7 @@ async function run(argv: readonly string[]): Promise<void> {
   }
 }
 
-/** The first word that is neither an option nor the value of one. */
+/** The first argument that is neither an option nor an option's value. */
 function nameOf(argv: readonly string[]): string | undefined {
   const withValue = new Set([
     ...['--bootstrap', '--timeout', '--tls-ca', '--tls-cert', '--tls-key'],
@@ -102,7 +101,7 @@ function fail(cause: unknown, isJson: boolean): void {
   if (process.env['SLUICE_DEBUG'] !== undefined) process.stderr.write(`${stackOf(cause)}\n`)
 }
 
-/** With --json stderr gets one value or none: `{ error }`, `{ warning }`, or both keys. */
+/** With --json, stderr gets at most one value, which has `error`, `warning` or both. */
 function printForPrograms(error: object | undefined): void {
   const warning = warningOf(program)
   if (error !== undefined || warning !== undefined)
@@ -114,8 +113,8 @@ function stackOf(cause: unknown): string {
 }
 
 /**
- * Called when stdout fails. If the reader of a pipe has left (`sluice consume t | head`), the command is
- * done. Otherwise the disk is full or gone, which is an error.
+ * Handles a stdout error. A closed pipe (`sluice consume t | head`) ends the command successfully. Any other error,
+ * such as a full disk, is a failure.
  */
 function onLostOutput(cause: Error): void {
   if ('code' in cause && cause.code === 'EPIPE') process.exit(exitStatus.done)
@@ -124,7 +123,7 @@ function onLostOutput(cause: Error): void {
   process.exit()
 }
 
-/** The version of the package that has this file, as `src/app/cli/main.ts` or `dist/app/cli/main.js`. */
+/** Reads the version from package.json. The path holds for both `src/app/cli/main.ts` and `dist/app/cli/main.js`. */
 async function version(): Promise<string> {
   const { readFile } = await import('node:fs/promises')
   const text = await readFile(new URL('../../../package.json', import.meta.url), 'utf8')

@@ -74,7 +74,7 @@ export function trailingHelp(command: Command): string {
   return text.slice(command.helpInformation().length).replace(globalOptionsNote, '').trim()
 }
 
-/** The words that call a command: `sluice topic create`. */
+/** The full command path, such as `sluice topic create`. */
 export function fullNameOf(command: Command): string {
   return command.parent === null
     ? command.name()

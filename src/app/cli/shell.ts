@@ -1,6 +1,6 @@
 /**
- * The terminal of a command: it has the global options, and prints data on stdout and everything else on
- * stderr. With `--json`, stdout gets one JSON value (or one a line for streams) and nothing else.
+ * The `Shell` gives a command its global options and its terminal. Results go to stdout and everything else to stderr.
+ * With `--json`, stdout gets one JSON value (one per line for record streams) and nothing else.
  */
 import { styleText } from 'node:util'
 import { type Command } from 'commander'
@@ -17,19 +17,18 @@ export interface GlobalOptions {
   readonly json: boolean
   readonly timeoutMs: number | undefined
   readonly quiet: boolean
-  /** Absent: connections are plain. */
+  /** Undefined for plaintext connections. */
   readonly tls: TlsFiles | undefined
-  /** Absent: the command does not log in. */
+  /** Undefined if the command does not authenticate. */
   readonly login: CommandLogin | undefined
 }
 
-/** A table to print. */
 export interface Table {
   readonly head: readonly string[]
   readonly rows: readonly (readonly string[])[]
 }
 
-/** The terminal of one command. */
+/** The global options, output and interrupt signal of one command. */
 export class Shell {
   readonly options: GlobalOptions
   readonly #command: Command
@@ -58,12 +57,12 @@ export class Shell {
     this.options = options
   }
 
-  /** Aborted by the first Ctrl-C, for commands that called `catchInterrupt`. */
+  /** Aborted by the first SIGINT or SIGTERM after `catchInterrupt`, or by a closed pipe after `abortOnClosedPipe`. */
   get signal(): AbortSignal {
     return this.#abort.signal
   }
 
-  /** From now on the first Ctrl-C aborts `signal`, and the second ends the process at once. */
+  /** After this call, the first Ctrl-C aborts `signal` and the second exits immediately. */
   catchInterrupt(): void {
     const onSignal = (): void => {
       if (this.#abort.signal.aborted) process.exit(130)
@@ -73,7 +72,7 @@ export class Shell {
     process.on('SIGTERM', onSignal)
   }
 
-  /** From now on the command also ends when the reader of its output does: `head` ends after its lines. */
+  /** Also aborts `signal` when the reader of stdout exits, as `head` does. */
   endWithReader(): void {
     watchReader(() => {
       this.#hasReader = false
@@ -81,38 +80,38 @@ export class Shell {
     })
   }
 
-  /** The exit status when `signal` ended the command. */
+  /** The exit status to use after `signal` was aborted. */
   get endedStatus(): number {
     return this.#hasReader ? exitStatus.interrupted : exitStatus.done
   }
 
-  /** Prints the result: JSON for programs, else a text (or nothing) for people. */
+  /** Prints the result: `json` with `--json`, otherwise `text` unless it is empty. */
   answer(json: unknown, text: string): void {
     if (this.options.json) process.stdout.write(`${JSON.stringify(json)}\n`)
     else if (text !== '') process.stdout.write(`${visible(text)}\n`)
   }
 
-  /** Prints the result: JSON for programs, else a table for people. */
+  /** Prints the result: `json` with `--json`, otherwise the table. */
   async answerTable(json: unknown, table: Table): Promise<void> {
     if (this.options.json) this.answer(json, '')
     else process.stdout.write(`${await printTable(table)}\n`)
   }
 
   /**
-   * Prints a remark for people on stderr. With `--json` stderr is for errors and warnings, which programs
-   * parse, and gets no remarks.
+   * Prints a note on stderr. Notes are suppressed with `--json`, where stderr is reserved for machine-readable errors
+   * and warnings.
    */
   note(text: string): void {
     if (!this.options.quiet && !this.options.json) process.stderr.write(`${visible(text)}\n`)
   }
 
-  /** As `note`, for a remark that programs need too: with `--json` it is `warning` in the JSON value on stderr. */
+  /** Like `note`, but with `--json` it is reported as `warning` in the JSON value on stderr. */
   warn(warning: Warning): void {
     if (this.options.json && !this.options.quiet) keepWarning(this.#command, warning)
     else this.note(warning.message)
   }
 
-  /** Prints a line that the next call replaces; only on a terminal. */
+  /** Prints a progress line that the next call overwrites. Does nothing unless stderr is a terminal. */
   progress(text: string): void {
     if (this.options.quiet || this.options.json || !process.stderr.isTTY) return
     process.stderr.write(`\r\x1b[2K${text}`)
@@ -124,12 +123,12 @@ export class Shell {
   }
 }
 
-/** Bold text, if the terminal and the user want that. */
+/** Bold text, if stdout supports it and colours are enabled. */
 function emphasized(text: string): string {
   return styleText('bold', text, { stream: process.stdout })
 }
 
-/** Milliseconds of `500ms`, `30s`, `5m`, `2h`, `7d`, or of a plain number. */
+/** Parses `500ms`, `30s`, `5m`, `2h`, `7d` or a plain number into milliseconds. */
 export function durationMs(text: string, what: string): number {
   const [, digits = '', unit = 'ms'] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text) ?? []
   const factor = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }[unit]
@@ -140,17 +139,17 @@ export function durationMs(text: string, what: string): number {
   return ms
 }
 
-/** Replaces `\\t` and `\\n` by a tab and a line end, which are hard to type in a shell. */
+/** Replaces `\\t` and `\\n` with a tab and a newline, which are hard to type in a shell. */
 export function unescaped(text: string): string {
   return text.replaceAll('\\t', '\t').replaceAll('\\n', '\n')
 }
 
-/** Parses an option that may be given several times: keeps all its values. */
+/** The parser of a repeatable option: collects all its values. */
 export function collect(value: string, before: readonly string[] = []): readonly string[] {
   return [...before, value]
 }
 
-/** Rows that the table library gets at once: its time grows with the square of their number. */
+/** Tables are rendered in slices of this many rows, because the library's time is quadratic in the row count. */
 const sliceRowCount = 200
 
 async function printTable({ head, rows }: Table): Promise<string> {
@@ -161,7 +160,7 @@ async function printTable({ head, rows }: Table): Promise<string> {
     ...['bottom-right', 'left', 'left-mid', 'mid', 'mid-mid', 'right', 'right-mid'],
   ]
   const cells = rows.map((row) => row.map((cell) => visible(cell).replaceAll(/[\t\n]+/g, ' ')))
-  // Slices line up only with fixed widths of columns; a table of one slice needs none.
+  // Slices line up only with fixed column widths. A table with one slice needs none.
   const widths = rows.length > sliceRowCount ? { colWidths: columnWidths([head, ...cells]) } : {}
   const slices: string[] = []
   for (let from = 0; from === 0 || from < rows.length; from += sliceRowCount) {
@@ -181,7 +180,7 @@ async function printTable({ head, rows }: Table): Promise<string> {
     .join('\n')
 }
 
-/** Widths of the columns: the widest cell and two spaces. A character beyond Latin may be two columns wide. */
+/** Each column is its widest cell plus two spaces. Non-Latin characters are assumed to be double-width. */
 function columnWidths(rows: readonly (readonly string[])[]): number[] {
   const widths: number[] = []
   for (const row of rows)

@@ -1,7 +1,7 @@
 /**
- * How a source is reached: `--from`, and `--from-config`, a properties file as Kafka's own clients and tools take it. Its stores are
- * read here and passed on as PEM strings, so that no broker needs the files. References such as `${file:…}` are passed on unresolved.
- * No message repeats a secret.
+ * Parses the connection options for a mirror's source cluster: `--from`, and `--from-config`, a Kafka client properties
+ * file. Keystores and truststores are read here and sent as PEM strings, so that brokers do not need the files.
+ * References such as `${file:…}` are sent unresolved. Error messages never contain a secret.
  */
 import { readFileSync } from 'node:fs'
 import {
@@ -72,8 +72,9 @@ export function sourceAccessOf(
 }
 
 /**
- * Takes quotes off the values, as a node does in its own file. Kafka's clients keep them, so those around a secret may be
- * part of it: they go only if `security.protocol` has quotes too, which no such client would take.
+ * Strips quotes from values, as a node does for its own configuration file. Kafka clients keep quotes, so those around
+ * a secret may be part of it. They are stripped only if `security.protocol` is quoted too, which no Kafka client would
+ * accept.
  */
 function withoutQuotes(properties: Properties, shell: Pick<Shell, 'note'>): Properties {
   const isQuoted = (value = ''): boolean => unquoted(value) !== value.trim()
@@ -88,7 +89,7 @@ function withoutQuotes(properties: Properties, shell: Pick<Shell, 'note'>): Prop
   )
 }
 
-/** Java's clients have the login in `sasl.jaas.config`, librdkafka has keys for it. */
+/** Java clients put their credentials in `sasl.jaas.config`, while librdkafka uses separate keys. */
 function loginOf(properties: Properties): SourceLogin {
   const named = (properties['sasl.mechanism'] ?? properties['sasl.mechanisms'] ?? 'GSSAPI').trim()
   const mechanism = sourceMechanisms.find((one) => one === named.toUpperCase())
@@ -131,7 +132,7 @@ function isGiven(value: string | undefined): value is string {
   return value !== undefined && value !== ''
 }
 
-/** The keys of PEM values, which may be references, by field. */
+/** The property key of each PEM field. Only these may be references. */
 const pemKeys = {
   ca: 'ssl.truststore.certificates',
   cert: 'ssl.keystore.certificate.chain',
@@ -139,7 +140,9 @@ const pemKeys = {
   passphrase: 'ssl.key.password',
 } as const
 
-/** Only the brokers can resolve references, so a truststore or keystore that has one is passed on without being opened here. */
+/**
+ * Only brokers can resolve references, so a truststore or keystore that contains one is forwarded without being opened.
+ */
 function tlsOf(properties: Properties): SourceTls {
   const valueOf = (key: string): string | undefined => properties[key]?.trim()
   const isReference = (key: string): boolean => parseSecretReference(valueOf(key)) !== undefined

@@ -1,8 +1,8 @@
-/** Makes text from outside safe to print on a terminal. Imports nothing, since `--help` loads it. */
+/** Makes untrusted text safe to print on a terminal. This module has no imports, because `--help` loads it. */
 
 /**
- * Replaces control characters, all but tabs and line feeds, by their numbers (`\\u001b`): a name or argument
- * with an escape code could otherwise move the cursor or rename the window.
+ * Escapes all control characters except tab and line feed (`\\u001b`). An escape sequence in a name or argument could
+ * otherwise move the cursor or retitle the window.
  */
 export function visible(text: string): string {
   return text.replaceAll(/[^\P{Cc}\t\n]/gu, (character) => {
@@ -11,7 +11,7 @@ export function visible(text: string): string {
   })
 }
 
-/** As `visible`, for the bytes of a record. Bytes that are not UTF-8 become replacement characters. */
+/** Like `escapeControls`, for the bytes of a record. Invalid UTF-8 becomes replacement characters. */
 export function visibleBytes(bytes: Uint8Array): Uint8Array {
   return Buffer.from(visible(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()))
 }

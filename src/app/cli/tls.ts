@@ -1,4 +1,4 @@
-/** The options with which every command encrypts its connections: the files of `--tls-ca`, `--tls-cert` and `--tls-key`. */
+/** Turns the global options `--tls`, `--tls-ca`, `--tls-cert` and `--tls-key` into the TLS options of a client. */
 import { decodeLoosely } from '../../base/encoding.ts'
 import { type TlsOptions } from '../sdk/client-tls.ts'
 import { CommandError } from '../operations/failure.ts'
@@ -11,7 +11,7 @@ export interface TlsFiles {
   readonly key?: string
 }
 
-/** The certificates that the global options name; undefined when none of them is given. */
+/** Returns the files named by the global options, or undefined if no TLS option is set. */
 export function tlsFilesOf(options: Readonly<Record<string, unknown>>): TlsFiles | undefined {
   const names = { tlsCa: 'ca', tlsCert: 'cert', tlsKey: 'key' } as const
   const given = Object.entries(names).filter(([option]) => typeof options[option] === 'string')
@@ -19,7 +19,7 @@ export function tlsFilesOf(options: Readonly<Record<string, unknown>>): TlsFiles
   return Object.fromEntries(given.map(([option, name]) => [name, options[option]]))
 }
 
-/** The option `tls` of a client. The key may be in the file of the certificate. */
+/** Reads the files into the client's `tls` option. The key may be in the certificate file. */
 export function clientTls(files: TlsFiles | undefined): TlsOptions | undefined {
   if (files === undefined) return undefined
   const { ca, cert, key } = files

@@ -1,6 +1,6 @@
 /**
- * Commands say who is missing: the brokers that are down, where a step concerns them, and the active controller, without
- * which metadata tell of the past.
+ * Notes and warnings about unavailable nodes: brokers that are down and affect a command, and a missing active
+ * controller, without which metadata may be stale.
  */
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type PartitionMove } from '../../engine/client/reassignment-admin.ts'
@@ -10,12 +10,13 @@ import { withClient } from './connect.ts'
 import { describeFailure } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
 
-/** How long a command that has failed asks whether a controller is active. */
+/** Timeout of the extra requests that diagnose a failure. */
 const askAfterFailureMs = 2000
 
 /**
- * As `withClient`, for a command that shows the state of the cluster. Without an active controller it says that the answer may be old.
- * It also says so when it fails: the error then names only a broker that does not answer, and not why no other one takes its place.
+ * Like `withClient`, for commands that show cluster state. Without an active controller it warns that the result may be
+ * stale. It also warns if the command fails, because the error names only the unresponsive broker and does not explain
+ * why there was no failover.
  */
 export async function withState<T>(shell: Shell, work: (client: Client) => Promise<T>): Promise<T> {
   return withClient(shell, async (client) => {
@@ -36,7 +37,7 @@ function warnOfNoController(shell: Shell, consequence: string): void {
 }
 
 async function isFailureWithoutController(client: Client, cause: unknown): Promise<boolean> {
-  // The first error says so itself, and a cluster that has never answered would only be waited for again.
+  // NOT_CONTROLLER needs no explanation, and a cluster that has never responded would only cause a second timeout.
   if (describeFailure(cause).code === 'NOT_CONTROLLER') return false
   if (client.connection().cache.brokers.length === 0) return false
   return client.admin.describeCluster({ timeoutMs: askAfterFailureMs }).then(
@@ -45,12 +46,12 @@ async function isFailureWithoutController(client: Client, cause: unknown): Promi
   )
 }
 
-/** Ids of the brokers that do not serve. */
+/** The IDs of the fenced brokers. */
 export function brokersDown({ brokers }: Pick<MetadataResponse, 'brokers'>): readonly number[] {
   return brokers.filter(({ isFenced }) => isFenced).map(({ id }) => id)
 }
 
-/** Finds the brokers that are down, and those with log directories that cannot be used. */
+/** Finds the fenced brokers, and the brokers that have an unusable log directory or do not respond. */
 export async function gatherBrokerFacts({ admin }: Client): Promise<BrokerFacts> {
   const cluster = await admin.describeCluster()
   const serving = cluster.brokers.filter(({ isFenced }) => !isFenced)
@@ -71,8 +72,9 @@ export function areDown(ids: readonly number[]): string {
 }
 
 /**
- * Names the brokers that hold moves up: those that are to get a copy and are down, and those that keep theirs and are not in sync, since a
- * partition gives up a replica only when all others are. `moves` have the replicas that the partitions are to have, `cluster` is from before the moves began.
+ * Names the brokers that block reassignments: new replicas that are down, and retained replicas that are out of sync,
+ * since a partition drops a replica only when all others are in sync. `moves` holds the target replicas, and `cluster`
+ * is the metadata from before the reassignments started.
  */
 export function noteAwaitedBrokers(
   shell: Shell,
@@ -96,7 +98,7 @@ export function noteAwaitedBrokers(
     )
 }
 
-/** Names the brokers that are down and have replicas of a topic that was just made, or has grown. */
+/** Names the brokers that are down and host replicas of a topic that was just created or expanded. */
 export async function noteAbsentReplicas(
   shell: Shell,
   { admin }: Client,
@@ -109,7 +111,7 @@ export async function noteAbsentReplicas(
     const held = down.filter((id) => partitions.some((one) => one.replicas.some((at) => at === id)))
     if (held.length > 0) shell.note(`${areDown(held)}: ${topic} is under-replicated for now.`)
   } catch (cause) {
-    // The topic is made. A user who may not describe it hears nothing of its replicas.
+    // The change itself succeeded. A user who may not describe the topic simply gets no note.
     if (!(cause instanceof Error && cause.name === 'SluiceError')) throw cause
   }
 }

@@ -1,10 +1,10 @@
 /**
- * Keeps the warning of a command that runs with `--json` until the command ends. `main.ts` then prints it together
- * with the error, if there is one, so that stderr has one JSON value at most.
+ * Holds the warning of a `--json` command until the command ends. `main.ts` then prints it together with the error, if
+ * any, so that stderr has at most one JSON value.
  */
 import { type Command } from 'commander'
 
-/** Says why an answer may be wrong. Programs match on `code`. */
+/** Explains why a result may be stale or incomplete. Programs match on `code`. */
 export interface Warning {
   readonly code: 'NO_ACTIVE_CONTROLLER' | 'NODES_NOT_UPGRADED'
   readonly message: string
@@ -12,13 +12,13 @@ export interface Warning {
 
 const warnings = new WeakMap<Command, Warning>()
 
-/** Keeps a warning for the program that `command` is a part of. */
+/** Stores the warning on the root command of `command`. */
 export function keepWarning(command: Command, warning: Warning): void {
   if (command.parent === null) warnings.set(command, warning)
   else keepWarning(command.parent, warning)
 }
 
-/** The last warning of the program's command; undefined when it had none. */
+/** The last warning stored on the root command, if any. */
 export function warningOf(program: Command): Warning | undefined {
   return warnings.get(program)
 }

@@ -1,13 +1,13 @@
 /**
- * `sluice completion`: prints a script with which a shell completes commands and options. It has all words in it, so that a key press
- * starts no process.
+ * `sluice completion`: prints a shell completion script. The script embeds all commands and options, so that a key
+ * press starts no process.
  */
 import { type Command } from 'commander'
 import { ownEntry } from '../../../base/own-entry.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { loadProgram } from '../program.ts'
 
-/** A command or subcommand: the words that lead to it, and those that may follow. */
+/** A command or subcommand: its path, and the words that may follow it. */
 interface KnownCommand {
   readonly path: readonly string[]
   readonly commands: readonly Word[]
@@ -62,7 +62,7 @@ function placesIn(command: Command, path: readonly string[]): readonly KnownComm
 }
 
 function bashScript(places: readonly KnownCommand[]): string {
-  // The options of `sluice` itself may stand anywhere.
+  // Global options are valid after any command.
   const everywhere = places[0]?.options ?? []
   const cases = places.map(({ path, commands: words, options }) => {
     const all = new Set([...words, ...options, ...everywhere].map(({ text }) => text))

@@ -1,15 +1,15 @@
-/** The file of `sluice produce --acked-log`: a line for every acknowledged record. */
+/** Writes the file of `sluice produce --acked-log`, which has one line per acknowledged record. */
 import { once } from 'node:events'
 import { createWriteStream, type WriteStream } from 'node:fs'
 import { CommandError } from '../../operations/failure.ts'
 
-/** Appends lines. When the file cannot be written, `signal` aborts and no more lines are written. */
+/** An append-only line log. After a write error, `signal` aborts and further lines are dropped. */
 export class AckedLog {
   readonly #stream: WriteStream
   readonly #abort = new AbortController()
   #failure: CommandError | undefined
 
-  /** Opens the file, making it when there is none. */
+  /** Opens the file for appending, and creates it if needed. */
   static async open(path: string): Promise<AckedLog> {
     const stream = createWriteStream(path, { flags: 'a' })
     const log = new AckedLog(path, stream)
@@ -34,17 +34,16 @@ export class AckedLog {
     return this.#abort.signal
   }
 
-  /** A sentence that says why the file cannot be written; undefined while it can. */
+  /** The first open or write error, if any. */
   get failure(): CommandError | undefined {
     return this.#failure
   }
 
-  /** Appends one line. */
   write(line: string): void {
     if (!this.signal.aborted) this.#stream.write(`${line}\n`)
   }
 
-  /** Resolves when all lines are in the file, or when it cannot be written. */
+  /** Resolves once all lines are written, or after a write error. */
   async close(): Promise<void> {
     this.#stream.end()
     if (!this.#stream.closed) await once(this.#stream, 'close').catch(() => undefined)

@@ -1,4 +1,4 @@
-/** `sluice consume --group`: records of a topic on stdout, as one member of a group. */
+/** `sluice consume --group`: prints the records of a topic as a member of a consumer group. */
 import { once } from 'node:events'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { withClient } from '../connect.ts'
@@ -12,7 +12,7 @@ import { wholeNumber } from '../../operations/integers.ts'
 import { positionOf } from '../../operations/positions.ts'
 import { type SchemaLinesParts } from './schema-lines.ts'
 
-/** The options that a member of a group can have; others are refused by name. */
+/** The options of `sluice consume --group`. `until` and `partition` are listed only so that they can be rejected. */
 export interface MemberOptions {
   readonly group: string
   readonly from?: string
@@ -26,7 +26,7 @@ export interface MemberOptions {
 }
 
 /**
- * Prints records until Ctrl-C, `--max` or `--timeout`, then commits and leaves the group. A record is done
+ * Prints records until Ctrl-C, `--max` or `--timeout`, then commits and leaves the group. A record counts as processed
  * once it is printed.
  */
 export async function consumeAsMember(
@@ -51,7 +51,7 @@ export async function consumeAsMember(
       from: position,
       isolation,
       onEvent: ({ type, partitions, cause }) => {
-        if (consumer.isClosed) return // the command ends, as it was told to
+        if (consumer.isClosed) return // the command is exiting, so this event is expected
         const names = partitions.map((one) => `${one.topic}-${one.partition}`).join(', ')
         shell.note(`${type}: ${names}. ${cause}`)
       },
@@ -74,18 +74,18 @@ export async function consumeAsMember(
   })
 }
 
-/** How a member of a group of either kind prints, and when it stops. */
+/** The output and stop conditions that consumer groups and share groups have in common. */
 interface Printing {
   readonly isolation: Isolation
   readonly countMax: number
   readonly writerFor: (
     of: Omit<SchemaLinesParts, 'shell'>,
   ) => Promise<(record: Parameters<RecordPrinter>[0]) => Promise<void>>
-  /** Aborted by Ctrl-C, and when the time of --timeout is over. */
+  /** Aborted by Ctrl-C, or when --timeout expires. */
   readonly signal: AbortSignal
 }
 
-/** Checks the options that both kinds of members have, and catches Ctrl-C from now on. */
+/** Validates the options that both group types share, and installs the Ctrl-C handler. */
 export function printingOf(options: MemberOptions, shell: Shell): Printing {
   for (const name of ['until', 'partition'] as const) {
     if (options[name] === undefined) continue

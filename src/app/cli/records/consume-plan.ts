@@ -1,4 +1,4 @@
-/** Turns the options of `sluice consume` into a plan: where reading starts in each partition, and where it ends. */
+/** Turns the options of `sluice consume` into a plan: the start and end offset of each partition. */
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type SubscribeOptions } from '../../../engine/client/consumer.ts'
 import { type Client } from '../../sdk/client.ts'
@@ -8,7 +8,7 @@ import { offsetsOf, remarkOnPosition } from './offsets.ts'
 import { type Shell } from '../shell.ts'
 import { positionOf, type StartPosition } from '../../operations/positions.ts'
 
-/** The options that say which records are read. */
+/** The options that select the records to read. */
 export interface RangeOptions {
   readonly from?: string
   readonly until?: string
@@ -18,30 +18,30 @@ export interface RangeOptions {
   readonly isolation: string
 }
 
-/** Those options, as far as they can be understood without the cluster. */
+/** The range options after parsing, before any request to the cluster. */
 export interface WantedRange {
   readonly options: RangeOptions
   readonly position: StartPosition
   readonly isolation: Isolation
-  /** Whether reading goes on with records that come later. */
+  /** Whether to keep reading new records at the end of the log. */
   readonly isFollowed: boolean
-  /** Whether the command may wait for records that nobody has written yet. */
+  /** Whether the command may block on records that have not been produced yet. */
   readonly mayWait: boolean
 }
 
-/** The consumer's options, and when it has read enough. */
+/** The subscription options and the end offsets. */
 export interface ConsumePlan {
   readonly subscribe: Pick<SubscribeOptions, 'from' | 'partitions'>
-  /** The partitions in which there are records to read, each with the offset before which reading ends. */
+  /** The exclusive end offset of each partition that has records to read. */
   readonly ends: Map<number, number>
-  /** Partitions that are left out, since they have no leader. */
+  /** Partitions that are skipped because they have no leader. */
   readonly missing: readonly number[]
 }
 
-/** How long a partition may take to find a leader before the others are read without it. */
+/** How long to wait for a partition's leader before the other partitions are read without it. */
 const patienceMsMax = 5000
 
-/** Understands the options. Throws `CommandError` for one that makes no sense. */
+/** Parses the range options. Throws `CommandError` for an invalid value. */
 export function wantedRange(options: RangeOptions, shell: Shell): WantedRange {
   const { from, follow, until, max, isolation } = options
   const position = positionOf(from ?? (follow === true ? 'latest' : 'earliest'), '--from')
@@ -56,21 +56,21 @@ export function wantedRange(options: RangeOptions, shell: Shell): WantedRange {
   return { options, position, isolation, isFollowed, mayWait: isFollowed || isOffset(until) }
 }
 
-/** Looks up starts and ends, and remarks on those that are not what was asked for. */
+/** Resolves the start and end offsets, and prints a note where they differ from the requested ones. */
 export async function planConsume(
   client: Client,
   shell: Shell,
   range: WantedRange & { readonly topic: string; readonly signal: AbortSignal },
 ): Promise<ConsumePlan> {
   const { topic, signal, options, position, isFollowed, isolation } = range
-  // With --follow the other partitions are read at once; with a short --timeout, while half of it is left.
+  // With --follow, do not wait for leaders. With a short --timeout, wait for at most half of it.
   const limitMs = isFollowed ? 0 : (shell.options.timeoutMs ?? Infinity) / 2
   const wanted = { text: options.partition, patienceMs: Math.min(patienceMsMax, limitMs), signal }
   const remarks = new Set<string>()
   const { starts, ends, leaderless } = await withLeaders(async () => {
     const { led, leaderless } = await partitionsToRead(client, topic, wanted)
     const within = { partitions: led, signal }
-    const tell = (text: string): void => void remarks.add(text) // each only once
+    const tell = (text: string): void => void remarks.add(text) // deduplicated across retries
     const starts = await startsOf(client, topic, { position, within, isFollowed, tell })
     const stops = isFollowed
       ? undefined
@@ -84,7 +84,7 @@ export async function planConsume(
     )
   if (isOffset(options.until)) await noteWaiting(client, shell, { topic, ends, signal, isolation })
   if (isFollowed) for (const partition of leaderless) ends.set(partition, Infinity)
-  const isWhole = isFollowed && options.partition === undefined // partitions that are added later, too
+  const isWhole = isFollowed && options.partition === undefined // includes partitions added later
   return {
     subscribe: {
       from: startFor(position, starts),
@@ -96,9 +96,9 @@ export async function planConsume(
 }
 
 /**
- * The offset from which each partition is read: the one that was asked for or, if the partition does not have
- * it, the nearest. Then `tell` gets a remark. For `--follow` from a position that leaders find themselves, such
- * as the end, no offset is needed: all are 0.
+ * The start offset of each partition. An offset that is out of range is clamped and reported through `note`. When
+ * following from a position that the leaders resolve themselves, such as `latest`, no lookup is needed and all offsets
+ * are 0.
  */
 async function startsOf(
   client: Client,
@@ -133,8 +133,8 @@ async function startsOf(
 }
 
 /**
- * Where to begin. One position for all partitions is better where it is possible: partitions that have no leader
- * yet start there, too.
+ * The subscription's `from` option. A single position is preferred where possible, because it also applies to
+ * partitions that have no leader yet.
  */
 function startFor(
   position: StartPosition,
@@ -146,8 +146,8 @@ function startFor(
 }
 
 /**
- * The offset before which reading of each partition ends. Unless it is an offset that was asked for, that is
- * not behind an open transaction: the command would wait for its end.
+ * The exclusive end offset of each partition. With read_committed it is capped at the last stable offset, so that the
+ * command does not wait for an open transaction. An explicit offset is never capped.
  */
 async function stopsOf(
   client: Client,
@@ -176,10 +176,7 @@ async function stopsOf(
   )
 }
 
-/**
- * The partitions in which there are records to read, with the offset before which reading ends; Infinity when
- * they are followed.
- */
+/** The exclusive end offset of each partition that has records to read. It is Infinity when following. */
 function endsOf(
   starts: ReadonlyMap<number, number>,
   stops: ReadonlyMap<number, number> | undefined,
@@ -194,7 +191,7 @@ function endsOf(
   )
 }
 
-/** Says that the command waits for an offset that does not exist yet, so that it does not look as if it hung. */
+/** Reports that the command is waiting for an offset that does not exist yet, so that it does not appear to hang. */
 async function noteWaiting(
   client: Client,
   shell: Shell,

@@ -1,4 +1,4 @@
-/** `sluice consume --share --group`: records of a topic on stdout, as one worker of a share group. */
+/** `sluice consume --share --group`: prints the records of a topic as a member of a share group. */
 import { commandLine } from '../../../core/web/command-line.ts'
 import { withClient } from '../connect.ts'
 import { type MemberOptions, printingOf } from './consume-group.ts'
@@ -7,7 +7,9 @@ import { type Shell } from '../shell.ts'
 import { positionOf } from '../../operations/positions.ts'
 import { requireTopic } from './topic-rules.ts'
 
-/** Prints records until Ctrl-C, `--max` or `--timeout`. A record is done once it is printed; the others go back. */
+/**
+ * Prints records until Ctrl-C, `--max` or `--timeout`. Printed records are acknowledged, and the others are released.
+ */
 export async function consumeAsWorker(
   topic: string,
   options: MemberOptions,
@@ -17,7 +19,7 @@ export async function consumeAsWorker(
   if (from !== 'earliest' && from !== 'latest') {
     const to = typeof from === 'object' && 'beforeEnd' in from ? 'OFFSET' : options.from
     const reset = commandLine('group reset-offsets', [options.group], { topic, to })
-    // For a group that does not exist yet, a reset makes one of consumers, which no worker can join.
+    // Resetting a group that does not exist yet would create a consumer group, which share consumers cannot join.
     const message = `--from takes earliest or latest with --share. For another position, let the group consume once, then run: ${reset}`
     throw new CommandError('USAGE', message)
   }
@@ -32,7 +34,7 @@ export async function consumeAsWorker(
       await write(record)
       if (++count >= countMax) await queue.close()
     }
-    // A record is printed however often other workers have tried it.
+    // Print a record regardless of its delivery count.
     const retry = { attempts: Number.MAX_SAFE_INTEGER, when: () => false }
     await queue.run(print, { signal, retry, onFailure: () => 'stop' })
     if (shell.signal.aborted) process.exitCode = shell.endedStatus

@@ -1,11 +1,10 @@
 /**
- * Looks at the lines that `sluice produce` stores byte for byte, and tells what was probably meant otherwise:
- * a file in the code page of its editor, blank lines at its end, JSON that goes over several lines. The
- * records stay as they are, since all of this may also be wanted.
+ * Inspects the lines that `sluice produce` sends byte for byte, and warns of likely mistakes: a legacy encoding, blank
+ * lines, or JSON that spans several lines. Records are never altered, because each of these may be intended.
  */
 import { isUtf8 } from 'node:buffer'
 
-/** How often something was seen, and in which line first. */
+/** The number of matching lines, and the line number of the first. */
 interface LineCount {
   count: number
   first: number
@@ -15,7 +14,7 @@ const [openBrace, openBracket, closeBrace, closeBracket] = [0x7b, 0x5b, 0x7d, 0x
 const comma = 0x2c
 const carriageReturn = 0x0d
 
-/** Counts over all lines of an input. */
+/** Collects statistics over all input lines. */
 export class LineLook {
   #lineCount = 0
   #objectCount = 0
@@ -25,7 +24,7 @@ export class LineLook {
   readonly #notObject: LineCount = { count: 0, first: 0 }
   readonly #piece: LineCount = { count: 0, first: 0 }
 
-  /** Looks at the value of the next line. */
+  /** Inspects the value of the next line. */
   see(value: Uint8Array): void {
     this.#lineCount += 1
     if (this.#lineCount === 1) this.#hasInnerCr = value.includes(carriageReturn)
@@ -42,7 +41,7 @@ export class LineLook {
     }
   }
 
-  /** Sentences for people, the most important first. */
+  /** The warnings to print, most important first. */
   remarks(): readonly string[] {
     if (this.#lineCount === 1 && this.#hasInnerCr)
       return ['The input has carriage returns but no line feed, so it was sent as one record.']
@@ -72,7 +71,7 @@ function lines({ count, first }: LineCount): string {
   return count === 1 ? `line ${first}` : `line ${first} and ${count - 1} more`
 }
 
-/** Where the text without white space around it starts and ends. */
+/** The start and end of the line without its surrounding whitespace. */
 function inked(bytes: Uint8Array): readonly [number, number] {
   let start = 0
   let end = bytes.length

@@ -1,4 +1,4 @@
-/** Finds partitions without a leader while a topic is read. The command names them and reads the others. */
+/** Detects leaderless partitions while a topic is read, so that the command can report them and read the others. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { type Client } from '../../sdk/client.ts'
@@ -7,14 +7,14 @@ import { partitionsOf } from './offsets.ts'
 
 const lookEveryMs = 250
 const triesMax = 4
-/** Codes after which the SDK has waited itself. */
+/** Errors that the SDK has already retried. */
 const isFinal = new Set(['BROKER_UNREACHABLE', 'UNKNOWN_TOPIC_OR_PARTITION'])
-/** When nothing came for so long, the command looks whether partitions lost their leaders. */
+/** After this long without records, the command checks whether partitions have lost their leaders. */
 const quietMs = 5000
 
 /**
- * Asks again when the answer failed because a leader had just died: until the cluster notices, it still
- * counts as the leader.
+ * Retries `request` after a retriable error. A leader that has just died stays in the metadata until the cluster
+ * notices.
  */
 export async function withLeaders<T>(ask: () => Promise<T>): Promise<T> {
   for (let left = triesMax; ; left--) {
@@ -28,8 +28,8 @@ export async function withLeaders<T>(ask: () => Promise<T>): Promise<T> {
 }
 
 /**
- * The partitions to read (all without `text`): those that have a leader, and those that found none within
- * `patienceMs`.
+ * Splits the selected partitions (all if `text` is undefined) into those that have a leader and those that still have
+ * none after the timeout.
  */
 export async function partitionsToRead(
   client: Client,
@@ -56,7 +56,6 @@ export async function partitionsToRead(
   }
 }
 
-/** The error that names partitions without a leader. */
 export function leaderlessError(
   topic: string,
   partitions: readonly number[],
@@ -68,7 +67,7 @@ export function leaderlessError(
   return new SluiceError('LEADER_NOT_AVAILABLE', message)
 }
 
-/** When nothing came for a while, names once those partitions among the awaited ones that lost their leader. */
+/** While no records arrive, reports each awaited partition that has lost its leader, once. */
 export async function watchLeaders(
   client: Client,
   topic: string,

@@ -6,14 +6,14 @@ import { type Shell } from '../shell.ts'
 import { wholeNumber } from '../../operations/integers.ts'
 import { type StartPosition } from '../../operations/positions.ts'
 
-/** After so long without an answer the caller looks again which brokers lead. */
+/** After this timeout, the caller looks up the leaders again. */
 const leadersLimitMs = 4000
 
-/** Offsets between these would be times of the years 2001 to 2100, if they were milliseconds. */
+/** Offsets in this range look like millisecond timestamps of the years 2001 to 2100. */
 const timeLikeMin = 1e12
 const timeLikeMax = 4.1e12
 
-/** The offset of a position in each partition, or in those of `within`. */
+/** Resolves a position to an offset in each partition, or in the partitions of `within`. */
 export async function offsetsOf(
   client: Client,
   topic: string,
@@ -24,7 +24,7 @@ export async function offsetsOf(
   }: {
     readonly position: StartPosition
     readonly within?: { readonly partitions: readonly number[]; readonly signal: AbortSignal }
-    /** Readers whose end counts: those of committed records go as far as the first open transaction. */
+    /** With `committed`, the end of a partition is its last stable offset. */
     readonly isolation?: Isolation
   },
 ): Promise<ReadonlyMap<number, number>> {
@@ -46,7 +46,7 @@ export async function offsetsOf(
   )
 }
 
-/** The partition that `text` names, which must exist, or all partitions. */
+/** The partition that `text` names, which must exist, or all partitions if `text` is undefined. */
 export function partitionsOf(
   text: string | undefined,
   of: { readonly topic: string; readonly count: number },
@@ -60,7 +60,7 @@ export function partitionsOf(
   )
 }
 
-/** Says how a number was understood that looks like a time in ms but is an offset. */
+/** Warns if an offset looks like a millisecond timestamp. */
 export function remarkOnPosition(shell: Shell, position: StartPosition, option: string): void {
   const isTime = typeof position === 'number' && position >= timeLikeMin && position < timeLikeMax
   if (!isTime) return

@@ -1,6 +1,6 @@
 /**
- * Counts what happened to the records of one `sluice produce`: how many were acknowledged, why others failed,
- * and the latencies.
+ * Collects the statistics of one `sluice produce` or `sluice bench` run: acknowledged records, failures by error code,
+ * and latencies.
  */
 import { describeFailure, exitStatus } from '../../operations/failure.ts'
 
@@ -12,7 +12,7 @@ interface Reason {
   readonly isRetriable: boolean
 }
 
-/** The error for records that failed: a sentence for each reason, with the code of the worst. */
+/** The error for failed records. It has one sentence per error code, and carries the most severe code. */
 class ProduceFailure extends Error {
   override readonly name = 'ProduceFailure'
   readonly code: string
@@ -25,7 +25,7 @@ class ProduceFailure extends Error {
   }
 }
 
-/** Codes after which all other records would fail in the same way. */
+/** Errors that every other record would get too. */
 const hopeless = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'BROKER_UNREACHABLE',
@@ -33,10 +33,7 @@ const hopeless = new Set([
   'TOPIC_AUTHORIZATION_FAILED',
 ])
 
-/**
- * Latencies are counted in steps of 1 %, which is enough for percentiles and takes the same memory for any
- * number of records.
- */
+/** Latency buckets per doubling. Each is under 1% wide, which is enough for percentiles and needs constant memory. */
 const stepsPerFactor = 100
 
 export class ProduceReport {
@@ -51,27 +48,27 @@ export class ProduceReport {
   #failedCount = 0
 
   /**
-   * `timeoutMs`: the time that the user allows for each record. `isMixed`: records name their own partitions
-   * and times.
+   * `timeoutMs` is the user's timeout per record. `isMixed` means that records may specify their own partitions and
+   * timestamps.
    */
   constructor(timeoutMs = Infinity, { isMixed = false } = {}) {
     this.#timeoutMs = timeoutMs
     this.#isMixed = isMixed
   }
 
-  /** How many records were given to the producer. */
+  /** The number of records passed to the producer. */
   get sentCount(): number {
     return this.#sentCount
   }
 
-  /** How many records are neither acknowledged nor failed. */
+  /** The number of records that are neither acknowledged nor failed. */
   get inFlightCount(): number {
     return this.#sentCount - this.#acknowledgedCount - this.#failedCount
   }
 
-  /** True when no record was acknowledged and all others would fail too. */
+  /** True if no record was acknowledged and all further records would fail too. */
   get isHopeless(): boolean {
-    // A partition that does not exist is refused with INVALID_ARGUMENT: for all records, unless each names its own.
+    // INVALID_ARGUMENT means an unknown partition, which affects all records unless each specifies its own.
     const willFail = (code: string): boolean =>
       hopeless.has(code) || (code === 'INVALID_ARGUMENT' && !this.#isMixed)
     return this.#acknowledgedCount === 0 && [...this.#reasons.keys()].some(willFail)
@@ -91,7 +88,7 @@ export class ProduceReport {
   failed(cause: unknown, at: { readonly line: number; readonly latencyMs: number }): void {
     this.#failedCount += 1
     const { code, message, status, isRetriable } = describeFailure(cause)
-    // There was no time left to try again.
+    // A retriable error at the deadline counts as a timeout.
     const isLate = isRetriable && at.latencyMs >= this.#timeoutMs && code !== 'BROKER_UNREACHABLE'
     const reason = this.#reasons.get(code) ?? {
       count: 0,
@@ -105,7 +102,7 @@ export class ProduceReport {
     this.#wake()
   }
 
-  /** Resolves when at most `countMax` records are neither acknowledged nor failed. */
+  /** Resolves when at most `countMax` records are in flight. */
   async settled(countMax: number): Promise<void> {
     if (this.inFlightCount <= countMax) return
     await new Promise<void>((wake) => {
@@ -113,14 +110,14 @@ export class ProduceReport {
     })
   }
 
-  /** The report as one line for people. */
+  /** The report as one human-readable line. */
   line(): string {
     const { acknowledged, failed, seconds, recordsPerSecond, latencyMs } = this.json()
     const rate = `${recordsPerSecond} records/s over ${seconds} s`
     return `${acknowledged} acknowledged, ${failed} failed, ${rate}, latency p50 ${latencyMs.p50} ms, p99 ${latencyMs.p99} ms`
   }
 
-  /** The reason why records failed; undefined when none did. It is a time-out only if there was no other reason. */
+  /** The error for the failed records, if any. It is a timeout only if all failures were timeouts. */
   failure(): ProduceFailure | undefined {
     const reasons = [...this.#reasons]
     const worst =
@@ -139,7 +136,7 @@ export class ProduceReport {
     })
   }
 
-  /** The report for programs. */
+  /** The report for `--json`. */
   json(): {
     readonly acknowledged: number
     readonly failed: number

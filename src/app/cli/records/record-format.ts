@@ -1,6 +1,6 @@
 /**
- * Formats records for `sluice consume`: as their value, as JSON, or by a template. The bytes of a record are
- * printed as they are.
+ * Formats records for `sluice consume`: as the bare value, as JSON, or with a template. Record bytes are printed
+ * unchanged.
  */
 import { utf8 } from '../../../base/bytes.ts'
 import { CommandError } from '../../operations/failure.ts'
@@ -8,19 +8,19 @@ import { jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
 import { unescaped } from '../shell.ts'
 import { type SchemaLines, type SchemaLinesParts } from './schema-lines.ts'
 
-/** Makes the text of one record, without the line end. */
+/** Formats one record, without a line ending. */
 export type RecordPrinter = (record: PrintableRecord) => Uint8Array
 
 const nothing = new Uint8Array(0)
 
-/** The printer for a format: `value`, `json`, or a template with `{key}` and the like. */
+/** The printer for a format: `value`, `json`, or a template with fields such as `{key}`. */
 export function recordPrinter(format: string): RecordPrinter {
   if (format === 'value') return ({ value }) => value ?? nothing
   if (format === 'json') return (record) => utf8(JSON.stringify(jsonOf(record)))
   return templatePrinter(format)
 }
 
-/** For the format `json`, what reads and writes records of registered schemas. It is loaded only then. */
+/** For the `json` format, lazily loads the codec for records with registered schemas. Undefined for other formats. */
 export async function schemaLines(
   format: string,
   parts: SchemaLinesParts,
@@ -58,7 +58,7 @@ function templatePrinter(template: string): RecordPrinter {
         .map((name) => `{${name}}`)
         .join(' ')}, not '${template}'.`,
     )
-  // The parts are texts and names of fields in turn.
+  // Even parts are literal text, and odd parts are field names.
   const printers = unescaped(template)
     .split(/\{(\w+)\}/)
     .map((part, index): RecordPrinter => {

@@ -1,6 +1,6 @@
 /**
- * Makes records of the input of `sluice produce`. `--format` says whether a record is a line, a line of JSON,
- * or a file.
+ * Converts the input of `sluice produce` into records. Depending on `--format`, a record is a line, a line of JSON, or
+ * a file.
  */
 import { equalBytes, utf8 } from '../../../base/bytes.ts'
 import { settings } from '../../../core/config/settings.ts'
@@ -15,7 +15,7 @@ import { unescaped } from '../shell.ts'
 import { wholeNumber } from '../../operations/integers.ts'
 import { type SchemaLines } from './schema-lines.ts'
 
-/** The options that say how the input becomes records. */
+/** The options that control how input is converted into records. */
 export interface RecordOptions {
   readonly format: string
   readonly keySeparator?: string
@@ -25,14 +25,14 @@ export interface RecordOptions {
   readonly partition?: string
 }
 
-/** A record of the input, or the error because of which it cannot be sent; the others are sent all the same. */
+/** An input record, or the error that makes it invalid. An invalid record does not stop the others. */
 export interface InputRecord {
-  /** The number of the line, counted from 1 over all files; with `--format file`, that of the file. */
+  /** The line number, counted from 1 across all files. With `--format file`, the file number. */
   readonly number: number
   readonly record: RecordToSend | SluiceError
 }
 
-/** The largest batch that any topic takes. Lines of JSON may be longer, because of base64 and escapes. */
+/** The largest batch size that any topic accepts. A JSON line may be longer because of base64 and escapes. */
 const recordBytesMax = settings['message.max.bytes'].max
 const jsonBytesMax = 2 * recordBytesMax
 
@@ -48,7 +48,7 @@ export class RecordInput {
   #keyedCount = 0
   #oldestMs: number | undefined
 
-  /** Throws when options do not go together, before any input is read. */
+  /** Throws for conflicting options, before any input is read. */
   constructor(options: RecordOptions) {
     const { format, keySeparator, nullMarker, keepCr, header, partition } = options
     if (format !== 'lines' && format !== 'json' && format !== 'file')
@@ -78,7 +78,7 @@ export class RecordInput {
       partition === undefined ? undefined : wholeNumber(partition, { what: '--partition' })
   }
 
-  /** The records of the files, in order. `-`, or no file, stands for stdin. */
+  /** Yields the records of the files in order. `-`, or an empty list, means stdin. */
   async *read(
     files: readonly string[],
     signal: AbortSignal,
@@ -97,12 +97,12 @@ export class RecordInput {
     }
   }
 
-  /** The earliest timestamp that a record of the input has; undefined when none has one. */
+  /** The earliest explicit timestamp in the input, if any. */
   get oldestMs(): number | undefined {
     return this.#oldestMs
   }
 
-  /** Sentences about lines that were probably meant otherwise. */
+  /** Warnings about likely mistakes in the input. */
   remarks(): readonly string[] {
     const remarks = this.#look.remarks()
     if (this.#keySeparator === undefined || this.#lineCount === 0 || this.#keyedCount > 0)
@@ -117,7 +117,7 @@ export class RecordInput {
     return splitLines(plainText(chunks, name), { keepCr: this.#keepCr, bytesMax })
   }
 
-  /** Undefined for a blank line between lines of JSON. */
+  /** Returns undefined for a blank line in JSON input. */
   #recordOf(
     bytes: Uint8Array | undefined,
     encoded: EncodedSides,
@@ -167,7 +167,7 @@ export function splitLine(
   return { key: bytes.subarray(0, at), value: bytes.subarray(at + separator.length) }
 }
 
-/** The bytes of a file as one piece; undefined when they are more than a record may have. */
+/** Yields the whole file as one buffer, or undefined if it exceeds the maximum record size. */
 async function* wholeFile(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array | undefined> {

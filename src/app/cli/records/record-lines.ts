@@ -1,7 +1,6 @@
 /**
- * Reads the input of `sluice produce` as bytes, from files or stdin, and cuts it into lines. Bytes are
- * decoded only after a byte-order mark which says that they are UTF-16. A line ends at a line feed; a
- * carriage return before that is not part of it.
+ * Reads the input of `sluice produce` from files or stdin and splits it into lines. Bytes are transcoded only if a
+ * byte-order mark identifies them as UTF-16. Lines end with LF or CRLF.
  */
 import { createReadStream, fstatSync } from 'node:fs'
 import { access, constants, stat } from 'node:fs/promises'
@@ -10,7 +9,6 @@ import { concatBytes, utf8 } from '../../../base/bytes.ts'
 import { encodingOf, mayBecomeMark } from '../../../base/encoding.ts'
 import { CommandError } from '../../operations/failure.ts'
 
-/** How the input is cut into lines. */
 export interface LineCut {
   /** Keeps a carriage return before the line feed as part of the line. */
   readonly keepCr: boolean
@@ -25,7 +23,7 @@ const carriageReturn = 0x0d
 const stdin = '-'
 const nothing = Buffer.alloc(0)
 
-/** Throws when an input cannot be read, before any record is sent. */
+/** Throws if an input is unreadable, before any record is sent. */
 export async function checkInputs(files: readonly string[]): Promise<void> {
   const inputs = inputsOf(files)
   if (inputs.filter((file) => file === stdin).length > 1)
@@ -38,8 +36,8 @@ export async function checkInputs(files: readonly string[]): Promise<void> {
 }
 
 /**
- * Calls `read` with the bytes of each file, in order, and passes its results on. `-`, or no file, stands for
- * stdin. Ends early and without an error when `signal` aborts.
+ * Calls `read` with the bytes of each file in order, and yields its results. `-`, or an empty list, means stdin. Ends
+ * early without an error when `signal` aborts.
  */
 export async function* readInputs<T>(
   files: readonly string[],
@@ -55,7 +53,7 @@ export async function* readInputs<T>(
     }
     signal.addEventListener('abort', end, { once: true })
     try {
-      yield* read(input, nameOf(file)) // streams without encoding give bytes
+      yield* read(input, nameOf(file)) // a stream without an encoding yields bytes
     } catch (cause) {
       if (isOver()) return
       if (cause instanceof CommandError) throw cause
@@ -70,7 +68,7 @@ export async function* readInputs<T>(
   }
 }
 
-/** The input as UTF-8, without its byte-order mark. Without such a mark, bytes pass unchanged. */
+/** Transcodes input that has a byte-order mark to UTF-8, and strips the mark. Other input passes through unchanged. */
 export async function* plainText(
   chunks: AsyncIterable<Uint8Array>,
   name: string,
@@ -92,8 +90,8 @@ export async function* plainText(
 }
 
 /**
- * The lines between line feeds. The bytes after the last one are a line too, unless there are none. Undefined
- * stands for a line that is too long.
+ * Splits the input at line feeds. Trailing bytes without a line feed form a last line. Yields undefined for a line that
+ * is too long.
  */
 export async function* splitLines(
   chunks: AsyncIterable<Uint8Array>,
@@ -127,7 +125,7 @@ export async function* splitLines(
   if (heldBytes > 0) yield take()
 }
 
-/** The bytes after the byte-order mark, and the decoder for them. */
+/** Returns the bytes after the byte-order mark, and their decoder unless they are UTF-8. */
 function opened(
   start: Uint8Array,
   name: string,
@@ -151,7 +149,7 @@ function nameOf(file: string): string {
   return file === stdin ? 'stdin' : file
 }
 
-/** Whether the file is a directory. Throws when it cannot be read. */
+/** Returns whether the file is a directory. Throws if it is unreadable. */
 async function check(file: string): Promise<boolean> {
   try {
     await access(file, constants.R_OK)

@@ -1,6 +1,7 @@
 /**
- * Lines of JSON for records of registered schemas. `consume` prints such a value as JSON, with `valueSchemaId` beside it;
- * `produce` writes a value by that id, and an object without one by the latest schema of the topic's subject. Keys alike.
+ * Converts between JSON lines and records with registered schemas. `consume` prints such a value as JSON, together with
+ * `valueSchemaId`. `produce` encodes a value with that schema ID, and an object without an ID with the latest schema of
+ * the topic's subject. Keys are handled the same way.
  */
 import { MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
 import { SchemaError } from '../../../core/schema/bounds.ts'
@@ -29,7 +30,7 @@ type Side = 'key' | 'value'
 type Sides = Pick<PrintableRecord, Side>
 
 const sides = ['key', 'value'] as const
-/** A line without this has only texts, nulls and base64 for its key and value. */
+/** A line that does not match has only strings, nulls or base64 as its key and value. */
 const maybeBySchema = /SchemaId"|"(key|value)"\s*:\s*(?![\s"n]|\{\s*"base64")/
 
 export class SchemaLines {
@@ -42,7 +43,7 @@ export class SchemaLines {
     this.#records = new ReadableRecords(parts.client)
   }
 
-  /** Whether `learn` has to come before `print`. */
+  /** Whether `loadSchemas` must be called before `print`. */
   lacks({ key, value }: Sides): boolean {
     return this.#records.lacks(key) || this.#records.lacks(value)
   }
@@ -54,7 +55,7 @@ export class SchemaLines {
       this.#parts.shell.note(`Records with schemas are printed as bytes: ${failure.message}`)
   }
 
-  /** Undefined for a record that no schema reads. */
+  /** Returns undefined if neither the key nor the value can be decoded with a schema. */
   print(record: PrintableRecord): Uint8Array | undefined {
     const readable = {
       key: this.#records.readKnown(record.key),
@@ -71,14 +72,17 @@ export class SchemaLines {
     return utf8(`{${fields.join(',')}}`)
   }
 
-  /** False for most lines that `encode` would leave as they are. */
+  /** A fast pre-check that is false for most lines that `encode` would leave unchanged. */
   mayEncode(line: Uint8Array): boolean {
     return maybeBySchema.test(
       Buffer.from(line.buffer, line.byteOffset, line.length).toString('latin1'),
     )
   }
 
-  /** The bytes of the sides that have a schema, or what is wrong with the line. Rejects when the registry does not answer. */
+  /**
+   * Encodes the key and value that have a schema, or returns the error of an invalid line. Rejects if the registry does
+   * not respond.
+   */
   async encode(line: Uint8Array): Promise<EncodedSides | SluiceError> {
     const fields = fieldsOf(line)
     const encoded: Partial<Record<Side, Uint8Array>> = {}
@@ -120,7 +124,7 @@ export class SchemaLines {
     return latest
   }
 
-  /** Undefined when the topic has no schema: then the line is refused as any other. */
+  /** Returns undefined if the topic has no schema. The line is then rejected like any other invalid line. */
   async #askLatest(side: Side): Promise<number | undefined> {
     const { client, topic } = this.#parts
     try {
@@ -136,7 +140,7 @@ export class SchemaLines {
   }
 }
 
-/** None for a line that is no JSON object: `recordOfJson` says what is wrong with it. */
+/** Empty if the line is not a JSON object. `recordOfJson` reports that error. */
 function fieldsOf(line: Uint8Array): JsonObject {
   try {
     const json = parseJson(textOf(line))

@@ -1,24 +1,23 @@
-/** The rules of a topic that a command needs to know before it reads or writes records. */
+/** Checks that a topic exists and reads its cleanup settings, before a command produces or consumes. */
 import { type Client } from '../../sdk/client.ts'
 import { describeFailure } from '../../operations/failure.ts'
 
-/** The settings of a topic that decide which records it keeps. */
+/** The topic settings that determine which records are accepted and retained. */
 export interface TopicRules {
-  /** Whether records need a key. */
+  /** If true, every record needs a key. */
   readonly isCompacted: boolean
-  /** Records are deleted when they are older than this; Infinity: never. */
+  /** Infinity if time-based retention is off. */
   readonly retentionMs: number
 }
 
-/** How long to wait for an answer. Without one, the command goes on, and its next request shows what is wrong. */
+/** After this timeout the command continues anyway, and its next request reports the problem. */
 const askLimitMs = 3000
-/** How long to wait for a topic that does not exist to appear. */
+/** How long to wait for an unknown topic to appear in the metadata. */
 const appearMs = 700
 
 /**
- * Rejects with UNKNOWN_TOPIC_OR_PARTITION within about a second, where the SDK would wait longer for the
- * topic to appear. A topic that was just created is waited for, and if the cluster creates topics by itself,
- * the question creates it.
+ * Rejects with UNKNOWN_TOPIC_OR_PARTITION within about a second, whereas the SDK would wait much longer. It tolerates a
+ * topic that was just created, and its request creates the topic if auto-creation is enabled.
  */
 export async function requireTopic({ admin }: Client, name: string): Promise<void> {
   try {
@@ -33,7 +32,7 @@ export async function requireTopic({ admin }: Client, name: string): Promise<voi
   }
 }
 
-/** The rules in force. Without an answer, those of a topic that takes all records and keeps them. */
+/** The topic's effective settings. If the request fails, assumes no compaction and unlimited retention. */
 export async function rulesOf({ admin }: Client, name: string): Promise<TopicRules> {
   const entries = await admin
     .describeConfig({ type: 'topic', name }, { timeoutMs: askLimitMs })

@@ -1,4 +1,7 @@
-/** `sluice broker drain|undrain|decommission`: takes everything off a broker, or off all of a machine, and in the end takes them out of the cluster. */
+/**
+ * `sluice broker drain|undrain|decommission`: moves all replicas off a broker, or off all brokers of a host.
+ * `decommission` then unregisters the brokers.
+ */
 import { type Command } from 'commander'
 import { type MetadataResponse } from '../../../../core/api/metadata.ts'
 import { brokersMeant, type OnMachine, processIndexOf } from '../../../../core/metadata/machines.ts'
@@ -84,7 +87,8 @@ async function decommission(
       const late = `Broker ${broker} is empty but still running. ${stop}, then run this command again.`
       await pauseLooking(shell, sinceMs, late)
     }
-    // The first broker goes last: a command that is cut off finds the others by it.
+    // The host's first broker is unregistered last, because a rerun of an interrupted command finds the others through
+    // it.
     for (const id of meant.toReversed()) await client.admin.unregisterBroker(id)
     const { voters } = await client.admin.describeQuorum()
     return meant.filter((id) => voters.some(({ nodeId }) => nodeId === id))
@@ -97,8 +101,9 @@ async function decommission(
 }
 
 /**
- * Tells the operator how to stop the brokers that `id` means, and no others. Throws `CommandError` for a further process that is
- * not the last of its node: a lower `broker.processes` would stop the last one, which still has its partitions.
+ * Tells the operator how to stop exactly the brokers that `id` selects. Throws `CommandError` for an additional broker
+ * process that is not the last of its node: lowering `broker.processes` would stop the last one, which still hosts
+ * partitions.
  */
 export function howToStop(brokers: readonly OnMachine[], id: number): string {
   const broker = brokers.find((one) => one.id === id) ?? { id }
@@ -120,8 +125,8 @@ export function howToStop(brokers: readonly OnMachine[], id: number): string {
 }
 
 /**
- * Marks a broker and moves its partitions away; returns how many are left. It looks again and again, since a topic
- * may have been made just before the mark.
+ * Cordons a broker, reassigns its partitions, and returns the number of partitions left on it. It plans again on every
+ * poll, because a topic may have been created just before the cordon took effect.
  */
 async function empty(
   shell: Shell,
@@ -129,7 +134,7 @@ async function empty(
   how: {
     readonly broker: number
     readonly wait: boolean
-    /** The throttle to set first; null: none, undefined: as it is. */
+    /** The throttle to set first. Null removes the throttle, and undefined leaves it unchanged. */
     readonly rate: number | null | undefined
   },
 ): Promise<number> {
@@ -143,7 +148,7 @@ async function empty(
       `Broker ${broker} does not exist. Registered brokers: ${ids.join(', ')}.`,
     )
   const meant = brokersMeant(before.brokers, broker)
-  // Throws when they have nowhere to go: then nothing is marked.
+  // This throws if the replicas have no possible target, before any broker is cordoned.
   const planned = planAway(before, meant)
   noteAwaitedBrokers(shell, before, [...planned, ...leavingAlready(before, meant)])
   if (rate !== undefined) await setThrottle(shell, client, rate)
@@ -156,7 +161,7 @@ async function empty(
     const [refused] = await beginMoves(client, planAway(cluster, meant))
     if (refused !== undefined) throw new CommandError('FAILED', refused.message)
     const leftCount = countOn(cluster, meant)
-    // A broker that has not heard of the mark yet may not know of the newest topic either.
+    // Metadata that does not show the cordon yet may also lack the newest topic.
     const isKnown = meant.every((one) =>
       cluster.brokers.some(({ id, isDraining }) => id === one && isDraining === true),
     )
@@ -178,7 +183,7 @@ async function mark(
     await admin.alterConfig({ type: 'broker', name: String(id) }, { [markKey]: value })
 }
 
-/** The moves that an earlier command has begun, and that take partitions off these brokers. */
+/** The reassignments already in progress that move partitions off these brokers. */
 function leavingAlready(
   { topics }: MetadataResponse,
   ids: readonly number[],

@@ -1,4 +1,7 @@
-/** `sluice broker …`. */
+/**
+ * `sluice broker …`: lists and describes brokers, and checks whether one can be stopped safely. The drain commands are
+ * in `broker-drain.ts`.
+ */
 import { type Command } from 'commander'
 import { type BrokerDescription, type MetadataResponse } from '../../../../core/api/metadata.ts'
 import { addressText } from '../../../../core/client/address.ts'
@@ -100,7 +103,7 @@ async function safeToStop(id: string, _: object, command: Command): Promise<void
   tell(shell, checkStop(wanted, facts))
 }
 
-/** The broker with this id. Throws `CommandError` when there is none. */
+/** Throws `CommandError` if no broker has this ID. */
 function brokerOf({ brokers }: MetadataResponse, id: number): BrokerDescription {
   const found = brokers.find((broker) => broker.id === id)
   if (found !== undefined) return found
@@ -113,7 +116,7 @@ interface PrintedBroker {
   readonly state: BrokerState
   readonly epoch: number
   readonly rack: string | null
-  /** The first broker of its machine. */
+  /** The ID of the first broker on the same host. */
   readonly machine: number
   readonly endpoints: BrokerDescription['endpoints']
   readonly isController: boolean

@@ -1,4 +1,7 @@
-/** `sluice config …`: the settings of a node from its sources, and those of a running cluster. */
+/**
+ * `sluice config …`: shows the configuration that a node would start with, and reads or changes the dynamic
+ * configuration of a running cluster.
+ */
 import { type Command } from 'commander'
 import { type ConfigResource } from '../../../../core/api/cluster-admin.ts'
 import { declarationOf } from '../../../../core/config/parse.ts'
@@ -113,7 +116,7 @@ async function get(
   })
 }
 
-/** The quotas of every client that has some. */
+/** Prints the quota overrides of all client IDs. */
 async function getClients(shell: Shell): Promise<void> {
   const quotas = await withState(shell, async (client) => client.admin.describeClientQuotas())
   const own = [...quotas].flatMap(([clientId, entries]) =>
@@ -182,7 +185,7 @@ function resourceOf(
   words: readonly string[],
 ): { readonly resource: ConfigResource; readonly rest: readonly string[] } {
   if (type === 'cluster') return { resource: { type, name: '' }, rest: words }
-  // The quotas of all clients that have none of their own.
+  // The default quotas, for clients without overrides.
   if (type === 'clients') return { resource: { type: 'client', name: '' }, rest: words }
   const [name, ...rest] = words
   if (type === 'broker' && name !== undefined) wholeNumber(name, { what: 'The broker ID' })

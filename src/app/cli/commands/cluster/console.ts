@@ -1,4 +1,7 @@
-/** `sluice console`: finds the HTTP port of a node, logs in there if the command has a login, and opens the page in the browser. */
+/**
+ * `sluice console`: finds the HTTP port of a node, creates a session if the command has credentials, and opens the
+ * console in a browser.
+ */
 import { spawn } from 'node:child_process'
 import { request as plainRequest } from 'node:http'
 import { request as secureRequest } from 'node:https'
@@ -46,7 +49,7 @@ export function addCommand(program: Command): void {
     })
 }
 
-/** Where consoles may be. A local cluster counts unless --bootstrap names another one. */
+/** The addresses to try. A local cluster is preferred unless --bootstrap names a different cluster. */
 async function placesOf(
   { bootstrap }: GlobalOptions,
   { dir }: ConsoleOptions,
@@ -73,7 +76,7 @@ async function placesOf(
     : [...new Set(parsed.addresses.map(({ host }) => addressText({ host, port: defaultPort })))]
 }
 
-/** The link to the first place that answers, with a session if the command has a login. */
+/** The URL of the first address that responds, with a session token if the command has credentials. */
 async function linkTo(places: readonly string[], options: GlobalOptions): Promise<string> {
   const { login, tls } = options
   const authorization =
@@ -88,7 +91,7 @@ async function linkTo(places: readonly string[], options: GlobalOptions): Promis
     )
     if (url === null)
       throw new CommandError('USAGE', `The address must be host:port or a URL, not '${place}'.`)
-    // The node would refuse it, but only after it has travelled.
+    // The node would reject plaintext credentials too, but only after they had crossed the network.
     const isPrivate =
       url.protocol === 'https:' || /^(127\.[\d.]+|localhost|\[::1\])$/.test(url.hostname)
     if (authorization !== undefined && !isPrivate)
@@ -115,7 +118,7 @@ async function linkTo(places: readonly string[], options: GlobalOptions): Promis
   )
 }
 
-/** Begins a session, or without a login only looks whether somebody answers. */
+/** Creates a session, or without credentials only checks that the server responds. Returns the response body. */
 async function ask(
   url: URL,
   { tls, timeoutMs = askMs }: GlobalOptions,
@@ -143,7 +146,7 @@ async function ask(
   })
 }
 
-/** False when there is no program for it. */
+/** Returns false if the browser could not be started. */
 async function openBrowser(url: string): Promise<boolean> {
   const program = process.env['BROWSER'] ?? (process.platform === 'darwin' ? 'open' : 'xdg-open')
   const child = spawn(program, [url], { stdio: 'ignore', detached: true })

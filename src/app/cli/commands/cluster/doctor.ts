@@ -1,4 +1,7 @@
-/** `sluice doctor …`: says what is wrong and which setting to change, a sentence each. Status 1 when something is. */
+/**
+ * `sluice doctor …`: reports problems and the settings that fix them, one finding per line. Exits with status 1 if a
+ * check fails.
+ */
 import { type Command } from 'commander'
 import { parseAddresses } from '../../../../core/client/address.ts'
 import { systemClock } from '../../../../edge/system/system-clock.ts'
@@ -41,7 +44,7 @@ export function addCommand(program: Command): void {
 }
 
 async function diagnose(
-  // A name that begins with `no-` is taken for the opposite of `--loss`, which is true without it.
+  // Commander treats `--no-loss` as the negation of `--loss`, so `loss` is true when the option is absent.
   { loss: topic, group }: { readonly loss: string | true; readonly group?: string },
   command: Command,
 ): Promise<void> {

@@ -10,7 +10,7 @@ import { CommandError, exitStatus } from '../../../operations/failure.ts'
 import { Shell } from '../../shell.ts'
 import { wholeNumber } from '../../../operations/integers.ts'
 
-/** Topics that are described at the same time. */
+/** Maximum number of topics that are described concurrently. */
 const atOnceMax = 16
 
 interface ElectOptions {
@@ -89,7 +89,7 @@ async function unclean(options: UncleanOptions, command: Command): Promise<void>
   if (failed.length > 0) process.exitCode = exitStatus.failed
 }
 
-/** The chosen partitions that have no leader, each with the brokers of its replicas that are down. */
+/** The selected partitions that have no leader, each with the IDs of its replicas that are down. */
 async function findLeaderless(
   { admin }: Client,
   options: ElectOptions,

@@ -1,16 +1,16 @@
 /**
- * Finds the levels to which `sluice features upgrade` raises a cluster. Every broker is asked, because one that still runs an older
- * version does not know that a newer level exists.
+ * Finds the target levels of `sluice features upgrade`. Every broker is queried, because a broker that still runs an
+ * older version does not know that a newer level exists.
  */
 import { type FeatureDescription } from '../../../../core/api/features.ts'
 import { askAnyBroker } from '../../../../engine/client/ask-any-broker.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { type Client } from '../../../sdk/client.ts'
 
-/** By feature name. */
+/** Levels by feature name. */
 export type Levels = Readonly<Record<string, number>>
 
-/** The highest levels of each broker's version, by broker ID. A broker that does not respond is left out. */
+/** The highest levels that each broker supports, by broker ID. Brokers that do not respond are omitted. */
 export async function levelsByBroker(
   client: Client,
   timeoutMs: number,
@@ -42,7 +42,7 @@ export function highestOf(all: readonly Levels[]): Levels {
   return highest
 }
 
-/** For each broker that does not support `wanted`: `broker 3 supports metadata.version 3 at most`. */
+/** One phrase for each broker that does not support `target`: `broker 3 supports metadata.version 3 at most`. */
 export function brokersBehind(
   byBroker: ReadonlyMap<number, Levels>,
   wanted: Levels,

@@ -1,4 +1,4 @@
-/** `sluice features …`: the features whose levels the whole cluster agrees on. */
+/** `sluice features …`: shows and changes the cluster's finalized feature levels (KIP-584). */
 import { type Command } from 'commander'
 import { supportedFeatures } from '../../../../core/metadata/features.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
@@ -61,7 +61,7 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
     const known = highestOf([newestOf(await client.admin.describeFeatures()), ...byBroker.values()])
     const wanted = words.length > 0 ? named : known
     await client.admin.updateFeatures(wanted).catch(async (cause: unknown) => {
-      // An old controller rejects a level that it does not know, and names no node.
+      // An older controller rejects a level that it does not know, but its error names no node.
       const isKnown = Object.entries(wanted).every(([name, level]) => level <= (known[name] ?? 0))
       const { message } = describeFailure(cause)
       if (!isKnown || !/ at levels \d+ to \d+, not at |^There is no feature/.test(message))
@@ -83,7 +83,10 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
   tell(shell, levels)
 }
 
-/** No broker has been upgraded yet, so the cluster itself does not know of the levels that this command's version has. */
+/**
+ * Warns of brokers that are older than this CLI. If none has been upgraded yet, the cluster does not know the newer
+ * levels.
+ */
 function warnOfOldBrokers(shell: Shell, byBroker: ReadonlyMap<number, Levels>): void {
   const own = Object.fromEntries(supportedFeatures.map(({ name, max }) => [name, max]))
   const behind = brokersBehind(byBroker, own)

@@ -1,4 +1,4 @@
-/** `sluice logdirs …`: the log directories of brokers, and moves between them. */
+/** `sluice logdirs …`: lists the log directories of brokers, and moves replicas between them. */
 import { type Command } from 'commander'
 import { isInternalTopic } from '../../../../core/api/internal-topics.ts'
 import { type ScrubProgress } from '../../../../core/api/log-directories.ts'
@@ -35,7 +35,7 @@ export function addCommand(program: Command): void {
     .command('logdirs')
     .description('List log directories and move replicas between them.')
     .addHelpText('after', help)
-  // `list` is a command of its own: as options of `logdirs` itself, --broker would not reach `move`.
+  // `list` is a subcommand because a --broker option on `logdirs` itself would shadow that of `move`.
   logdirs
     .command('list', { isDefault: true })
     .description('List log directories with their state, free space and logs (default)')
@@ -121,7 +121,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
   }
 }
 
-/** An offline directory stays so until its node starts again. The node's log says why it is offline. */
+/** A directory stays offline until its node restarts. The node's log gives the cause. */
 function noteOffline(shell: Shell, broker: number, path: string): void {
   shell.note(
     `${path} of broker ${broker} is offline. See the broker's log for the cause, repair the disk, then restart the broker.`,
@@ -153,8 +153,8 @@ async function move(name: string, options: MoveOptions, command: Command): Promi
 }
 
 /**
- * Three cells on the background check: the share of this round that is done, when the last one ended, and how
- * many damaged ranges are known.
+ * The three scrubber cells: the progress of the current pass, the end of the last pass, and the number of known corrupt
+ * ranges.
  */
 function checked(scrub: ScrubProgress | undefined): readonly string[] {
   if (scrub === undefined) return ['-', '-', '-']

@@ -1,6 +1,6 @@
 /**
- * `sluice metadata …`: shows the metadata of a running cluster or of a log directory as a tree, as
- * ZooKeeper's shell did.
+ * `sluice metadata …`: shows the metadata of a running cluster or of a log directory as a tree, like
+ * `kafka-metadata-shell.sh`.
  */
 import { type Command } from 'commander'
 import { findNode, type MetadataNode } from '../../../../core/metadata/describe.ts'

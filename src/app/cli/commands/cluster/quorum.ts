@@ -1,4 +1,7 @@
-/** `sluice quorum …`: shows the metadata quorum, as its leader sees it, and changes its voters. */
+/**
+ * `sluice quorum …`: shows the metadata quorum as its leader sees it, changes its voters, and recovers it after the
+ * loss of a majority.
+ */
 import { type Command } from 'commander'
 import {
   type DescribeQuorumResponse,
@@ -102,7 +105,7 @@ interface RecoverOptions {
   readonly yes?: boolean
 }
 
-/** Works on the files of a node that does not run. */
+/** Works directly on the files of a stopped node. */
 async function recover(options: RecoverOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const [{ recoverQuorum }, { storagePorts }] = await Promise.all([
@@ -160,7 +163,7 @@ interface ChangeOptions {
   readonly directoryId?: string
 }
 
-/** Changes the voters and prints those that there are then. */
+/** Changes the voter set and prints the new one. */
 async function change(
   shell: Shell,
   done: string,

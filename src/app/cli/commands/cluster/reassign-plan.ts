@@ -1,4 +1,4 @@
-/** The plans of `sluice reassign`: made from the cluster as it is, or read from a file. */
+/** Builds the plans of `sluice reassign`, either from the current assignment or from a file. */
 import { readFile } from 'node:fs/promises'
 import { buffer } from 'node:stream/consumers'
 import { type MetadataResponse } from '../../../../core/api/metadata.ts'
@@ -17,24 +17,24 @@ import { wholeNumber } from '../../../operations/integers.ts'
 
 /** The options that narrow a plan to some topics and brokers. */
 export interface PlanOptions {
-  /** Names of topics, with commas between them. */
+  /** Comma-separated topic names. */
   readonly topics?: string
-  /** Ids of brokers, with commas between them. */
+  /** Comma-separated broker IDs. */
   readonly brokers?: string
 }
 
-/** A partition that is to change, with its brokers now. */
+/** A partition's target replicas, with its current replicas in `from`. */
 export interface PlannedMove extends PlacedReplicas {
   readonly from: readonly number[]
 }
 
-/** How many replicas, or leaderships, a broker has and is to have. */
+/** A broker's replica or leader count before and after the reassignment. */
 interface BrokerLoad {
   readonly now: number
   readonly then: number
 }
 
-/** Moves, and what they make of the brokers. Kafka's tool reads the JSON of it, too. */
+/** The reassignments and their effect on each broker. kafka-reassign-partitions.sh also accepts this JSON. */
 export interface Plan {
   readonly version: 1
   readonly partitions: readonly PlannedMove[]
@@ -45,7 +45,7 @@ export interface Plan {
   }[]
 }
 
-/** Plans an even cluster. Partitions on their way count as if they had arrived. */
+/** Plans a balanced assignment. Reassignments in progress are treated as complete. */
 export async function planFor({ admin }: Client, options: PlanOptions): Promise<Plan> {
   const cluster = await admin.describeCluster({ topics: 'all' })
   const partitions = placedIn(cluster, options.topics)
@@ -77,7 +77,7 @@ export async function planFor({ admin }: Client, options: PlanOptions): Promise<
   }
 }
 
-/** The moves that take everything off some brokers, and nothing else. */
+/** The reassignments that move all replicas off the brokers in `from`, and nothing else. */
 export function planAway(
   cluster: MetadataResponse,
   from: readonly number[],
@@ -85,14 +85,14 @@ export function planAway(
   const partitions = placedIn(cluster, undefined)
   const others = cluster.brokers.filter(({ id }) => !from.includes(id))
   const brokers = others.filter(({ isFenced, isDraining }) => !isFenced && isDraining !== true)
-  // A partition on another broker that is being drained stays there now: the drain of that broker moves it.
+  // Replicas on other draining brokers stay where they are: the drain of that broker moves them.
   const resting = others.filter((broker) => !brokers.includes(broker))
   const moves = planLeave({ brokers, resting, partitions })
   if (moves === undefined) throw tooFew(partitions, brokers, brokersDown({ brokers: others }))
   return moves
 }
 
-/** Brokers that are down for a moment keep what they have. */
+/** Brokers that are down but not draining keep their replicas. */
 function restingOf({ brokers }: MetadataResponse): MetadataResponse['brokers'] {
   return brokers.filter(({ isFenced, isDraining }) => isFenced && isDraining !== true)
 }
@@ -120,7 +120,7 @@ function nameOf({ topic, partition }: PlacedReplicas): string {
   return `${topic}-${partition}`
 }
 
-/** Reads a plan from a file, or from stdin for `-`. Files of kafka-reassign-partitions.sh have the same form. */
+/** Reads a plan from a file, or from stdin for `-`. The format is that of kafka-reassign-partitions.sh. */
 export async function readPlan(
   path: string,
   note: (text: string) => void,
@@ -132,7 +132,8 @@ export async function readPlan(
     },
   )
   const decoded = decodeText(bytes)
-  // Names of topics are ASCII, so a comment in another encoding does no harm. UTF-16 without a mark is no JSON.
+  // Topic names are ASCII, so a comment in another encoding is harmless. UTF-16 without a byte-order mark cannot be
+  // parsed.
   const text = decodeLoosely(bytes)
   if (!decoded.ok && text.includes('\0'))
     throw new CommandError('USAGE', `${where} ${decoded.reason}.`)
@@ -155,7 +156,8 @@ function entriesIn(text: string, where: string): readonly unknown[] {
   try {
     plan = JSON.parse(text)
   } catch (cause) {
-    // For a stray word the parser quotes the text, which may be a file with secrets that was named by mistake.
+    // The parser's message may quote the input, which could be a secrets file named by mistake. Report only the
+    // position.
     const [place] = /position \d+( \(line \d+ column \d+\))?$/.exec(String(cause)) ?? []
     throw noPlan(
       where,
@@ -184,7 +186,7 @@ function moveOf(entry: unknown, index: number, where: string): PartitionMove {
   return { topic, partition, replicas }
 }
 
-/** Whether an entry of Kafka's tool wants certain directories: it writes `any` where it wants none. */
+/** Whether an entry requests specific log directories. Kafka's tool writes `any` for no preference. */
 function namesDirectories(entry: unknown): boolean {
   const paths: unknown = isObject(entry) ? entry['log_dirs'] : undefined
   return Array.isArray(paths) && paths.some((path) => path !== 'any')
@@ -198,7 +200,9 @@ function isIndex(value: unknown): value is number {
   return typeof value === 'number' && Number.isInteger(value) && value >= 0 && value < 2 ** 31
 }
 
-/** The partitions of some topics, or of all; those on their way where they go. */
+/**
+ * The assignment of the given topics, or of all topics. A partition that is being reassigned has its target replicas.
+ */
 function placedIn(
   cluster: MetadataResponse,
   topics: string | undefined,

@@ -1,24 +1,24 @@
-/** The partitions that are on their way to other brokers, and how far their copies are. */
+/** Computes the progress of ongoing partition reassignments for `sluice reassign status`. */
 import { type MetadataResponse } from '../../../../core/api/metadata.ts'
 import { settledReplicas, targetReplicas } from '../../../../core/metadata/image/move.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { isUnreachable } from '../../../operations/failure.ts'
 import { throttlesOf } from './reassign-throttle.ts'
 
-/** A partition on its way. */
 export interface MoveUnderWay {
   readonly topic: string
   readonly partition: number
   readonly from: readonly number[]
   readonly to: readonly number[]
   /**
-   * The new replicas, and those that stay and are not in sync, if the move waits for them. `share`: how much of the leader's log is there, from 0 to 1; null when nobody can say. `bytesPerSecondMax`: the
-   * throttle; null when there is none.
+   * The replicas that the reassignment waits for: new ones, and retained ones that are out of sync. `share` is the
+   * fraction of the leader's log that has been replicated, from 0 to 1, or null if unknown. `bytesPerSecondMax` is the
+   * throttle, or null if there is none.
    */
   readonly copies: readonly {
     readonly broker: number
     readonly isInSync: boolean
-    /** Set while the broker does not serve: the move waits for it. */
+    /** Set while the broker is fenced, which blocks the reassignment. */
     readonly isDown?: true
     readonly share: number | null
     readonly bytesPerSecondMax: number | null
@@ -27,7 +27,7 @@ export interface MoveUnderWay {
 
 const answerMsMax = 5000
 
-/** Asks for the moves, and the brokers that take part in them for the sizes of their logs. */
+/** Lists the ongoing reassignments, and estimates their progress from the log sizes that the brokers report. */
 export async function movesUnderWay(client: Client): Promise<readonly MoveUnderWay[]> {
   const { admin } = client
   const moving = await admin.reassignments.list()

@@ -1,9 +1,9 @@
-/** The rate at which moves copy partitions between brokers: `--throttle` and `sluice reassign throttle`. */
+/** The replication throttle for reassignments: `--throttle` and `sluice reassign throttle`. */
 import { type Client } from '../../../sdk/client.ts'
 import { CommandError, isUnreachable } from '../../../operations/failure.ts'
 import { type Shell } from '../../shell.ts'
 
-/** Bytes a second that a broker sends to, and fetches for, replicas on the move; null: as many as it can. */
+/** A broker's throttle in bytes per second, as leader (`sends`) and as follower (`fetches`). Null means no limit. */
 export interface BrokerThrottle {
   readonly broker: number
   readonly sends: number | null
@@ -30,7 +30,7 @@ const units: Readonly<Record<string, number>> = {
   gib: 2 ** 30,
 }
 
-/** Bytes a second of `50MB`, `512KiB` or a plain number; null for `none`. */
+/** Parses `50MB`, `512KiB` or a plain number into bytes per second. Returns null for `none`. */
 export function throttleRate(text: string): number | null {
   if (text === 'none') return null
   const [, digits = '', unit = ''] = /^(\d+(?:\.\d+)?) ?([a-z]*)(?:\/s)?$/i.exec(text) ?? []
@@ -42,7 +42,7 @@ export function throttleRate(text: string): number | null {
   )
 }
 
-/** Sets the rate for all brokers, in place of those that some have of their own. */
+/** Sets the cluster-wide throttle and removes all per-broker overrides. */
 export async function setThrottle(
   shell: Shell,
   { admin }: Client,
@@ -61,7 +61,7 @@ export async function setThrottle(
     )
 }
 
-/** The rates in force at some brokers, without those that do not answer. */
+/** The effective throttles of the given brokers. Brokers that do not respond are omitted. */
 export async function throttlesOf(
   { admin }: Client,
   ids: readonly number[],

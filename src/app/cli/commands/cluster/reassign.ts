@@ -1,4 +1,7 @@
-/** `sluice reassign …`: moves partitions to other brokers, while they are read and written. */
+/**
+ * `sluice reassign …`: plans, starts, throttles and cancels partition reassignments. Partitions stay online while they
+ * move.
+ */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command } from 'commander'
 import { commandLine } from '../../../../core/web/command-line.ts'
@@ -39,7 +42,7 @@ interface ApplyOptions extends PlanOptions {
   readonly throttle?: string
 }
 
-/** Moves that go to the controller in one request. */
+/** Maximum number of reassignments in one request to the controller. */
 const atOnceMax = 1000
 const lookAgainMs = 500
 
@@ -162,7 +165,7 @@ interface FailedMove {
   readonly message: string
 }
 
-/** Begins moves, and returns those that were refused. */
+/** Starts the reassignments and returns those that were rejected. */
 export async function beginMoves(
   { admin }: Client,
   moves: readonly PartitionMove[],
@@ -179,7 +182,10 @@ export async function beginMoves(
 const movesAreLate =
   'The reassignments did not finish within --timeout, and continue in the background. To see the progress: sluice reassign status'
 
-/** Pauses between two looks at moves. Ends the command by Ctrl-C, or with `late` when `--timeout` is over; the moves go on. */
+/**
+ * Sleeps between two polls. Throws on Ctrl-C, or with `timeoutMessage` once `--timeout` has expired. The reassignments
+ * continue in both cases.
+ */
 export async function pauseLooking(
   shell: Shell,
   sinceMs: number,
@@ -193,7 +199,7 @@ export async function pauseLooking(
   throw new CommandError('TIMED_OUT', late)
 }
 
-/** Resolves once none of the partitions is on its way any more. */
+/** Resolves once none of the partitions is being reassigned. */
 async function untilArrived(
   shell: Shell,
   { admin }: Client,

@@ -81,7 +81,10 @@ async function explain(subject: ExplainRequest, command: Command): Promise<void>
   if (advice !== undefined) shell.note(advice)
 }
 
-/** What the leaderless partitions of a topic wait for. The wait for an election leaves no event in the metadata log. */
+/**
+ * Explains what the leaderless partitions of a topic are waiting for. A pending election leaves no event in the
+ * metadata log.
+ */
 async function describeLeaderless(client: Client, topic: string): Promise<string | undefined> {
   const { topics } = await client.admin.describeCluster({ topics: 'all' })
   const partitions = topics.find(({ name }) => name === topic)?.partitions ?? []

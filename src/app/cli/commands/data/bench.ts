@@ -1,4 +1,4 @@
-/** `sluice bench …`: how much a cluster takes and gives, and how long a record is on its way. It writes to a topic that exists. */
+/** `sluice bench …`: measures produce throughput, consume throughput and produce latency on an existing topic. */
 import { type Command, Option } from 'commander'
 import { compressionNames, type CompressionName } from '../../../../core/record/compression.ts'
 import { seededRandom } from '../../../../base/random.ts'
@@ -14,7 +14,7 @@ interface BenchOptions {
   readonly compression: CompressionName
 }
 
-/** Records that may wait for their acknowledgement at once. */
+/** Maximum number of unacknowledged records. */
 const inFlightCountMax = 20_000
 const mib = 1024 * 1024
 
@@ -61,7 +61,7 @@ export function addCommand(program: Command): void {
     .action(read)
 }
 
-/** Sends records, of which `countMax` may wait for their acknowledgement when the next one is sent. */
+/** Sends records, and pauses whenever more than `countMax` are unacknowledged. */
 async function write(
   topic: string,
   {
@@ -102,7 +102,7 @@ async function write(
   if (failure !== undefined) throw failure
 }
 
-/** Reads the records that the topic has now. */
+/** Reads up to the current end of the topic. */
 async function read(
   topic: string,
   { records }: Pick<BenchOptions, 'records'>,
@@ -111,7 +111,7 @@ async function read(
   const shell = Shell.of(command)
   const countMax = wholeNumber(records, { what: '--records', min: 1 })
   const figures = await withClient(shell, async (client) => {
-    await client.admin.listOffsets(topic, { type: 'latest' }) // connects to the leaders before the time counts
+    await client.admin.listOffsets(topic, { type: 'latest' }) // connects to the leaders before timing starts
     await using consumer = client.consumer({ from: 'earliest' })
     const startedAtMs = performance.now()
     let count = 0
@@ -154,7 +154,7 @@ function rounded(value: number): number {
   return Math.round(value * 100) / 100
 }
 
-/** Letters that do not repeat, so that compression finds little. */
+/** Random printable characters, so that the value compresses poorly. */
 function randomText(length: number): string {
   const random = seededRandom('bench')
   return Array.from({ length }, () => String.fromCharCode(33 + random.below(94))).join('')

@@ -1,4 +1,4 @@
-/** `sluice consume`: records of a topic on stdout, one a line. */
+/** `sluice consume`: prints the records of a topic on stdout, one per line. */
 import { once } from 'node:events'
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises'
 import { type Command } from 'commander'
@@ -37,7 +37,7 @@ interface Reading extends ConsumePlan, Pick<WantedRange, 'isolation' | 'isFollow
   readonly countMax: number
   readonly print: RecordPrinter
   readonly schemas?: SchemaLines | undefined
-  /** Aborted by Ctrl-C, and when the time of --timeout is over. */
+  /** Aborted by Ctrl-C, or when --timeout expires. */
   readonly signal: AbortSignal
 }
 
@@ -45,7 +45,7 @@ type BytesBatch = RecordBatch<Uint8Array, Uint8Array | undefined>
 
 const lineFeed = Uint8Array.of(0x0a)
 
-/** Printed bytes that are written at once: a template may make a gigabyte of text of a megabyte of records. */
+/** Output is flushed at this size, because a template can expand a megabyte of records into a gigabyte of text. */
 const heldBytesMax = 1_048_576
 
 const help = `
@@ -95,7 +95,7 @@ export function addCommand(program: Command): void {
     })
 }
 
-/** Pause between two looks whether only ends of transactions are left to read. */
+/** Interval of the check for whether only transaction markers are left to read. */
 const lookMs = 50
 
 async function consume(topic: string, options: ConsumeOptions, shell: Shell): Promise<void> {
@@ -177,9 +177,8 @@ async function read(client: Client, shell: Shell, reading: Reading): Promise<voi
 }
 
 /**
- * The end of a transaction may lie after the last record of a partition, and consumers never get it. So this
- * ends the reading once the consumer's position is past every end and the records that it handed over are
- * printed.
+ * A partition may end with a transaction marker, which the consumer never returns. This function stops the read once
+ * the consumer's position has reached every end offset and all returned records are printed.
  */
 async function stopBehindRecords(
   consumer: ReturnType<Client['consumer']>,
@@ -200,7 +199,7 @@ async function stopBehindRecords(
   }
 }
 
-/** Prints the records before the partition's end, at most `countMax`, and returns how many they were. */
+/** Prints up to `countMax` records that lie before the partition's end offset, and returns their number. */
 async function printBatch(batch: BytesBatch, reading: Reading, countMax: number): Promise<number> {
   const end = endIn(reading, batch)
   let pieces: Uint8Array[] = []
@@ -224,11 +223,11 @@ async function printBatch(batch: BytesBatch, reading: Reading, countMax: number)
 
 async function write(pieces: readonly Uint8Array[]): Promise<void> {
   const hasRoom = process.stdout.write(Buffer.concat(pieces))
-  // In both cases the event loop gets a turn, so that a signal can stop the command between two writes.
+  // Either way the event loop gets a turn, so that a signal can stop the command between two writes.
   await (hasRoom ? nextTurn() : once(process.stdout, 'drain'))
 }
 
-/** The offset before which reading ends. A partition that was added while the topic is followed has none. */
+/** The exclusive end offset of the batch's partition. A partition that was added during --follow has no end. */
 function endIn({ ends, isFollowed }: Reading, { partition }: BytesBatch): number {
   return ends.get(partition) ?? (isFollowed ? Infinity : 0)
 }

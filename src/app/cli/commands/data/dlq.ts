@@ -29,7 +29,7 @@ export interface Selection {
   readonly exactReason?: string | undefined
 }
 
-/** Changes selected records that are not dead-letter records, and resolves with their number. */
+/** Applies the change to selected records that are not dead-letter records, and returns their number. */
 export type ChangeOthers = (
   admin: Admin,
   selection: Selection,
@@ -225,7 +225,10 @@ export function requireAllFound(
   throw new CommandError('FAILED', message)
 }
 
-/** Returns the snapshot of the records that were counted, so that later ones are not deleted without confirmation. */
+/**
+ * Prompts with the number of matching records, and returns their snapshot so that later records are not deleted without
+ * confirmation.
+ */
 async function confirmDeletion(
   admin: Admin,
   { topic, reason, exactReason }: Selection,

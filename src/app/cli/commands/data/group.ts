@@ -1,4 +1,4 @@
-/** `sluice group …`: shows the members of groups and how far they have read, and changes where a group goes on. */
+/** `sluice group …`: shows the members and lag of groups, and resets or deletes their committed offsets. */
 import { type Command } from 'commander'
 import {
   type GroupDetail,
@@ -117,7 +117,7 @@ function printed({
   return { topic, partition, committed: committed ?? null, end, lag: waiting, member, ...shared }
 }
 
-/** Each member of a share group reads every partition, so a row has counts in place of a member. */
+/** All members of a share group share its partitions, so a row has record counts instead of a member. */
 function shareTableOf(partitions: readonly GroupProgress[]): Table {
   return {
     head: ['TOPIC', 'PARTITION', 'START', 'END', 'LAG', 'IN FLIGHT', 'RETRYING', 'DEAD'],

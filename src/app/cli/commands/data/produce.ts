@@ -37,19 +37,19 @@ interface ProduceOptions extends RecordOptions {
   readonly at?: string
 }
 
-/** The parts of one run of the command. */
+/** The state of one `sluice produce` run. */
 interface ProduceCommand {
   readonly shell: Shell
   readonly producer: Pick<Producer, 'send'>
   readonly topic: TopicHandle<Uint8Array | undefined, Uint8Array | undefined>
   readonly report: ProduceReport
   readonly input: RecordInput
-  /** When records are due; empty for records that are not for later. */
+  /** The delivery time of scheduled records. Empty for immediate delivery. */
   readonly due: Due
   readonly ackedLog: AckedLog | undefined
-  /** Asks for the topic's rules once, when a record first needs them. */
+  /** Fetches the topic's configuration on first use and caches it. */
   readonly rules: () => Promise<TopicRules>
-  /** Aborted when no more records are to be sent. */
+  /** Aborted to stop sending. */
   readonly stop: AbortSignal
 }
 
@@ -57,17 +57,17 @@ type Due = Pick<ProducerRecord<unknown, unknown>, 'delayMs' | 'deliverAtMs'>
 
 /** A run whose input has ended. */
 interface Finished extends Pick<ProduceCommand, 'shell' | 'report' | 'ackedLog'> {
-  /** The error that ended the input early, if there was one. */
+  /** The error that ended the input early, if any. */
   readonly failure: Error | undefined
 }
 
-/** Longest transaction that brokers allow unless told otherwise (`transaction.max.timeout.ms`). */
+/** The default of the brokers' `transaction.max.timeout.ms`. */
 const transactionMsMax = 900_000
 
-/** After an abort, records in flight have so long to be acknowledged. */
+/** How long records in flight may still be acknowledged after an abort. */
 const closeLimitMs = 5000
 
-/** Records that may wait for their acknowledgement at once. */
+/** Maximum number of unacknowledged records. */
 const inFlightCountMax = 20_000
 
 const help = `
@@ -186,21 +186,18 @@ async function produce(
     const failure = await (transactionalId === undefined
       ? sendTo(producer)
       : inTransaction({ client, producer }, run, sendTo))
-    // After an abort, records in flight have so long to be acknowledged; the others fail.
+    // Records that are still in flight after the timeout fail.
     await producer.close({ timeoutMs: closeLimitMs }).catch(() => undefined)
     await remarkOn(run)
     if (failure !== undefined || report.sentCount > 0 || stop.aborted) return failure
-    // Without any record, no other code would notice that the topic does not exist.
+    // No record was sent, so nothing has checked that the topic exists.
     return requireTopic(client, name).then(() => undefined, errorOf)
   })
   await ackedLog?.close()
   finish({ shell, report, ackedLog, failure })
 }
 
-/**
- * Sends all records and waits for their acknowledgements. Returns the error that ended the input early, if
- * there was one.
- */
+/** Sends all records and waits for their acknowledgements. Returns the error that ended the input early, if any. */
 async function sendAndSettle(
   run: ProduceCommand,
   records: AsyncIterable<InputRecord>,
@@ -224,7 +221,8 @@ async function inTransaction(
 ): Promise<Error | undefined> {
   const used = { sinks: [topic.name], transactionalId: producer.transactionalId }
   try {
-    // The producer would be refused its id before it has heard of the topic.
+    // Check the ACLs first. The producer would fail on its transactional ID without reporting a missing ACL for the
+    // topic.
     await requireRights(client.connection(), used, stop)
     await producer.transaction(async (transaction) => {
       const failure = (await work(transaction)) ?? report.failure()
@@ -233,7 +231,7 @@ async function inTransaction(
     })
     return undefined
   } catch (cause) {
-    // The reasons of records that failed are printed before this.
+    // The errors of failed records are printed separately, before this one.
     const why = report.failure() === undefined ? `: ${errorOf(cause).message}` : '.'
     const message = `The transaction was aborted, so none of its records are committed${why}`
     return new CommandError('FAILED', message)
@@ -268,7 +266,7 @@ function errorOf(cause: unknown): Error {
   return cause instanceof Error ? cause : new Error(String(cause))
 }
 
-/** Resolves when at most `countMax` records are in flight, or when no more are to be sent. */
+/** Resolves when at most `countMax` records are in flight, or when sending is stopped. */
 async function settled({ report, stop }: ProduceCommand, countMax: number): Promise<void> {
   if (stop.aborted) return
   const over = new AbortController()
@@ -277,19 +275,19 @@ async function settled({ report, stop }: ProduceCommand, countMax: number): Prom
   over.abort()
 }
 
-/** Counts a record as failed that cannot be sent. The others are sent all the same. */
+/** Counts an invalid record as failed. The other records are still sent. */
 function refuse({ report }: ProduceCommand, number: number, problem: SluiceError): void {
   report.sent()
   report.failed(problem, { line: number, latencyMs: 0 })
 }
 
-/** A broker would refuse the whole batch because of it, with the other records. */
+/** This is checked here because a broker would reject the whole batch, including its valid records. */
 function keyless({ topic }: ProduceCommand): SluiceError {
   const message = `the line has no key, but ${topic.name} is compacted: add a key with --key-separator`
   return new SluiceError('INVALID_RECORD', message)
 }
 
-/** Remarks on records that were sent but are probably not what the user wants. */
+/** Warns about records that were sent but are probably not what the user intended. */
 async function remarkOn({ shell, input, report, rules, due }: ProduceCommand): Promise<void> {
   if (due.deliverAtMs !== undefined && due.deliverAtMs < Date.now())
     shell.note(

@@ -1,4 +1,4 @@
-/** `sluice schema …`: the schema registry of the cluster. */
+/** `sluice schema …`: enables the schema registry, and registers, checks, lists and deletes schemas. */
 import { readFile } from 'node:fs/promises'
 import { extname } from 'node:path'
 import { buffer } from 'node:stream/consumers'
@@ -292,7 +292,10 @@ async function schemaIn(file: string, options: FileOptions): Promise<NewSchema> 
   }
 }
 
-/** Avro schemas are often kept in files that end in .json: those are told by their records, which JSON Schema has not. */
+/**
+ * Avro schemas are often stored in .json files. They are recognized by the `record` type, which JSON Schema does not
+ * have.
+ */
 function typeOf(file: string, text: string, given: string | undefined): SchemaType {
   const ofJson =
     /"type"\s*:\s*"record"/.test(text) && /"fields"\s*:\s*\[/.test(text) ? 'AVRO' : 'JSON'

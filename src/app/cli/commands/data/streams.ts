@@ -1,6 +1,6 @@
 /**
- * `sluice streams …`: applications that process streams, from outside. They are groups whose members share
- * out tasks.
+ * `sluice streams …`: describes and resets Streams applications. An application is a group whose members are assigned
+ * tasks.
  */
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -31,7 +31,6 @@ interface ResetOptions {
   readonly dryRun?: boolean
 }
 
-/** Adds the command. */
 export function addCommand(program: Command): void {
   const streams = program
     .command('streams')
@@ -56,7 +55,7 @@ export function addCommand(program: Command): void {
 
 interface Application {
   readonly group: GroupDetail
-  /** Its own topics: between operators, of stores, and the one of its tasks. */
+  /** Its internal topics: repartition topics, changelog topics and the tasks topic. */
   readonly topics: readonly string[]
 }
 
@@ -96,7 +95,7 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
       all.filter((one) => one.role === role).map(({ task }) => task)
     const taskIds = named('active')
     const copies = [...named('standby'), ...named('warmup')]
-    // Processes of an older version have partitions of the tasks topic.
+    // Instances of an older version are assigned partitions of the tasks topic instead of tasks.
     const tasks =
       group.type === 'streams'
         ? taskIds.map((task) => places.indexOf(task))
@@ -129,7 +128,7 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
   shell.note(`Internal topics: ${topics.length === 0 ? 'none' : topics.join(', ')}.`)
 }
 
-/** The running tasks in the application's order: by partition, then by subtopology. */
+/** The active task IDs in the application's order: by partition, then by subtopology. */
 function placesOf({ members }: GroupDetail): readonly string[] {
   const tasks = members.flatMap(({ tasks: own = [] }) =>
     own.filter(({ role }) => role === 'active'),
@@ -185,13 +184,16 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
     )
 }
 
-/** Deletes the subjects of the application's own topics softly: a changed program would be held against them. */
+/**
+ * Soft-deletes the subjects of the internal topics. A changed application's schemas would otherwise be checked against
+ * them.
+ */
 async function resetSubjects(
   { admin }: Client,
   topics: readonly string[],
   dryRun: boolean,
 ): Promise<readonly string[]> {
-  // Below that level there is no registry, and brokers may not know its requests.
+  // Below this level there is no registry, and brokers may not support its requests.
   const features = await admin.describeFeatures()
   if (
     !features.some(({ name, level }) => name === metadataVersionFeature && level >= extensionsLevel)
@@ -216,7 +218,10 @@ function refuseRunning(id: string, { members }: GroupDetail): void {
   throw new SluiceError('NON_EMPTY_GROUP', message)
 }
 
-/** True for a folder of stores, false if there is none; anything else is not ours to delete. */
+/**
+ * Returns true for a state directory and false if it does not exist. Throws if it contains anything else, which must
+ * not be deleted.
+ */
 async function isState(folder: string): Promise<boolean> {
   const names = await readdir(folder).catch((cause: unknown) => {
     if (describeFailure(cause).code === 'ENOENT' || String(cause).includes('ENOENT'))

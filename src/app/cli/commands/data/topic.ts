@@ -1,4 +1,4 @@
-/** `sluice topic …`. */
+/** `sluice topic …`: creates, lists, describes, alters and deletes topics, and deletes records. */
 import { type Command } from 'commander'
 import { type PartitionDetail, type TopicDetail } from '../../../../engine/client/admin-shapes.ts'
 import { mapBounded } from '../../../../engine/runtime/gate.ts'
@@ -13,7 +13,7 @@ import { collect, Shell } from '../../shell.ts'
 import { wholeNumber } from '../../../operations/integers.ts'
 import { positionOf } from '../../../operations/positions.ts'
 
-/** Topics that are described at the same time. */
+/** Maximum number of topics that are described concurrently. */
 const atOnceMax = 16
 
 interface CreateOptions {
@@ -107,7 +107,7 @@ async function create(name: string, options: CreateOptions, command: Command): P
   )
 }
 
-/** The cluster decides whether the number makes sense, and says why 0 or a billion does not. */
+/** Only parses the number. The cluster validates the range and explains why it rejects 0 or a billion. */
 function count(text: string, what: string): number {
   return wholeNumber(text, { what, max: 0x7fffffff })
 }
@@ -146,8 +146,8 @@ async function describe(
     const { internal = false } = options
     const names =
       name === undefined ? (await admin.listTopics({ internal })).map((one) => one.name) : [name]
-    // Each description asks for the metadata of all topics that are described at the same time: without a
-    // bound the work would grow with the square of their number.
+    // Each description requests the metadata of all topics that are being described concurrently. Without a limit, the
+    // cost would be quadratic in the number of topics.
     const topics = await mapBounded(atOnceMax, names, async (one) =>
       printed(await admin.describeTopic(one), options),
     )
@@ -226,7 +226,7 @@ async function alter(
   const partitionCount = partitions === undefined ? undefined : count(partitions, '--partitions')
   await withClient(shell, async (client) => {
     const { admin } = client
-    // Partitions come last: they could not be taken back if a setting were refused.
+    // Partitions are added last, because that could not be undone if a setting were rejected.
     if (config.length > 0) await admin.alterConfig({ type: 'topic', name }, settings)
     noteIdleSettings(shell, 'topic', settings)
     if (partitionCount === undefined) return

@@ -1,4 +1,7 @@
-/** `sluice transaction …`: shows open transactions, which keep readers from later records, and aborts them. */
+/**
+ * `sluice transaction …`: lists, describes and aborts transactions. An open transaction blocks read_committed
+ * consumers.
+ */
 import { type Command } from 'commander'
 import {
   type ListTransactionsRequest,
@@ -10,7 +13,7 @@ import { SilentBrokers, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { durationMs, Shell } from '../../shell.ts'
 
-/** A transaction that has been open for so long is shown as hanging. */
+/** By default, a transaction that has been open this long is reported as hanging. */
 const hangingAfter = '60s'
 
 export function addCommand(program: Command): void {
@@ -70,7 +73,7 @@ async function findHanging(
   shell.note(`These transactions block read_committed consumers. To abort the first: ${aborting}`)
 }
 
-/** Prints the transactions that match, and returns their ids. */
+/** Prints the matching transactions and returns their IDs. */
 async function printAll(
   shell: Shell,
   filters: ListTransactionsRequest,
@@ -114,7 +117,7 @@ async function abort(transactionalId: string, _: object, command: Command): Prom
   const shell = Shell.of(command)
   const wasOpen = await withClient(shell, async ({ admin }) => {
     if (await admin.transactions.abort(transactionalId)) return true
-    await admin.transactions.describe(transactionalId) // refuses an id that no producer has had
+    await admin.transactions.describe(transactionalId) // throws for an unknown transactional ID
     return false
   })
   shell.answer(

@@ -1,4 +1,6 @@
-/** `sluice backup restore`: restores topics from an object store into a cluster, and lists what it could not bring back. */
+/**
+ * `sluice backup restore`: restores topics from an object store into a cluster, and lists what it could not restore.
+ */
 import { type Command } from 'commander'
 import { bytesOf } from '../../../../core/tiered/manifest.ts'
 import {
@@ -89,7 +91,7 @@ export async function restore(
     for (const clusterId of clusterIds) {
       const own = done.filter(({ backup }) => backup.clusterId === clusterId)
       const source = { clusterId, done: own, hasSchemas }
-      // The JSON output is a list of topics, so the first one carries what concerns their whole cluster.
+      // The JSON output is a list of topics, so the first topic carries the cluster-level entries.
       own[0]?.notRestored.push(
         ...(await clusterDifferences({ admin: client.admin, backups }, source)),
       )
@@ -155,7 +157,10 @@ function report(shell: Shell, done: readonly TopicOutcome[]): void {
   if (lines.length > 0) shell.note(['Not restored:', ...lines].join('\n'))
 }
 
-/** Shows the progress, and each loss at once: a restore that is ended and run again does not meet it a second time. */
+/**
+ * Shows progress, and reports each loss immediately: a restore that is interrupted and resumed does not encounter it
+ * again.
+ */
 function reporting(
   shell: Shell,
   backup: TopicBackup,
@@ -186,7 +191,10 @@ function unfinishedSentence(name: string, { message }: ObjectStoreFault): string
   ].join('\n')
 }
 
-/** The schemas come before the records: no reader may meet an id that the registry lacks, or has for another schema. */
+/**
+ * Schemas are restored before records, so that no consumer reads a schema ID that is missing or belongs to another
+ * schema.
+ */
 async function bringSchemas(
   shell: Shell,
   ...call: Parameters<typeof restoreSchemas>
@@ -232,7 +240,7 @@ function restoreOptionsOf(
   }
 }
 
-/** Refuses `--set-aside` when it means nothing for any of the topics, and else names those for which it does not. */
+/** Rejects `--set-aside` if it applies to none of the topics. Otherwise names the topics to which it does not apply. */
 function checkSetAside(shell: Shell, wanted: readonly TopicBackup[]): void {
   const plain = wanted.filter((backup) => !hasSetAside(backup))
   if (plain.length === 0) return
@@ -242,7 +250,7 @@ function checkSetAside(shell: Shell, wanted: readonly TopicBackup[]): void {
   shell.note(`${nothing}, so the newest backup is restored.`)
 }
 
-/** Says which topic was restored when it is a deleted one, or one of several with its name. */
+/** Says which topic was restored if it was a deleted topic, or one of several with the same name. */
 function remarkOnChoice(shell: Shell, backup: TopicBackup, { topics }: FoundBackups): void {
   const { facts, topicId, deletedAtMs } = backup
   const which = deletedAtMs === undefined ? topicId : `${topicId}, which was deleted`

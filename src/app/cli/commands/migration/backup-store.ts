@@ -1,4 +1,7 @@
-/** What `sluice backup list` and `sluice backup restore` share: opening the store from this machine, and describing what it holds. */
+/**
+ * Shared by `sluice backup list` and `sluice backup restore`: opens the object store from this host and describes its
+ * backups.
+ */
 import { bytesOf } from '../../../../core/tiered/manifest.ts'
 import { openObjectStore, storeAddressOf } from '../../../../edge/object-store/open-store.ts'
 import { systemClock } from '../../../../edge/system/system-clock.ts'
@@ -53,7 +56,10 @@ export function lossSentence(name: string, damage: Damage): string {
   return `The backup of ${name} has lost ${describeDamage(damage)}.`
 }
 
-/** The bytes of a backup that a topic with this configuration deletes at once, since records keep their timestamps. */
+/**
+ * The bytes of a backup that a topic with this configuration would delete immediately, because restored records keep
+ * their timestamps.
+ */
 export function expiredBytes(
   { manifests }: TopicBackup,
   config: Readonly<Record<string, string>>,

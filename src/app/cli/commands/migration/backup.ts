@@ -1,4 +1,7 @@
-/** `sluice backup …`: what an object store has of topics, and bringing it back into a cluster. The store is read from this machine. */
+/**
+ * `sluice backup …`: lists the topic backups in an object store and restores them into a cluster. The CLI reads the
+ * store directly, not through a broker.
+ */
 import { type Command } from 'commander'
 import { restoreKey } from '../../../../core/config/remote-settings.ts'
 import { bytesOf, endOf } from '../../../../core/tiered/manifest.ts'
@@ -16,7 +19,7 @@ import {
 import { CommandError } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
 
-/** Timestamps that are ahead by less than this come from ordinary clock skew. */
+/** Timestamps up to this far in the future are treated as ordinary clock skew. */
 const skewMsMax = 60_000
 
 const help = `
@@ -126,15 +129,15 @@ interface BackupSummary {
   readonly clusterId: string
   readonly config: Readonly<Record<string, string>>
   readonly bytes: number
-  /** The last upload of any partition. It is recent, too, while uploads are hours behind. */
+  /** The time of the latest upload of any partition. It can be recent even if uploads lag by hours. */
   readonly copiedAtMs: number | null
-  /** The greatest timestamp of a record in the store. */
+  /** The largest record timestamp in the store. */
   readonly newestRecordAtMs: number | null
   readonly deletedAtMs: number | null
   readonly hasSetAside: boolean
   /** The bytes that are older than the topic's `retention.ms`. */
   readonly expiredBytes: number
-  /** Partitions that have no manifest: their leaders never reached the store, or it has lost or damaged them. */
+  /** Partitions without a manifest: their leaders never reached the store, or the manifest is lost or corrupt. */
   readonly partitionsWithoutCopy: readonly number[]
   readonly partitions: readonly {
     readonly start: number
@@ -176,13 +179,13 @@ function summaryOf(
   }
 }
 
-/** Null when there is no time; -1 stands for none. */
+/** The latest of the times, or null if there is none. A time of -1 means "no timestamp". */
 function latestOf(timesMs: readonly number[]): number | null {
   const atMs = timesMs.reduce((latest, one) => Math.max(latest, one), -1)
   return atMs < 0 ? null : atMs
 }
 
-/** Such as `5 s to 3 hours ago`: one partition that is up to date must not hide another that is behind. */
+/** Returns a range such as `5 s to 3 hours ago`, so that an up-to-date partition does not hide one that lags. */
 function newestRecordsIn({ partitions }: BackupSummary): string {
   const nowMs = Date.now()
   const ages = partitions
@@ -195,7 +198,7 @@ function newestRecordsIn({ partitions }: BackupSummary): string {
   return ages.length === 0 ? 'none' : `${[...new Set([ages[0], ages.at(-1)])].join(' to ')} ago`
 }
 
-/** Such as `partitions 1, 4`; empty when the store has all. */
+/** Returns a phrase such as `partitions 1, 4`, or an empty string if every partition has a backup. */
 function lackingIn({ partitionsWithoutCopy: lacking }: BackupSummary): string {
   return lacking.length === 0
     ? ''

@@ -1,4 +1,4 @@
-/** Says the state of mirrors, and the outcome of a promotion, to people. */
+/** Formats the status of mirrors and the result of a promotion as tables and notes. */
 import {
   type CopyStatus,
   type MirrorDifference,
@@ -9,7 +9,7 @@ import { type PromotionResult } from '../../../../core/mirror/promotion-result.t
 import { rateText } from '../cluster/reassign-throttle.ts'
 import { type Table } from '../../shell.ts'
 
-/** A topic shows the first of these that one of its partitions has. */
+/** A topic is shown with the first of these states that any of its partitions has. */
 const worstFirst: readonly CopyStatus['state'][] = [
   'stopped',
   'waiting',
@@ -19,7 +19,7 @@ const worstFirst: readonly CopyStatus['state'][] = [
   'promoted',
 ]
 
-/** With these differences an application misses records or processes them again. */
+/** The kinds of difference that make an application miss records or process them again. */
 const dataKinds: readonly MirrorDifference['kind'][] = [
   'records',
   'transaction',
@@ -42,7 +42,7 @@ export function statusTable(mirrors: readonly MirrorStatus[], byPartition: boole
   }
 }
 
-/** A sentence for each thing that needs somebody. */
+/** One note for each condition that needs the operator's attention. */
 export function remarksOn(mirror: MirrorStatus): readonly string[] {
   const {
     topics,
@@ -72,7 +72,7 @@ export function remarksOn(mirror: MirrorStatus): readonly string[] {
   ]
 }
 
-/** `isWhole`: no record, topic, partition or committed offset differs from the source. */
+/** `isComplete` is true if no record, topic, partition or committed offset differs from the source. */
 export function promotionLines(result: PromotionResult): {
   readonly lines: readonly string[]
   readonly isWhole: boolean
@@ -104,7 +104,9 @@ function usersRemark(users: readonly string[]): readonly string[] {
   ]
 }
 
-/** State, end, offsets behind, open transactions; `?` where a leader or the source did not say. */
+/**
+ * The STATE, END, LAG and OPEN (transactions) cells. A cell is `?` if a leader or the source did not report the value.
+ */
 function cellsOf(partitions: readonly CopyStatus[]): readonly string[] {
   const sum = (of: (one: CopyStatus) => number): string => {
     const total = partitions.reduce((all, one) => all + of(one), 0)

@@ -1,4 +1,7 @@
-/** `sluice mirror …`: topics of a Kafka cluster, or of another Sluice, continue here at the same offsets. */
+/**
+ * `sluice mirror …`: mirrors topics from a Kafka or Sluice cluster, preserving offsets, and promotes them for the
+ * cutover.
+ */
 import { type Command } from 'commander'
 import { literalSecretsOf } from '../../../../core/mirror/secret-references.ts'
 import { type MirrorChoice } from '../../../../engine/client/mirror-admin.ts'

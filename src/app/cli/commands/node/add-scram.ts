@@ -1,10 +1,13 @@
-/** Reads `--add-scram` of `sluice format`, which Kafka's storage tool has, too. */
+/** Parses the `--add-scram` option of `sluice format`, which has the syntax of kafka-storage.sh. */
 import { type UserScramCredentialRecord } from '../../../../core/metadata/records/security.ts'
 import { iterationsMax, iterationsMin, scramMechanisms } from '../../../../core/security/scram.ts'
 import { newCredential } from '../../../../engine/client/security-admin.ts'
 import { CommandError } from '../../../operations/failure.ts'
 
-/** The first users of a cluster, each as `SCRAM-SHA-256=[name=admin,password=secret,iterations=4096]`. */
+/**
+ * Creates the credential records of a cluster's initial users from arguments such as
+ * `SCRAM-SHA-256=[name=admin,password=secret,iterations=4096]`.
+ */
 export async function firstUsers(
   texts: readonly string[],
   note: (text: string) => void,
@@ -19,7 +22,7 @@ export async function firstUsers(
   )
 }
 
-/** The fields of one `--add-scram`. Quotes around a value are no part of it, as in Kafka. */
+/** Parses one `--add-scram` argument. As in Kafka, quotes around a value are stripped. */
 export function firstUserIn(
   text: string,
   note: (text: string) => void,
@@ -34,7 +37,7 @@ export function firstUserIn(
   const valueAt = (field: RegExp): string | undefined =>
     field.exec(fields)?.[1]?.replace(/^"(.*)"$/, '$1')
   const name = valueAt(/(?:^|,)name=([^,]+)/) ?? ''
-  // A password may have commas. A salt is left out: the password is the same under a random one.
+  // A password may contain commas. A given salt is ignored, because the password works equally with a random one.
   const password = valueAt(/(?:^|,)password=(.+?)(?:,(?:name|iterations|salt)=.*)?$/) ?? ''
   const count = valueAt(/(?:^|,)iterations=([^,]*)/) ?? `${iterationsMin}`
   const iterations = Number(/^\d+/.exec(count)?.[0] ?? iterationsMin)

@@ -1,4 +1,4 @@
-/** `sluice cluster …`: a cluster of real processes on this machine, in the background. */
+/** `sluice cluster …`: manages a local cluster whose nodes are background processes on this host. */
 import { readFile } from 'node:fs/promises'
 import { type Command } from 'commander'
 import { commandLine } from '../../../../core/web/command-line.ts'
@@ -127,7 +127,10 @@ async function up(options: UpOptions, command: Command): Promise<void> {
   await print(shell, state)
 }
 
-/** The settings for `--processes`. With a step the ports of further brokers would meet those of the next node. */
+/**
+ * The settings for `--processes`. A port step of 0 selects free ports; fixed steps would collide with the next node's
+ * ports.
+ */
 function processesOf({ processes }: UpOptions): readonly string[] {
   if (processes === undefined) return []
   const count = wholeNumber(processes, { what: '--processes', min: 1 })
@@ -162,7 +165,7 @@ async function down({ dir }: ClusterOptions, command: Command): Promise<void> {
 async function wipe(options: ClusterOptions & { yes?: boolean }, command: Command): Promise<void> {
   const local = new LocalCluster(options.dir)
   await local.status()
-  // A script gets no question.
+  // Without a terminal there is no prompt, and the wipe proceeds.
   if (
     options.yes !== true &&
     (await confirm(`Delete ${options.dir} with all its records?`)) === false

@@ -1,6 +1,6 @@
 /**
- * `sluice dev`: a cluster to try things with. All nodes run in this process, in the foreground, with the code
- * of separate nodes. It prints one READY line and ends with Ctrl-C.
+ * `sluice dev`: runs a development cluster in the foreground. All nodes share this process but run the same code as
+ * separate nodes. It prints one READY line and stops on Ctrl-C.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { existsSync } from 'node:fs'
@@ -76,7 +76,7 @@ async function dev(options: DevOptions, shell: Shell): Promise<void> {
     await interrupted
     await Promise.all(nodes.map(async (node) => node.shutdown()))
   } catch (cause) {
-    // The command was told to stop before all nodes had started. Those that run are closed below.
+    // CLOSED means that the command was interrupted during startup. The nodes that did start are closed below.
     if (!(cause instanceof StartFailure) || cause.code !== 'CLOSED') throw cause
   } finally {
     await Promise.all(ports.map(async (port) => port.close()))
@@ -86,7 +86,7 @@ async function dev(options: DevOptions, shell: Shell): Promise<void> {
   process.exit(exitStatus.done)
 }
 
-/** Removes the cluster of an earlier run, unless it still runs. */
+/** Removes the cluster of an earlier run. Throws if that cluster is still running. */
 async function removeEarlier(dir: string): Promise<void> {
   const earlier = await openState(dir)
   if (earlier === undefined) return
@@ -122,7 +122,7 @@ async function create(dir: string, options: DevOptions): Promise<LocalClusterSta
   return state
 }
 
-/** The node's HTTP port is added to `ports`. */
+/** Starts one node and adds its HTTP port to `ports`. */
 async function startNode(dir: string, signal: AbortSignal, ports: HttpPort[]): Promise<Node> {
   const { HttpPort } = await import('../../../server/http-port.ts')
   const { readConfig } = await import('../../../config/read-config.ts')
@@ -130,7 +130,7 @@ async function startNode(dir: string, signal: AbortSignal, ports: HttpPort[]): P
   const { startSystemNode } = await import('../../../server/system-node.ts')
   const { settings, sourced } = await readConfig({ file: configFileOf(dir) })
   const isChosen = sourced.some(({ key, source }) => key === 'log.level' && source !== 'default')
-  // On a terminal only warnings are shown, unless the user sets another level.
+  // Log only warnings to the terminal, unless the user has set a log level.
   const quiet = isChosen ? settings : { ...settings, 'log.level': 'warn' as const }
   const http = await HttpPort.open(quiet)
   if (http !== undefined) ports.push(http)

@@ -1,4 +1,7 @@
-/** `sluice format`: prepares the directories of a new node, and with them the first voters of the quorum. */
+/**
+ * `sluice format`: formats the storage directories of a new node, and records the initial voters of the metadata
+ * quorum.
+ */
 import { type Command } from 'commander'
 import { clusterId, directoryId, isUuid, nodeId } from '../../../../base/id.ts'
 import { type Settings } from '../../../../core/config/settings.ts'
@@ -8,13 +11,13 @@ import { firstUsers } from './add-scram.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { collect, Shell } from '../../shell.ts'
 
-/** The options that name the cluster of a new node and the first voters of its quorum. */
+/** The options that bootstrap a node: its cluster ID, and the cluster's initial voters and users. */
 export interface FirstQuorum {
   readonly clusterId?: string
-  /** False for a controller that joins a quorum that runs. */
+  /** False for a controller that joins a running quorum. */
   readonly initialControllers?: string | false
   readonly standalone?: boolean
-  /** Users with whom the cluster begins. */
+  /** The initial SCRAM users. */
   readonly addScram?: readonly string[]
 }
 
@@ -34,7 +37,7 @@ Examples:
   sluice format --config node-1.properties --ignore-formatted   # after adding a directory to log.dirs
   sluice format --config node-3.properties --cluster-id ID --no-initial-controllers   # new controller or empty disk`
 
-/** Adds those options to a command, which is `sluice format` or `sluice start`. */
+/** Adds the bootstrap options to `sluice format` or `sluice start`. */
 export function addFirstQuorum(command: Command): Command {
   return command
     .option('--cluster-id <id>', 'cluster ID, the same on every node (default: a random ID)')
@@ -83,8 +86,8 @@ async function format(options: FormatOptions, shell: Shell): Promise<void> {
 }
 
 /**
- * Formats a node whose metadata directory is not formatted, for `sluice start --format-if-new`, and says so.
- * If there are other files in its directories, it throws and changes nothing.
+ * Implements `sluice start --format-if-new`: formats the node unless its metadata directory is already formatted.
+ * Throws without changing anything if the directories contain other files.
  */
 export async function formatIfNew(
   settings: Settings,
@@ -142,7 +145,7 @@ async function formatWith(
   return { cluster, formatted }
 }
 
-/** Id of the cluster for which the node's metadata directory is formatted; undefined when it is not. */
+/** The cluster ID of the node's metadata directory, or undefined if the directory is not formatted. */
 async function clusterOf(settings: Settings): Promise<string | undefined> {
   const [{ clusterAt, pathsOf }, { storagePorts }] = await Promise.all([
     import('../../../../engine/node/directories.ts'),
@@ -183,7 +186,7 @@ function describe(settings: Settings, cluster: string, formatted: FormattedNode)
   return [`Node ${settings['node.id']} of cluster ${cluster}:`, ...paths].join('\n')
 }
 
-/** This node as the only voter: the address of its controller listener, and a new directory id. */
+/** This node as the only voter, with the address of its controller listener and a new directory ID. */
 function standalone(settings: Settings, directory: string): InitialController {
   const names = settings['controller.listener.names']
   const all = [...settings['advertised.listeners'], ...settings.listeners]

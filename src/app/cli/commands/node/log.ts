@@ -1,4 +1,4 @@
-/** `sluice log …`: looks into log directories, also beside a running node. */
+/** `sluice log …`: dumps and verifies log directories. The node may be running. */
 import { type Command } from 'commander'
 import { type DumpedRow } from '../../../inspect/dump-log-directory.ts'
 import { exitStatus } from '../../../operations/failure.ts'
@@ -59,7 +59,7 @@ async function dumpRows(shell: Shell, path: string, options: DumpOptions): Promi
   ])
   const metadata = options.metadata ?? metadataBeside(path)
   const rows = await chosenRows(path, await dumpLogDirectory(path), { ...options, metadata })
-  const names = await topicNamesIn(metadata).catch(() => new Map<string, string>()) // ids do as well
+  const names = await topicNamesIn(metadata).catch(() => new Map<string, string>()) // fall back to topic IDs
   for (const { row, ...rest } of rows) {
     const topic = names.get(String(rest['topicId']))
     const fields = topic === undefined ? rest : { topic, ...rest }
@@ -70,7 +70,7 @@ async function dumpRows(shell: Shell, path: string, options: DumpOptions): Promi
   }
 }
 
-/** The rows of the named logs, or all rows. */
+/** The rows of the logs that --topic and --partition select, or all rows. */
 async function chosenRows(
   path: string,
   rows: readonly DumpedRow[],

@@ -1,4 +1,4 @@
-/** `sluice random-uuid`: prints a new id, for a cluster or a directory. */
+/** `sluice random-uuid`: prints a random cluster ID or directory ID. */
 import { type Command } from 'commander'
 import { systemEntropy } from '../../../../edge/system/system-entropy.ts'
 import { Shell } from '../../shell.ts'

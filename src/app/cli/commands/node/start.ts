@@ -1,4 +1,4 @@
-/** `sluice start`: runs one node in this process until it is told to stop. */
+/** `sluice start`: runs one node in this process until it receives SIGTERM or SIGINT. */
 import { type Command } from 'commander'
 import { shellWord } from '../../../../core/web/command-line.ts'
 import { prepareProcess } from '../../../server/prepare-process.ts'
@@ -49,8 +49,8 @@ export function addCommand(program: Command): void {
 }
 
 /**
- * Gives the `sluice format` at the end of a failure the settings of this start: without them it would format the default directories.
- * The values of `--set` may be secret, so they are left for the reader to add.
+ * If an error ends with a suggested `sluice format` command, appends this command's configuration options, without
+ * which it would format the default directories. `--set` values may be secret, so only a placeholder is added.
  */
 function withSettingsNamed(cause: unknown, { config, set }: StartOptions): unknown {
   if (!(cause instanceof Error) || !cause.message.endsWith(' --ignore-formatted')) return cause

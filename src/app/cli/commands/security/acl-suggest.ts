@@ -1,4 +1,7 @@
-/** `sluice acl suggest`: reads the refusals in the audit topic, and prints the commands that would grant what is still missing. */
+/**
+ * `sluice acl suggest`: reads denied requests from the audit topic, and prints the commands that would grant the
+ * permissions that are still missing.
+ */
 import { type Command } from 'commander'
 import { textOf } from '../../../../base/bytes.ts'
 import { Suggestions } from '../../../../core/access/suggestions.ts'
@@ -40,7 +43,7 @@ export async function suggest(
   else shell.note('Any denied request adds a line to this list. Review it before you run it.')
 }
 
-/** The audit topic is made with its first line. */
+/** The audit topic does not exist until its first record is written. */
 async function exists({ admin }: Client, topic: string): Promise<boolean> {
   try {
     await admin.describeTopic(topic)

@@ -1,4 +1,4 @@
-/** `sluice acl …`: who may do what, with Kafka's names. */
+/** `sluice acl …`: lists, adds and removes ACLs, using Kafka's resource and operation names. */
 import { type Command } from 'commander'
 import {
   type Acl,
@@ -150,7 +150,7 @@ function resourcesOf({
 
 function operationsOf({ operation = [] }: AclOptions): readonly AclOperation[] {
   return operation.map((text) => {
-    // Kafka writes DescribeConfigs and DESCRIBE_CONFIGS.
+    // Also accept Kafka's spellings, DescribeConfigs and DESCRIBE_CONFIGS.
     const plain = (word: string): string => word.toLowerCase().replaceAll(/[-_]/g, '')
     const known = operationNames.find((name) => plain(name) === plain(text))
     if (known !== undefined) return known
@@ -159,7 +159,7 @@ function operationsOf({ operation = [] }: AclOptions): readonly AclOperation[] {
   })
 }
 
-/** The resources and operations to add entries for. */
+/** The resource and operation of each ACL to add. */
 function wantedOf(options: AclOptions): readonly (readonly [AclResource, AclOperation])[] {
   const resources = resourcesOf(options)
   const { producer, consumer } = options
@@ -199,7 +199,7 @@ function patternOf({ prefixed }: AclOptions): Acl['patternType'] {
   return prefixed === true ? 'prefixed' : 'literal'
 }
 
-/** One filter for each resource and operation that is named; else one for all. */
+/** One filter for each combination of the given resources and operations, or a single filter if none is given. */
 function filtersOf(options: AclOptions): readonly AclFilter[] {
   const { principal, host, deny, prefixed } = options
   const common: AclFilter = {

@@ -1,4 +1,6 @@
-/** `sluice cert …`: an authority and its certificates in one folder, for trying out encryption and for tests. */
+/**
+ * `sluice cert …`: creates a certificate authority (CA) and certificates in one directory, for development and tests.
+ */
 import { X509Certificate } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -84,7 +86,7 @@ function issue(
   const file = resolve(options.dir, `${name}.pem`)
   const hosts = options.host ?? hostsIn(file)
   const made = asUsage(() => makeCertificate(by, { name, hosts, ...timesOf(options) }))
-  // A node that runs must never read half of the file.
+  // Replace the file atomically, because a running node may read it at any time.
   rmSync(`${file}.new`, { force: true })
   writeFileSync(`${file}.new`, made.certificate + made.key, { mode: 0o600 })
   renameSync(`${file}.new`, file)
@@ -101,7 +103,7 @@ function authorityFiles({ dir }: CertOptions): readonly [certificate: string, ke
   return [resolve(dir, 'ca.pem'), resolve(dir, 'ca.key')]
 }
 
-/** The hosts of the certificate that is renewed; none where there is none. */
+/** The host names of the certificate that is being renewed. Empty if there is no such certificate. */
 function hostsIn(file: string): readonly string[] {
   try {
     const names = new X509Certificate(readFileSync(file)).subjectAltName?.split(', ') ?? []

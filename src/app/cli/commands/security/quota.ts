@@ -1,4 +1,4 @@
-/** `sluice quota …`: what users, client ids and addresses may use of each broker, with Kafka's names. */
+/** `sluice quota …`: manages the per-broker quotas of users, client IDs and IP addresses, using Kafka's quota names. */
 import { type Command } from 'commander'
 import { type OwnedQuotas, type QuotaOwner } from '../../../../engine/client/quota-admin.ts'
 import { pairOf } from '../../../config/read-config.ts'
@@ -94,7 +94,7 @@ async function alter(
 
 const fields = { user: 'user', client: 'clientId', ip: 'ip' } as const
 
-/** The owner that the first words name, and the words behind it. */
+/** Parses the quota entity from the leading words, and returns the remaining words. */
 function ownerIn(words: readonly string[]): {
   readonly owner: QuotaOwner
   readonly rest: readonly string[]

@@ -1,4 +1,4 @@
-/** `sluice user …`: who can log in. */
+/** `sluice user …`: manages the users that authenticate with SASL/SCRAM. */
 import { type Command } from 'commander'
 import { commandLine } from '../../../../core/web/command-line.ts'
 import { withClient } from '../../connect.ts'
@@ -28,7 +28,7 @@ export function addCommand(program: Command): void {
     .description('Create a user or change its password')
     .option('--new-password-file <file>', 'read the password from the first line (default: prompt)')
     .option('--iterations <count>', 'SCRAM iteration count, 4096 to 16384')
-    .allowExcessArguments() // refused in `set`, since the usual refusal would repeat a password
+    .allowExcessArguments() // `set` rejects them, because commander's error would echo a password
     .action(set)
   user.command('remove <name>').description('Delete a user').action(remove)
 }
