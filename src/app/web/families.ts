@@ -1,9 +1,11 @@
-/** The table of what the HTTP port serves: a row for each family of routes, which is loaded by the first request for one of its paths. */
+/**
+ * The top-level routing table of the HTTP port. Each route family is loaded by the first request for one of its paths.
+ */
 import { type RouteFamily } from '../../edge/http/routes.ts'
 import { type Reach } from './reach.ts'
 
 interface FamilyRow {
-  /** The first parts of its paths, without slashes. */
+  /** The first path segments that belong to the family. */
   readonly roots: readonly string[]
   readonly load: () => Promise<RouteFamily<Reach>>
 }
@@ -26,7 +28,7 @@ export const families: readonly FamilyRow[] = [
   },
 ]
 
-/** The pages have `/`, and say of other paths that no family has that there is nothing. */
+/** Any other path goes to the console's family, which serves `/` and returns 404 for unknown paths. */
 export async function familyOf(path: string): Promise<RouteFamily<Reach>> {
   const root = path.split('/')[1] ?? ''
   const row = families.find(({ roots }) => roots.includes(root))

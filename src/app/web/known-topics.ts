@@ -1,4 +1,6 @@
-/** Topics as this node knows them now and the caller may see them. Looking at a topic never creates it. */
+/**
+ * Looks up topics in this node's current metadata, filtered by the caller's ACLs. A lookup never auto-creates a topic.
+ */
 import { type TopicId } from '../../base/id.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type MetadataResponse, type TopicDescription } from '../../core/api/metadata.ts'
@@ -6,10 +8,10 @@ import { errorOfRefusal, SluiceError } from '../../engine/client/errors.ts'
 import { type LedPartition } from './partition-offsets.ts'
 import { type Reach } from './reach.ts'
 
-/** A topic that exists; its partitions are in order. */
+/** An existing topic, with its partitions in index order. */
 export type SeenTopic = TopicDescription & { readonly id: TopicId }
 
-/** The value of an outcome. Throws its refusal as `SluiceError`. */
+/** Returns the value of an outcome, or throws its error as a `SluiceError`. */
 export function valueOf<T>(outcome: Outcome<T>): T {
   if (outcome.ok) return outcome.value
   throw errorOfRefusal(outcome)
@@ -23,7 +25,7 @@ export async function clusterOf(
   return { ...cluster, topics: cluster.topics.filter(exists) }
 }
 
-/** Throws `SluiceError` for a topic that does not exist, or that the caller may not know of. */
+/** Throws `SluiceError` if the topic does not exist or the caller may not describe it. */
 export async function topicOf(reach: Reach, name: string): Promise<SeenTopic> {
   reach.requireBroker()
   const [topic] = valueOf(

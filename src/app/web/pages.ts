@@ -1,4 +1,6 @@
-/** Serves the files of the console, which the build has put into `dist/console`. They tell nothing of the cluster, so they need no login. */
+/**
+ * Serves the console's static files from `dist/console`. They contain no cluster data, so they need no authentication.
+ */
 import { execFile } from 'node:child_process'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { extname, join } from 'node:path'
@@ -7,7 +9,7 @@ import { promisify } from 'node:util'
 import { HttpRefusal, type RouteFamily, type WebAnswer } from '../../edge/http/routes.ts'
 import { type Reach } from './reach.ts'
 
-/** Sources and bundles lie equally deep. */
+/** The source file and its bundle are at the same depth. */
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 const folder = join(root, 'dist/console')
 const types: Readonly<Record<string, string>> = {
@@ -16,7 +18,7 @@ const types: Readonly<Record<string, string>> = {
   '.css': 'text/css; charset=utf-8',
 }
 
-/** The build that is under way, in a checkout. */
+/** The console build in progress. Builds happen only in a source checkout. */
 let building: Promise<void> | undefined
 
 export const pages: RouteFamily<Reach> = {
@@ -40,7 +42,7 @@ export const pages: RouteFamily<Reach> = {
       path: '/assets/{name}',
       answer: async ({ params: { name = '' } }) => {
         if (!/^console-[\da-f]+\.(js|css)$/.test(name)) throw missing(name)
-        // Its name changes with its content.
+        // The file name contains a content hash.
         return {
           ...(await fileOf(name)),
           headers: { 'cache-control': 'max-age=31536000, immutable' },
@@ -55,7 +57,9 @@ async function fileOf(name: string): Promise<WebAnswer> {
   return { bytes, type: types[extname(name)] ?? '' }
 }
 
-/** Only a checkout has the sources of the pages together with what builds them. */
+/**
+ * Rebuilds the console if its sources are newer than the build. Only a checkout has both the sources and the bundler.
+ */
 async function buildIfOld(): Promise<void> {
   const changedAtMs = async (path: string): Promise<number> =>
     (await stat(path).catch(() => undefined))?.mtimeMs ?? 0

@@ -1,17 +1,23 @@
-/** Asks the leaders of many partitions for an offset each: all leaders at once, and one try, so that a dead broker holds up nothing. */
+/**
+ * Lists offsets for many partitions. All leaders are queried in parallel and without retries, so that a dead broker
+ * delays the result by one timeout at most.
+ */
 import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type Outcome, refuse } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
 import { type ListOffsetsResponse, type OffsetQuestion } from '../../core/api/list-offsets.ts'
 import { type Reach } from './reach.ts'
 
-/** How long one broker of many may take, in ms. */
+/** The timeout of a request to one broker. */
 export const brokerMsMax = 2000
 
-/** Partitions in one request: all of a large broker would be more than a listener takes, and would hold the broker up. */
+/**
+ * Maximum partitions per request. All partitions of a large broker would exceed the listener's limit and stall the
+ * broker.
+ */
 const partitionCountMax = 5000
 
-/** A partition with its leader. */
+/** A partition and its leader. */
 export interface LedPartition {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
@@ -23,7 +29,7 @@ export const noLeader = refuse(
   'The partition has no leader: start the brokers that host its replicas.',
 )
 
-/** An outcome for each partition, in order. Where no record is as late as a time, that is the high watermark. */
+/** One outcome per partition, in input order. A timestamp after the last record resolves to the high watermark. */
 export async function offsetsAt(
   reach: Reach,
   places: readonly LedPartition[],

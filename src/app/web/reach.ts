@@ -1,6 +1,7 @@
 /**
- * A route's way into the cluster, on behalf of its caller: a client of the SDK that lives for one request. This node's handler checks and
- * answers what it can; the rest is checked here and passed on to other brokers, over connections that all requests share.
+ * Gives HTTP routes access to the cluster on behalf of their caller, through an SDK client that lives for one request.
+ * This node's request handler authorizes every call. It serves what it can and forwards the rest to other brokers, over
+ * connections that all requests share.
  */
 import { present } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
@@ -23,27 +24,27 @@ import { type Channel, type ListenOptions, type Transport } from '../../engine/p
 import { Client } from '../sdk/client.ts'
 import { type SystemNode } from '../server/system-node.ts'
 
-/** How long a call of a route may take unless it says so itself, in ms. */
+/** The default timeout of a route's calls. */
 const requestTimeoutMs = 10_000
-/** Stands for this node in a bootstrap list; nobody looks it up. */
+/** A placeholder for this node in a bootstrap list. It is never resolved. */
 const ownHost = 'own-node.invalid'
 
 interface NodePart {
   readonly close: () => Promise<void>
 }
 
-/** The part of reaching the cluster that all requests of a node share. */
+/** The connections and services that all HTTP requests of a node share. */
 export class NodeReach {
-  /** Begins and ends sessions. */
+  /** Creates and ends console sessions. */
   readonly logins: WebLogins
   readonly rules: DoorRules
-  /** The kind of secret that the heap of this process may contain; undefined when it has none. */
+  /** The kind of secret that the heap of this process may contain, if any. */
   readonly secretInHeap: () => string | undefined
   readonly started: SystemNode
-  /** The listener over which brokers reach each other; of a node that is only a controller, its first one. */
+  /** The inter-broker listener, or the first listener of a controller-only node. */
   readonly listen: ListenOptions
   readonly transport: Transport
-  /** The way of the plain gRPC door to the leaders of partitions. */
+  /** Routes produce and fetch requests to partition leaders, as in the Publish/Subscribe API. */
   readonly leaders: PartitionLeaders
   readonly #channels = new Map<string, Channel>()
   readonly #parts = new Map<unknown, NodePart>()
@@ -75,7 +76,9 @@ export class NodeReach {
     this.leaders = partitionLeaders({ ...ports, transport })(this.listen)
   }
 
-  /** The node's one instance of a class, made by the first call and closed with the port. */
+  /**
+   * Returns the node's single instance of a service class. It is created on first use and closed with the HTTP port.
+   */
   part<P extends NodePart>(Part: new (shared: NodeReach) => P): P {
     const known = this.#parts.get(Part)
     if (known instanceof Part) return known
@@ -93,7 +96,7 @@ export class NodeReach {
 
 export class Reach {
   readonly shared: NodeReach
-  /** `http.changes.enable`. */
+  /** The value of `http.changes.enable`. */
   readonly allowsChanges: boolean
   readonly #caller: WebCaller
   readonly #signal: AbortSignal
@@ -106,14 +109,17 @@ export class Reach {
     this.#signal = signal
   }
 
-  /** A client that may do what the caller may. It is closed when the request ends. Throws `HttpRefusal` on a node that is no broker. */
+  /**
+   * A client with the caller's permissions, closed when the request ends. Throws `HttpRefusal` on a controller-only
+   * node.
+   */
   client(): Client {
     const { ports } = this.shared.started
     this.requireBroker()
     if (this.#client !== undefined) return this.#client
     this.#signal.throwIfAborted()
     const { clientId } = this.#caller
-    const quiet = (): void => undefined // what goes wrong is the caller's answer
+    const quiet = (): void => undefined // errors are reported in the HTTP response
     const logger = { debug: quiet, info: quiet, warn: quiet, error: quiet }
     const client = new Client(
       { bootstrap: ownHost, clientId, requestTimeoutMs, logger },
@@ -126,7 +132,7 @@ export class Reach {
     return client
   }
 
-  /** Asks this node's own handler, as a client that is connected to it would. */
+  /** Sends a request to this node's own handler, as a connected client would. */
   async ask<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
@@ -137,7 +143,7 @@ export class Reach {
     return handler.handle(api, request, this.context(timeoutMs))
   }
 
-  /** Asks one broker, once. That it does not answer is a refusal too. */
+  /** Sends a request to one broker, without retries. A timeout is returned as a rejection. */
   async askBroker<A extends ApiName>(
     id: NodeId,
     call: { readonly api: A; readonly request: Apis[A]['request'] },
@@ -155,8 +161,9 @@ export class Reach {
   }
 
   /**
-   * Whether a list may show a resource to the caller. Unlike `check-rights` this leaves no refusal in the audit: the caller has not asked
-   * for what is left out. Call it after a request that this node has answered, since a node that is starting knows no rights yet.
+   * Whether a listing may include the resource. Unlike `check-rights`, this logs no denial in the audit log, because
+   * the caller did not request the omitted items. Call it only after this node has served a request: a starting node
+   * has not loaded its ACLs yet.
    */
   maySee(type: ResourceType, name: string): boolean {
     this.requireBroker()
@@ -169,9 +176,9 @@ export class Reach {
     return this.shared.listen.topicsSeenBy?.(this.#caller).refusalTo === undefined
   }
 
-  /** Throws `SluiceError` unless the caller may alter the cluster. Unlike `requireRight`, it also works on a controller-only node. */
+  /** Throws `SluiceError` unless the caller may alter the cluster. Unlike `requirePermission`, it also works on a controller-only node. */
   async requireOperator(): Promise<void> {
-    // The guard of `check-rights` responds itself, so this is reached only by a caller without restrictions.
+    // The guard responds to `check-rights` itself, so this handler is reached only for an unrestricted caller.
     const allowed: RequestHandler = {
       handle: async () => Promise.resolve({ ok: true, value: { results: [] } as never }),
     }
@@ -194,7 +201,7 @@ export class Reach {
     throw new HttpRefusal(421, 'NOT_A_BROKER', message)
   }
 
-  /** The context of a request that the caller makes now. */
+  /** The request context for a call on behalf of the caller. */
   context(timeoutMs = requestTimeoutMs): RequestContext {
     return {
       ...this.#caller,
@@ -205,8 +212,8 @@ export class Reach {
   }
 
   /**
-   * The leader of `__scheduled` checks the rights on each record itself, and another broker would check this node's. So the caller needs
-   * here what a record of anybody takes.
+   * The leader of `__scheduled` authorizes each record itself, but for a forwarded request it would check this node's
+   * permissions. So require here the permissions that changing another user's records needs.
    */
   async #refusalToChange({
     topic: name,
@@ -225,7 +232,10 @@ export class Reach {
     return error && refuse(error.code, error.message)
   }
 
-  /** Names the caller in every request: without a name the node would take it for its own, which may do everything. */
+  /**
+   * Attaches the caller to every request. Without one, the node would treat the request as its own and allow
+   * everything.
+   */
   #transport(): Transport {
     const { transport } = this.shared
     return {
@@ -241,7 +251,7 @@ export class Reach {
                 ? await this.#refusalToChange(request as ChangeScheduledRequest)
                 : undefined
             if (refusal !== undefined) return refusal
-            // This node passes it on to the controller as well as any other, and its audit and quotas know the caller.
+            // Forward controller requests through this node, whose audit log and quotas know the caller.
             const taker = operationOf(api).viaBrokers === true ? own : channel
             return taker.request(api, request, {
               signal: this.#signal,

@@ -1,31 +1,32 @@
 /**
- * Has records looked through by a thread, so that no search keeps the broker's own thread from its clients. One piece at a time: all
- * searches of a node together take one core at most. The thread starts with the first piece and ends after a minute without one.
+ * Scans records in a worker thread, so that searches never block the broker's event loop. It scans one chunk at a time,
+ * so all searches of a node together use at most one core. The thread starts on demand and exits after a minute of
+ * idleness.
  */
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { Gate } from '../../engine/runtime/gate.ts'
 import { type Scanned, type ScanOrder } from './records/scan.ts'
 
-/** The build puts it into the folder of the same name, which lies as deep as this file does. */
+/** The bundle is in a directory with the same name and depth, so the relative path works for both. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const program = new URL(`../web/search-thread.${extension}`, import.meta.url)
 const idleMsMax = 60_000
 
 export class Scanner {
-  /** Steps hold what they have found so far: four at once, and as many waiting as the door lets in. */
+  /** Limits concurrent search steps, which buffer their matches. As many may queue as the web server admits. */
   readonly steps = new Gate({ widthMax: 4, queueCountMax: 256 })
   readonly #turns = new Gate({ widthMax: 1, queueCountMax: 256 })
   #worker: Worker | undefined
   #idle: NodeJS.Timeout | undefined
 
-  /** Takes ownership of the order's bytes. */
+  /** Takes ownership of the request's bytes. */
   async scan(order: ScanOrder): Promise<Scanned> {
     return this.#turns.run(async () => {
       clearTimeout(this.#idle)
       const worker = this.#worker ?? this.#start()
       worker.postMessage(order, [order.bytes.buffer])
-      // A thread that fails ends with an error, which rejects this.
+      // `once` rejects if the thread fails.
       const [scanned] = (await once(worker, 'message')) as [Scanned]
       this.#idle = setTimeout(() => {
         this.close().catch(() => undefined)
@@ -41,7 +42,8 @@ export class Scanner {
   }
 
   #start(): Worker {
-    // One record of JSON may become many objects: then this thread ends, and not the node.
+    // One JSON record can expand into a huge number of objects. The heap limit then ends this thread instead of the
+    // node.
     const worker = new Worker(program, { resourceLimits: { maxOldGenerationSizeMb: 512 } })
     worker.on('error', () => {
       if (this.#worker === worker) this.#worker = undefined

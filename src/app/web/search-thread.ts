@@ -1,4 +1,7 @@
-/** The program of the thread in which a node looks through records for the API: it answers each message with `scan`. */
+/**
+ * The entry point of the worker thread that scans records for the HTTP API. It responds to each message with the result
+ * of `scan`.
+ */
 import { parentPort } from 'node:worker_threads'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'

@@ -1,4 +1,4 @@
-/** Puts the door of `edge/http` before the families of routes, for one node, and says which status an error of the SDK is. */
+/** Assembles a node's web server from `edge/http` and the route families, and maps SDK errors to HTTP statuses. */
 import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { type WebRefusal } from '../../core/web/admission.ts'
 import { itemLimitsOf } from '../../core/config/memory-plan.ts'
@@ -45,7 +45,7 @@ export function openWeb(started: SystemNode, { takeKey, secretInHeap }: WebOptio
   }
 }
 
-/** Statuses by the code of an error; the first that matches counts. */
+/** HTTP statuses by error code. The first match wins. */
 const statuses: readonly (readonly [RegExp, number])[] = [
   [/AUTHORIZATION_FAILED$|^POLICY_VIOLATION$|^TOPIC_DELETION_DISABLED$/, 403],
   [/^UNKNOWN_TOPIC|NOT_FOUND$|NOT_REGISTERED$/, 404],

@@ -1,4 +1,4 @@
-/** The endpoints of users, their rights and their quotas. */
+/** The endpoints for users, ACLs and quotas. */
 import { counted } from '../../../base/counted.ts'
 import { aclKey, type Acl } from '../../../core/security/acl.ts'
 import { commandLine } from '../../../core/web/command-line.ts'
@@ -47,7 +47,7 @@ export const accessHandlers = {
   'POST /acls/remove': async ({ reach, asked }) => {
     await requireRight(reach, 'alter', 'cluster')
     const { acls } = reach.client().admin
-    // The command has no word for "only those that allow", nor for "not by prefix".
+    // The CLI cannot filter for allow-only or literal-only ACLs, so the equivalent command may remove more.
     const { permission, patternType, ...others } = asked
     const alike = await acls.list({
       ...others,
@@ -69,7 +69,7 @@ export const accessHandlers = {
   'GET /quotas': async ({ reach }) => reach.client().admin.quotas.list(),
 
   'PATCH /quotas': async ({ reach, asked: { quotas, ...owner } }) => {
-    entityOf(owner) // refuses what owns no quotas
+    entityOf(owner) // throws for an invalid quota entity
     if (Object.keys(quotas).length === 0)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify at least one quota.')
     await requireRight(reach, 'alter-configs', 'cluster')

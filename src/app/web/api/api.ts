@@ -1,6 +1,6 @@
 /**
- * The JSON API below `/api/v1`: a route for each row of the table of endpoints. Here a request is checked against its row and against the
- * two settings that hide records and forbid changes, so no handler can forget either.
+ * The JSON API under `/api/v1`, with one route per entry in the endpoint table. Input validation, `http.records.enable`
+ * and `http.changes.enable` are enforced here, so that no handler can forget them.
  */
 import { type Endpoint, type EndpointName, endpoints } from '../../../core/web/endpoints.ts'
 import { flag, object, queryObject, type Schema, wrongWith } from '../../../core/web/json-schema.ts'
@@ -17,7 +17,7 @@ import { Surveyor } from '../survey/surveyor.ts'
 import { accessHandlers } from './access.ts'
 import { clusterHandlers } from './cluster.ts'
 import { groupHandlers } from './groups.ts'
-import { type Handlers, type PlannedChange } from './handlers.ts'
+import { type Call, type Handlers, type PlannedChange } from './handlers.ts'
 import { queueHandlers } from './queues.ts'
 import { topicHandlers } from './topics.ts'
 
@@ -29,7 +29,7 @@ const handlers: Handlers = {
   ...accessHandlers,
 }
 
-/** Records in base64 and JSON are larger than in a batch. */
+/** Records are larger in base64 and JSON than in a batch. */
 const recordsBodyBytesMax = 8 * 1024 * 1024
 const changeQuery = object({}, { dryRun: flag })
 
@@ -71,7 +71,7 @@ async function answer(
     })
   const isGet = endpoint.startsWith('GET')
   const inQuery = isGet ? takes : kind === 'change' ? changeQuery : object({})
-  // A misspelt dryRun must not make the change.
+  // Validate the query strictly: a misspelt dryRun must not apply the change.
   const query = checked(inQuery, queryObject(inQuery, request.query), 'query')
   const asked = isGet ? query : checked(takes, request.json() ?? {}, 'body')
   const [name = ''] = Object.values(request.params)
@@ -82,12 +82,14 @@ async function answer(
   const setHeader = (header: string, value: string): void => {
     headers[header] = value
   }
-  const given = await handler({ reach, name, asked, request, setHeader } as never) // decoder: `asked` is as its row says
+  // The casts are safe because the input was validated against the endpoint's schema.
+  const call: Call<EndpointName> = { reach, name, asked: asked as never, request, setHeader }
+  const given = await handler(call as never)
   if (kind !== 'change') return { json: given, headers }
   const { run, ...plan } = given as PlannedChange
   if (query['dryRun'] === true) return { json: { isDone: false, ...plan } }
   const done = await run()
-  // Records come all the time, and are no reason for a survey.
+  // Producing records is frequent, and does not warrant a new status poll.
   if (done?.records === undefined) reach.shared.part(Surveyor).changed()
   return { json: { isDone: true, ...plan, ...done } }
 }

@@ -1,4 +1,4 @@
-/** The endpoints that tell of the cluster as a whole: this node, its health, its brokers, its quorum and its past. */
+/** The cluster-level endpoints: this node, sessions, diagnostics, brokers, history, the quorum, metadata and events. */
 import { type ExplainRequest } from '../../../core/api/explain.ts'
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { findNode } from '../../../core/metadata/describe.ts'
@@ -22,7 +22,10 @@ import { replicaStatusOf } from '../../operations/node-status.ts'
 import { wholeNumber } from '../../operations/integers.ts'
 import { type Handlers } from './handlers.ts'
 
-/** Each topic of a timeline costs a pass over the metadata log, each group a request: beyond these they are asked one by one. */
+/**
+ * Each topic in a timeline costs a pass over the metadata log, and each group a request. Above these limits they are
+ * omitted, and must be requested individually.
+ */
 const timelineCountMax = 30
 const timelineLogLengthMax = 10_000
 const eventCountMax = 500
@@ -62,7 +65,7 @@ export const clusterHandlers = {
   },
 
   'GET /doctor': async ({ reach }) => {
-    // Without the right, the quorum would seem to be silent.
+    // Without this permission, the quorum would be misreported as unresponsive.
     await requireRight(reach, 'describe', 'cluster')
     const findings = checkCluster(await gatherCluster(reach.client().admin))
     return {
@@ -160,8 +163,8 @@ export const clusterHandlers = {
 } satisfies Partial<Handlers>
 
 /**
- * The series whose sums are the cluster's rate and lag for this caller. The cluster's own series count every topic and group, also those
- * for which the history had no room, so they are only for a caller from whom nothing is hidden.
+ * The series that sum to the cluster's rate and lag for this caller. The cluster-wide series count every topic and
+ * group, including those that did not fit in the history, so only a caller who may see everything gets them.
  */
 function visibleTotals(reach: Reach): Readonly<Record<'rate' | 'lag', readonly string[]>> {
   const { history } = reach.shared.part(Surveyor)

@@ -1,4 +1,4 @@
-/** The endpoints of groups, of applications that process streams, and of transactions. */
+/** The endpoints for groups, Streams applications and transactions. */
 import { counted } from '../../../base/counted.ts'
 import { offset } from '../../../base/id.ts'
 import { commandLine } from '../../../core/web/command-line.ts'
@@ -130,7 +130,7 @@ function asShown(planned: readonly ResetOffset[], snapshot: string): readonly Re
   })
 }
 
-/** Throws `SluiceError` for a group that does not exist, or that the caller may not know of. */
+/** Throws `SluiceError` if the group does not exist or the caller may not describe it. */
 async function groupOf(reach: Reach, name: string): Promise<GroupView> {
   await requireRight(reach, 'describe', 'group', [name])
   const find = async (): Promise<GroupView | undefined> => {
@@ -140,7 +140,8 @@ async function groupOf(reach: Reach, name: string): Promise<GroupView> {
   }
   const known = await find()
   if (known !== undefined) return known
-  // It may be newer than the survey. Its coordinator says so at less cost than another survey would.
+  // The group may be newer than the last poll. Checking with its coordinator first is cheaper than polling for an
+  // unknown name.
   await reach.client().admin.explain({ type: 'group', name })
   reach.shared.part(Surveyor).changed()
   const found = await find()

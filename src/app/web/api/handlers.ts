@@ -1,4 +1,7 @@
-/** The types of what answers the endpoints of `core/web/endpoints.ts`. The compiler holds each handler to its row. */
+/**
+ * The handler types for the endpoints in `core/web/endpoints.ts`. The compiler checks each handler against its
+ * endpoint's declaration.
+ */
 import {
   type ChangeName,
   type EndpointName,
@@ -11,18 +14,18 @@ import { type Reach } from '../reach.ts'
 
 export interface Call<E extends EndpointName> {
   readonly reach: Reach
-  /** The value of the name in the path; '' where it has none. */
+  /** The path parameter, or an empty string if the path has none. */
   readonly name: string
-  /** Checked by the row's schema. */
+  /** The query or body, already validated against the endpoint's schema. */
   readonly asked: Takes<E>
   readonly request: WebRequest
-  /** Adds a header to the answer of a question, for what its JSON has no place for. */
+  /** Sets a response header of a read-only endpoint, for information that its JSON has no field for. */
   readonly setHeader: (name: string, value: string) => void
 }
 
-/** A change that was checked as far as it can be without making it. */
+/** A change that has been validated as far as possible without applying it. */
 export interface PlannedChange extends Omit<ChangeView, 'isDone'> {
-  /** Makes it, and gives what only then is known. */
+  /** Applies the change, and returns the results that are known only afterwards. */
   readonly run: () => Promise<Partial<ChangeView> | undefined>
 }
 
@@ -32,7 +35,7 @@ export type Handlers = {
   ) => Promise<E extends ChangeName ? PlannedChange : Gives<E>>
 }
 
-/** For changes of which nothing more is told. */
+/** Adapts a change that has no result to report. */
 export function doing(work: () => Promise<unknown>): PlannedChange['run'] {
   return async () => {
     await work()

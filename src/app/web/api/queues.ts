@@ -1,4 +1,4 @@
-/** The endpoints of records that wait for their time, and of dead letters. */
+/** The endpoints for scheduled records and dead-letter records. */
 import { counted } from '../../../base/counted.ts'
 import { commandLine } from '../../../core/web/command-line.ts'
 import {
@@ -10,12 +10,12 @@ import { jsonBytes } from '../../operations/json-record.ts'
 import { type Reach } from '../reach.ts'
 import { type Call, type Handlers, type PlannedChange } from './handlers.ts'
 
-/** Letters are counted by reading them, on the broker's own thread: so long at most. */
+/** Dead-letter records are counted by reading them on the broker's event loop, so the count has a time limit. */
 const countingMsMax = 5000
 const listedCountMax = 100
 
 export const queueHandlers = {
-  // The guard of `list-scheduled` leaves out the topics that the caller may not know of.
+  // The guard of `list-scheduled` omits topics that the caller may not describe.
   'GET /queues': async ({ reach }) => reach.client().admin.scheduled.counts(),
 
   'GET /topics/{topic}/queue': async ({ reach, name, asked: { reason } }) => {

@@ -1,4 +1,4 @@
-/** The endpoints of topics: what they are and hold, their settings, and their records. */
+/** The endpoints for topics, their configuration and their records. */
 import { counted } from '../../../base/counted.ts'
 import { utf8 } from '../../../base/bytes.ts'
 import { commandLine, shellWord } from '../../../core/web/command-line.ts'
@@ -17,7 +17,7 @@ import { doing, type Handlers } from './handlers.ts'
 
 type NewRecords = Takes<'POST /topics/{topic}/records'>['records']
 
-/** The command of a produce has its records in it up to this length; more are read from a file. */
+/** The equivalent CLI command includes the records up to this length. Longer input is referred to as a file. */
 const inlineLengthMax = 2000
 const recordsPerTurn = 2000
 
@@ -162,7 +162,7 @@ export const topicHandlers = {
   },
 } satisfies Partial<Handlers>
 
-/** The sentence and the commands of a change of settings or quotas; null unsets. */
+/** The summary and CLI commands of a configuration or quota change. A null value unsets the key. */
 export function settingChanges(
   command: 'config' | 'quota',
   owner: readonly string[],
@@ -189,7 +189,10 @@ function pairsOf(values: Readonly<Record<string, string | number | null>>): read
   return Object.entries(values).flatMap(([key, value]) => (value === null ? [] : `${key}=${value}`))
 }
 
-/** The records to publish, and the lines of those that fit in a command. The event loop gets a turn between slices. */
+/**
+ * Returns the records to publish, and the JSON lines of those that fit in a command. Yields to the event loop
+ * periodically.
+ */
 async function parseRecords(
   { shared }: Reach,
   records: NewRecords,
@@ -227,7 +230,10 @@ function plainRecordOf(line: string, index: number): PlainRecord {
   }
 }
 
-/** Writes as the plain gRPC door does, whose requests name one partition or none: so there is one for each partition that is named. */
+/**
+ * Writes through the Publish/Subscribe API. Its requests name at most one partition, so records are grouped by
+ * partition.
+ */
 async function write(
   reach: Reach,
   topic: string,
@@ -258,7 +264,10 @@ async function write(
   return places
 }
 
-/** This node hears of a new topic a moment after the controller has answered; the caller's next request should find it. */
+/**
+ * This node learns of a new topic shortly after the controller responds. Wait, so that the caller's next request finds
+ * it.
+ */
 async function untilKnown({ shared }: Reach, name: string): Promise<void> {
   for (let tries = 0; tries < 100 && shared.listen.topics?.idOf(name) === undefined; tries++)
     await sleep(shared.started.ports.clock, 20)

@@ -1,6 +1,7 @@
 /**
- * Follows a topic as server-sent events: looks for new records four times a second, and gives so many a second at most. A sample has the
- * newest for which there is room, and counts the offsets before them; otherwise the rest waits for the next look.
+ * Tails a topic as server-sent events. It polls for new records four times a second and limits the records per second.
+ * In sample mode it sends the newest records and counts the skipped offsets. Otherwise the excess waits for the next
+ * poll.
  */
 import { type Takes } from '../../../core/web/endpoints.ts'
 import { cursorOf, offsetCountOf, type OffsetRange } from '../../../core/web/offset-ranges.ts'
@@ -17,17 +18,17 @@ import { takeStep } from './step.ts'
 
 interface Followed {
   readonly search: Search
-  /** As it was at the beginning. */
+  /** The topic when the tail started. */
   readonly topic: SeenTopic
   readonly partitions: readonly number[] | undefined
   readonly isSample: boolean
   readonly isFromLatest: boolean
 }
 
-/** A follower looks for new records after this pause, and each look has these bounds. */
+/** The pause between polls, and the limits of each poll. */
 const lookMs = 250
 const lookBounds = { msMax: 1000, bytesMax: 8 * 1024 * 1024 }
-/** Longer positions are not sent as ids of events: they would not fit into the header with which they come back. */
+/** A longer cursor is not sent as an event ID, because it would not fit in the `Last-Event-ID` header. */
 const idLengthMax = 8000
 
 export async function followRecords(
@@ -68,10 +69,10 @@ export async function followRecords(
 
 class Follower {
   readonly #followed: Followed
-  /** By partition, the next offset. */
+  /** The next offset of each partition. */
   readonly #positions: Map<number, number>
   #leftOutCount = 0
-  /** How many records might be given at a time; it grows by `countMax` a second, up to that. */
+  /** A token bucket of records. It refills at `countMax` per second and holds at most `countMax`. */
   #room = { count: 0, atMs: -Infinity }
 
   constructor(followed: Followed, starts: readonly OffsetRange[]) {
@@ -85,7 +86,7 @@ class Follower {
     )
   }
 
-  /** The records since the last look, the oldest first. */
+  /** The records since the last poll, oldest first. */
   async look(): Promise<{
     readonly records: readonly RecordView[]
     readonly leftOutCount: number
@@ -128,9 +129,9 @@ class Follower {
     }
   }
 
-  /** The part of a partition's records that has not been looked at. What retention took before is counted as left out. */
+  /** The unread part of a partition. Records that retention deleted before they were read count as skipped. */
   #newIn({ partition, from, to }: OffsetRange): OffsetRange {
-    // A partition that had no leader at first begins where it is now, one that is new at its start.
+    // A partition that was leaderless at the start begins at its current end. A newly added one begins at its start.
     const isLate = this.#followed.isFromLatest && partition < this.#followed.topic.partitions.length
     const position = this.#positions.get(partition) ?? (isLate ? to : from)
     this.#leftOutCount += Math.max(0, from - position)

@@ -1,6 +1,7 @@
 /**
- * Reads the range of one partition during a step, piece by piece, from its oldest record on or from its newest. A log is read only
- * forwards, so the newest come by windows: the last 100 offsets, then the 400 before them, and so on, up to about a megabyte each.
+ * Searches an offset range of one partition during a step, one fetch at a time, oldest first or newest first. A log can
+ * only be read forwards, so newest-first reads growing windows: for example the last 100 offsets, then the 400 before
+ * them, up to about a megabyte each.
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import { offset } from '../../../base/id.ts'
@@ -14,16 +15,16 @@ import { Scanner } from '../scanner.ts'
 import { type Scanned, type ScanOrder } from './scan.ts'
 import { type FoundRecord } from './shown-record.ts'
 
-/** The same for all partitions of a step. */
+/** The parameters that all partitions of a step share. */
 export interface Search extends Pick<ScanOrder, 'topic' | 'terms' | 'countMax' | 'order'> {
   readonly reach: Reach
   readonly isolation: Isolation
 }
 
-/** Most reads want a few records only, so the first fetch is small. */
+/** Most reads need only a few records, so the first fetch is small. */
 const firstFetchBytes = 64 * 1024
 const fetchBytes = 1024 * 1024
-/** A window that takes more fetches than this is begun again, smaller. */
+/** A window that needs more fetches than this is restarted with a smaller size. */
 const windowFetchCountMax = 4
 const nothingCame = refuse(
   'REQUEST_TIMED_OUT',
@@ -31,18 +32,18 @@ const nothingCame = refuse(
 )
 
 export class PartitionSearch {
-  /** In the order of the search. */
+  /** The matches, in search order. */
   readonly found: FoundRecord[] = []
   readonly problems: string[] = []
-  /** Bytes that were fetched or inflated, whichever is more. */
+  /** The bytes fetched or decompressed, whichever is larger. */
   readBytes = 0
   readonly #search: Search
   readonly #place: LedPartition
   readonly #range: OffsetRange
-  /** The offsets that were not looked at yet. */
+  /** The offsets that have not been scanned yet. */
   #left: OffsetRange
   #windowCount: number
-  /** The partition has failed, or has more records than the page can take. */
+  /** Set when the partition has failed, or has more matches than fit in the page. */
   #isDone = false
 
   constructor(search: Search, place: LedPartition, range: OffsetRange) {
@@ -59,18 +60,18 @@ export class PartitionSearch {
     )
   }
 
-  /** Reads one more piece, and returns the records that it added to `found`. */
+  /** Reads one more fetch or window, and returns the records that it added to `found`. */
   async advance(): Promise<readonly FoundRecord[]> {
     if (this.#search.order === 'newest') return this.#readWindow()
     const scanned = await this.#read(this.#left)
-    // `keepOnly` may have ended the search meanwhile.
+    // `keepOnly` may have ended the search during the read.
     if (scanned === undefined || this.#isDone) return []
     this.found.push(...scanned.found)
     this.#left = { ...this.#left, from: scanned.reached }
     return scanned.found
   }
 
-  /** The range that is left once the caller has so many of the records found. */
+  /** The range that remains after the caller has taken the first `takenCount` matches. */
   leftAfter(takenCount: number): OffsetRange {
     const next = this.found[takenCount]?.record.offset
     if (next === undefined) return this.#left
@@ -79,7 +80,7 @@ export class PartitionSearch {
       : { ...this.#range, from: next }
   }
 
-  /** Drops the records after the first `count`, which leaves them to the next step. */
+  /** Drops the matches after the first `count`, and leaves their offsets to the next step. */
   keepOnly(count: number): void {
     if (count >= this.found.length) return
     this.#left = this.leftAfter(count)
@@ -108,7 +109,7 @@ export class PartitionSearch {
       .slice(-countMax)
       .toReversed()
     this.found.push(...found)
-    // Where as many fit as are wanted, there may be more before them in the window.
+    // If the match limit was reached, the window may hold older matches, so it is not finished.
     const isAll = found.length < countMax && lastPartial < 0
     const end = isAll ? start : (found.at(-1)?.record.offset ?? start)
     this.#left = { ...this.#left, to: end }
@@ -118,7 +119,7 @@ export class PartitionSearch {
     return found
   }
 
-  /** Undefined when the partition cannot be read now. Throws `SluiceError` for what waiting does not mend. */
+  /** Returns undefined if the partition is temporarily unreadable. Throws `SluiceError` for a permanent error. */
   async #read(range: OffsetRange): Promise<Scanned | undefined> {
     const { reach, isolation, ...order } = this.#search
     const { topicId, partition, leader } = this.#place
@@ -132,7 +133,7 @@ export class PartitionSearch {
     const { error, records = [] } = outcome.ok
       ? (outcome.value.partitions[0] ?? {})
       : { error: outcome }
-    // A copy, since the thread takes the memory.
+    // Copy the bytes, because the buffer is transferred to the search thread.
     const bytes = new Uint8Array(concatBytes(records))
     const fetchedBytes = bytes.length
     const scanned =
@@ -148,7 +149,7 @@ export class PartitionSearch {
   }
 }
 
-/** The sentence of a refusal that concerns one partition for now. Throws any other, such as a missing right. */
+/** Returns the message of a transient error on one partition. Throws any other error, such as a missing ACL. */
 export function passingProblem(refusal: Refusal): string {
   const { code, message } = refusal
   if (isRetriable(code) || outcomeOf(code) === 'unknown' || code === 'OFFSET_OUT_OF_RANGE')

@@ -1,4 +1,7 @@
-/** Adds their JSON to records whose key or value was written by a registered schema. The bytes stay as they are, so a record can be sent again. */
+/**
+ * Adds decoded JSON to records whose key or value was written with a registered schema. The original bytes are kept, so
+ * that a record can be resent.
+ */
 import { schemasTopic } from '../../../core/api/schemas.ts'
 import { Effort } from '../../../core/schema/bounds.ts'
 import { type JsonBytes, type RecordView } from '../../../core/web/views.ts'
@@ -7,10 +10,10 @@ import { type ReadableValue } from '../../sdk/readable-records.ts'
 import { type Reach } from '../reach.ts'
 import { decodedCharactersMax, decodedValueCountMax } from './shown-record.ts'
 
-/** Records are decoded on the broker's own thread, which gets a turn after so long. */
+/** Records are decoded on the broker's event loop, so decoding yields after this long. */
 const turnMs = 5
 
-/** For one request, so that a schema is asked for once. It costs nothing in a cluster without a registry. */
+/** Creates a decoder for one request, which fetches each schema once. It is a no-op in a cluster without a registry. */
 export async function readableBy(
   reach: Reach,
 ): Promise<(records: readonly RecordView[]) => Promise<readonly RecordView[]>> {
@@ -22,7 +25,7 @@ export async function readableBy(
   const { clock } = started.ports
   const read = async (field: JsonBytes): Promise<ReadableValue | undefined> => {
     const effort = new Effort(decodedValueCountMax)
-    // Such bytes begin with 0, and may well be UTF-8.
+    // Schema-encoded data starts with the magic byte 0 (`A` in base64), and may happen to be valid UTF-8.
     if (typeof field === 'string')
       return field.startsWith('\0') ? readable.read(Buffer.from(field), effort) : undefined
     return field?.base64.startsWith('A') === true

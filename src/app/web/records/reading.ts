@@ -1,4 +1,7 @@
-/** Reads and searches a topic for the API: turns what was asked into ranges of offsets, and takes steps through them. */
+/**
+ * Reads and searches a topic for the HTTP API. It resolves the request to offset ranges, and runs one search step over
+ * them.
+ */
 import { type Outcome } from '../../../core/api/error-code.ts'
 import { type Takes } from '../../../core/web/endpoints.ts'
 import {
@@ -23,13 +26,13 @@ type RecordsQuery = Takes<'GET /topics/{topic}/records'>
 
 interface Ranges {
   readonly ranges: readonly OffsetRange[]
-  /** A problem for each partition whose offsets are not known. */
+  /** One entry for each partition whose offsets could not be listed. */
   readonly problems: StepView['problems']
 }
 
 const stepBounds = { msMax: 3000, bytesMax: 64 * 1024 * 1024 }
 
-/** One step. */
+/** Runs one step, and returns its records with a cursor for the rest. */
 export async function readRecords(
   reach: Reach,
   name: string,
@@ -90,7 +93,7 @@ export function chosen(
   )
 }
 
-/** The ranges between two positions, never beyond what the partitions have now. */
+/** Resolves two positions to an offset range in each partition, clamped to the partition's current offsets. */
 export async function rangesOf(
   { reach, isolation }: Search,
   places: readonly LedPartition[],
@@ -139,7 +142,10 @@ export async function rangesOf(
   return { ranges, problems }
 }
 
-/** Retention may have taken records since the cursor was given. A partition that does not answer keeps its range. */
+/**
+ * Clamps the cursor's ranges, because retention may have deleted records since. An unavailable partition keeps its
+ * range.
+ */
 function within(
   given: readonly OffsetRange[],
   known: readonly OffsetRange[],

@@ -1,4 +1,4 @@
-/** Looks through the batches of one fetch for the records of a range that fit a search. Runs in the search thread. */
+/** Scans the batches of one fetch for records in an offset range that match a search. Runs in the search thread. */
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import {
   baseOffset,
@@ -17,28 +17,30 @@ import { type FoundRecord, pageBytesMax, shownHeaderCountMax, shownRecord } from
 export interface ScanOrder {
   readonly topic: string
   readonly range: OffsetRange
-  /** Whole batches. */
+  /** Complete record batches. */
   readonly bytes: Uint8Array<ArrayBuffer>
   readonly terms: readonly Term[]
   readonly countMax: number
-  /** Which ones are wanted when more fit. */
+  /** Which matches to keep if there are more than `countMax`. */
   readonly order: 'oldest' | 'newest'
 }
 
 export interface Scanned {
-  /** By offset. */
+  /** The matches, in offset order. */
   readonly found: readonly FoundRecord[]
-  /** Older records fit the search too, but not in the page. */
+  /** True if there are older matches that did not fit in the page. */
   readonly hasOlder: boolean
-  /** Everything before this offset was looked at. */
+  /** All offsets before this one were scanned. */
   readonly reached: number
-  /** The bytes that were looked at, after inflating. */
+  /** The number of bytes scanned, after decompression. */
   readonly plainBytes: number
-  /** Sentences on batches that could not be read, and were passed over. */
+  /** One message for each batch that was skipped as unreadable. */
   readonly damages: readonly string[]
 }
 
-/** No further batch is begun after so many bytes: a megabyte of compressed batches may hold gigabytes. */
+/**
+ * No new batch is started after this many decompressed bytes, because a compressed megabyte may expand to gigabytes.
+ */
 const plainBytesMax = 8 * 1024 * 1024
 
 export async function scan(order: ScanOrder, compressor: Compressor): Promise<Scanned> {
@@ -60,7 +62,7 @@ export async function scan(order: ScanOrder, compressor: Compressor): Promise<Sc
         oldestBytes += shown.bytes
         continue
       }
-      record.headers(shownHeaderCountMax) // throws here, where it is known which batch is at fault
+      record.headers(shownHeaderCountMax) // parse now, so that an error is attributed to this batch
       kept.push(record)
       if (kept.length > 2 * countMax) kept = kept.slice(-countMax)
     }
@@ -85,7 +87,7 @@ export async function scan(order: ScanOrder, compressor: Compressor): Promise<Sc
   return { found, hasOlder: found.length < kept.length, reached, plainBytes, damages }
 }
 
-/** The newest records of a list that fit in a page. Only those become JSON. */
+/** The newest records that fit in a page. Only those are converted to JSON. */
 function newestOf(
   { topic, range, countMax }: ScanOrder,
   kept: readonly Read[],
@@ -101,7 +103,7 @@ function newestOf(
   return found.toReversed()
 }
 
-/** A search looks at the headers that a record's view can show. */
+/** A search sees only the headers that a record's view can show. */
 function searched(read: Read): Parameters<typeof matches>[1] {
   return {
     key: () => read.key(),

@@ -7,17 +7,17 @@ import { type RecordHeader } from '../../../core/record/batch-writer.ts'
 import { type RecordView } from '../../../core/web/views.ts'
 import { jsonOf } from '../../operations/json-record.ts'
 
-/** Bytes of key, value and headers that are shown of one record: twice the default `max.message.bytes`. */
+/** The most bytes of key, value and headers that are shown per record: twice the default `max.message.bytes`. */
 export const shownBytesMax = 2 * 1024 * 1024
 export const shownHeaderCountMax = 10_000
 
 /** A page ends with the record that takes its JSON beyond this size. */
 export const pageBytesMax = 4 * 1024 * 1024
 
-/** Values in the decoded form of one key or value. A larger one is shown only as bytes. */
+/** The most JSON values in one decoded key or value. A larger one is shown only as bytes. */
 export const decodedValueCountMax = 200_000
 
-/** Decoded JSON in one page. Further records are shown only as bytes. */
+/** The most decoded JSON characters in one page. Later records are shown only as bytes. */
 export const decodedCharactersMax = 4 * pageBytesMax
 
 /** A record with the length of its JSON. */
@@ -50,7 +50,7 @@ function sizeOf(headers: readonly RecordHeader[]): number {
   return headers.reduce((sum, { name, value }) => sum + name.length + (value?.length ?? 0), 0)
 }
 
-/** Ends between two characters, so that the prefix of a string is shown as a string. */
+/** Truncates at a UTF-8 character boundary, so that the prefix of a string is still shown as a string. */
 function prefixOf(bytes: Uint8Array | undefined, bytesMax: number): Uint8Array | undefined {
   if (bytes === undefined) return undefined
   let end = bytesMax

@@ -1,6 +1,7 @@
 /**
- * One step of reading or searching a topic. It ends after its time or its bytes, or when it has enough records, and says what is left.
- * Each record is in exactly one step of a search, and those of one partition keep their order; partitions are merged by time.
+ * One step of a topic search. A step ends at its time or byte limit, or when it has enough records, and returns the
+ * remaining ranges. Each record appears in exactly one step. Records of one partition keep their order, and partitions
+ * are merged by timestamp.
  */
 import { Heap } from '../../../base/heap.ts'
 import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
@@ -18,14 +19,14 @@ export interface StepBounds {
 
 export interface Step {
   readonly records: readonly RecordView[]
-  /** A range for each one that was given, maybe an empty one. Those that had the fewest turns are first. */
+  /** The remainder of each input range, possibly empty. The least-read partitions come first, for fairness. */
   readonly left: readonly OffsetRange[]
   readonly problems: StepView['problems']
 }
 
-/** Partitions that are read at once. */
+/** Maximum number of partitions that are read concurrently. */
 const atOnceMax = 8
-/** Records that a step holds before it chooses among them. */
+/** Maximum number of records that a step buffers before it merges them. */
 const heldCountMax = 50_000
 
 export async function takeStep(
@@ -61,7 +62,7 @@ async function readAll(
   let readBytes = 0
   let heldCount = 0
   let addedBytes = 0
-  // Without a search every partition is asked, so that the records are the newest or oldest of all.
+  // Without search terms, read every partition, so that the result is the newest or oldest records overall.
   const enoughCount = terms.length === 0 ? heldCountMax : countMax
   const isOver = (): boolean =>
     readBytes >= bytesMax ||
@@ -79,7 +80,7 @@ async function readAll(
       for (const { bytes } of added) addedBytes += bytes
       if (addedBytes < pageBytesMax) return
       addedBytes = 0
-      // Frees the records that cannot be in the page any more.
+      // Free the records that can no longer be in the page.
       const { takenCounts } = merged(search, searches)
       for (const one of searches) one.keepOnly(takenCounts.get(one) ?? 0)
     })

@@ -1,4 +1,4 @@
-/** Reads the paths, queries and bodies of the schema registry's REST protocol, and refuses by name the parts that are not supported. */
+/** Parses the paths, queries and bodies of the Schema Registry REST API. Unsupported features are rejected by name. */
 import {
   compatibilityLevels,
   latestVersion,
@@ -13,7 +13,7 @@ import { HttpRefusal, type WebRequest } from '../../../edge/http/routes.ts'
 
 type RequestBody = Readonly<Record<string, unknown>>
 
-/** The first three digits of a code are its status. */
+/** The first three digits of a registry error code are its HTTP status. */
 export function refusal(code: number, message: string): HttpRefusal {
   return new HttpRefusal(Number(String(code).slice(0, 3)), String(code), message)
 }
@@ -22,7 +22,7 @@ export function unsupported(what: string): HttpRefusal {
   return refusal(42205, `This registry does not support ${what}.`)
 }
 
-/** Fields of bodies that ask for what is not supported, with its name. */
+/** Body fields that request an unsupported feature, each with the feature's name. */
 const unsupportedFields = {
   ruleSet: 'rules and encryption',
   defaultRuleSet: 'rules and encryption',
@@ -35,7 +35,7 @@ const unsupportedFields = {
   alias: 'subject aliases',
 }
 
-/** Clients send `null`, `{}` or `{"tags":[]}` for what they do not use. */
+/** Clients send `null`, `{}` or `{"tags":[]}` for features that they do not use. */
 function isEmpty(value: unknown): boolean {
   if (value === undefined || value === null || value === '') return true
   return typeof value === 'object' && Object.values(value).every(isEmpty)
@@ -45,7 +45,7 @@ function bodyOf(request: WebRequest): RequestBody {
   const body = request.json()
   if (typeof body !== 'object' || body === null || Array.isArray(body))
     throw refusal(422, 'The body must be a JSON object.')
-  const fields = body as RequestBody // decoder
+  const fields = body as RequestBody // fields are validated as they are read
   for (const [name, what] of Object.entries(unsupportedFields))
     if (!isEmpty(fields[name])) throw unsupported(`${what} (${name})`)
   return fields
@@ -66,7 +66,7 @@ export function subjectIn({ params }: WebRequest): string {
   return plainSubject(params['subject'] ?? '')
 }
 
-/** The subject in the query, as a field of a request. */
+/** The `subject` query parameter, as a request field. */
 export function subjectInQuery({ query }: WebRequest): { readonly subject?: string } {
   const subject = plainSubject(query.get('subject') ?? '')
   return subject === '' ? {} : { subject }
@@ -94,7 +94,7 @@ function isNumber(value: unknown, min: number): value is number {
   )
 }
 
-/** The schema in a body. Clients send 0 or -1 for an id and a version that they do not choose. */
+/** Parses the schema in a body. Clients send 0 or -1 for an ID or version that the registry should assign. */
 export function schemaIn(request: WebRequest): {
   readonly schema: SchemaText
   readonly id?: number
@@ -119,7 +119,7 @@ export function schemaIn(request: WebRequest): {
 }
 
 function referenceOf(given: unknown): SchemaReference {
-  const { name, subject, version } = (given ?? {}) as RequestBody // decoder
+  const { name, subject, version } = (given ?? {}) as RequestBody // validated below
   if (typeof name === 'string' && typeof subject === 'string' && isNumber(version, latestVersion))
     return { name, subject: plainSubject(subject), version }
   throw refusal(42201, 'A reference must have the form {"name":"…","subject":"…","version":1}.')
@@ -150,7 +150,7 @@ export function modeIn(request: WebRequest): SchemaSettings {
   return { mode }
 }
 
-/** The part of a list that `offset` and `limit` ask for. */
+/** Applies the `offset` and `limit` query parameters to a list. */
 export function pageOf<T>({ query }: WebRequest, items: readonly T[]): readonly T[] {
   const [offset, limit] = [Number(query.get('offset') ?? 0), Number(query.get('limit') ?? -1)]
   const from = offset > 0 ? offset : 0

@@ -1,4 +1,7 @@
-/** The REST protocol of Confluent's Schema Registry: each route is one or two operations of `core/api/schemas.ts`, asked with the caller's rights. */
+/**
+ * The REST API of Confluent Schema Registry. Each route maps to one or two operations of `core/api/schemas.ts`, which
+ * run with the caller's permissions.
+ */
 import { type Apis } from '../../../core/api/apis.ts'
 import { isRetriable, type Refusal } from '../../../core/api/error-code.ts'
 import { operationOf } from '../../../core/api/operations.ts'
@@ -33,7 +36,7 @@ import {
   versionIn,
 } from './requests.ts'
 
-/** The registry needs no more of a node than this. */
+/** The part of `ClusterAccess` that the registry routes need. */
 export type RegistryReach = Pick<Reach, 'ask' | 'allowsChanges'>
 
 type Ask = <A extends RegistryApi>(
@@ -43,10 +46,10 @@ type Ask = <A extends RegistryApi>(
 type RouteHandler = (request: WebRequest, ask: Ask, reach: RegistryReach) => Promise<unknown>
 type Listed = Apis['list-schemas']['request']
 
-/** A schema's text is escaped once more in its body. */
+/** A schema is escaped again inside the JSON body, which makes it larger. */
 const bodyBytesMax = 3 * schemaBytesMax
 
-/** The text of a schema, which is sent as it is. */
+/** Marks a response that is the raw schema text instead of JSON. */
 class PlainText {
   readonly text: string
 
@@ -73,14 +76,17 @@ function route(method: Method, path: string, answer: RouteHandler): Route<Regist
   }
 }
 
-/** With the code that the mode `READONLY` gives. */
+/** Uses the error code of the registry's `READONLY` mode. */
 function changeForbidden(): HttpRefusal {
   const message =
     'Changes over HTTP are disabled on this node: http.changes.enable is false. Use another node, or see: sluice schema add --help'
   return HttpRefusal.denial(refusal(42205, message))
 }
 
-/** Serializers register their schema at each start, also a known one: where changes are forbidden, that still gives its id. */
+/**
+ * Serializers register their schema on every start, even if it is known. On a read-only node, that still returns its
+ * ID.
+ */
 async function knownId(
   reach: RegistryReach,
   { subject, schema, normalize, id, version }: Apis['register-schema']['request'],
@@ -117,7 +123,7 @@ function versionJson({ subject, version, id, schema, isDeleted }: SubjectVersion
   return { subject, version, id, ...schemaJson(schema), ...(isDeleted && { deleted: true }) }
 }
 
-/** The versions that a request asks for, with its `deleted` and `deletedOnly`. */
+/** Lists the matching versions, honouring the `deleted` and `deletedOnly` query parameters. */
 async function listed(
   request: WebRequest,
   ask: Ask,
@@ -248,7 +254,7 @@ const check: RouteHandler = async (request, ask) => {
   }
 }
 
-/** The routes of `/config` and of `/mode`, each for all subjects and for one. */
+/** The routes of `/config` or `/mode`, both global and per subject. */
 function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryReach>[] {
   const of = (request: WebRequest): { readonly subject?: string } =>
     subjectIn(request) === '' ? {} : { subject: subjectIn(request) }
@@ -283,7 +289,7 @@ function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryReach>[]
   ])
 }
 
-/** Paths of what is not supported, with everything below them. */
+/** The paths of unsupported features, including everything below them. */
 const refusedPaths = {
   '/contexts': 'contexts',
   '/exporters': 'exporters',

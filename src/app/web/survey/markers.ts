@@ -16,14 +16,14 @@ import { brokerMsMax } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
 import { type GroupPlace, type Survey } from './surveyed.ts'
 
-/** A few markers, and records that were aborted, may follow each other. */
+/** The largest lag that is checked. A few markers and aborted records may follow each other. */
 const lagMax = 16
-/** Fetches of one survey; the rest waits for the next. */
+/** Maximum fetches per poll. The rest wait for the next poll. */
 const fetchCountMax = 200
 
 /**
- * For each short lag that has stayed, whether it holds no record. What an earlier survey found is not asked again, so a cluster at rest
- * costs no fetch.
+ * Determines for each small, unchanged lag whether it contains no records. Results of earlier polls are reused, so an
+ * idle cluster needs no fetches.
  */
 export async function markersAtEnds(
   reach: Reach,
@@ -62,7 +62,7 @@ export async function markersAtEnds(
   return markers
 }
 
-/** Advances the next offset of such groups past the markers. Their lag is unchanged. */
+/** Moves the next offset of such groups past the markers. Their reported lag is unchanged. */
 export function skipTrailingMarkers(
   groups: Survey['groups'],
   markers: Survey['markers'],
@@ -76,7 +76,7 @@ export function skipTrailingMarkers(
   )
 }
 
-/** The offset before which the batches have no record for readers of committed ones, who get empty batches for those aborted. */
+/** The offset up to which the batches have no committed records. Aborted batches arrive empty under read_committed. */
 function emptyUpTo(bytes: Uint8Array, from: number): number {
   let end = from
   let hasRecord = false

@@ -1,6 +1,7 @@
 /**
- * A survey as one caller may see it, in the words of the API. The node took it with all rights, so nothing of it leaves but through here:
- * topics that the caller may describe, groups that it may describe with only such topics, and disks if it may describe the cluster.
+ * Filters the polled cluster status for one caller, and converts it to the API's views. The poll runs with the node's
+ * own unrestricted access, so its data must leave only through this module. The caller gets the topics and groups that
+ * it may describe, and disk usage only if it may describe the cluster.
  */
 import { type TopicId } from '../../../base/id.ts'
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
@@ -21,7 +22,7 @@ import { brokerStateOf } from '../../operations/node-status.ts'
 import { type GroupPlace, type Survey, type SurveyedGroup } from './surveyed.ts'
 import { seriesName, Surveyor } from './surveyor.ts'
 
-/** Throws `SluiceError` unless the caller may do this with each name. The audit is told of a refusal. */
+/** Throws `SluiceError` unless the caller may perform the operation on every named resource. A denial is audited. */
 export async function requireRight(
   reach: Reach,
   operation: AskedOperation,
@@ -38,7 +39,7 @@ type Cluster = Awaited<ReturnType<typeof clusterOf>>
 
 export class SeenSurvey {
   readonly cluster: Cluster
-  /** By name. */
+  /** The groups that the caller may describe, sorted by name. */
   readonly groups: readonly SurveyedGroup[]
   readonly #survey: Survey
   readonly #seesDisks: boolean

@@ -1,6 +1,7 @@
 /**
- * One look at the whole cluster: where every partition starts and ends, what the disks hold, and where every group is. It takes five
- * requests to each broker, and one for each group. Rates and standstills come from the difference to the look before.
+ * Polls the status of the whole cluster: the offsets of every partition, disk usage, and the progress of every group.
+ * This takes a few requests per broker and one per group. Write rates and stuck groups are derived by comparison with
+ * the previous poll.
  */
 import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
@@ -30,14 +31,17 @@ interface FoundGroup {
   readonly offsets: readonly FoundPlace[]
 }
 
-/** The answer of one broker. */
+/** The groups that one broker coordinates. */
 interface FoundGroups {
   readonly groups: readonly FoundGroup[]
-  /** Partitions of `__consumer_offsets` wait for these brokers, so nobody lists their groups. */
+  /**
+   * Brokers that leaderless `__consumer_offsets` partitions are waiting for. No broker lists the groups in those
+   * partitions.
+   */
   readonly awaitedBrokers: readonly NodeId[]
 }
 
-/** Requests for the offsets of groups that are in flight to one broker. */
+/** Maximum number of concurrent offset requests to one broker. */
 const atOnceMax = 32
 
 export async function takeSurvey(
@@ -47,7 +51,7 @@ export async function takeSurvey(
 ): Promise<Survey> {
   const cluster = await clusterOf(reach)
   const live = cluster.brokers.filter(({ isFenced }) => !isFenced).map(({ id }) => id)
-  // Groups first: an offset that was committed after the ends were asked would lie beyond them.
+  // Fetch group offsets first. An offset committed after the end offsets were listed could lie beyond them.
   const found = await Promise.all(live.map(async (id) => groupsAt(reach, id)))
   const [topics, disks] = await Promise.all([
     surveyTopics(reach, cluster.topics, { atMs, before }),
@@ -74,7 +78,8 @@ export async function takeSurvey(
   const groups = new Map<string, SurveyedGroup>()
   const unheard = new Set(live.flatMap((id, index) => found[index]?.awaitedBrokers ?? id))
   const isAnySilent = found.includes(undefined)
-  // A broker may be away for days: meanwhile the groups that others coordinate are forgotten when they are deleted.
+  // Keep only the old groups whose coordinator may be missing. A broker can be down for days, and deleted groups of
+  // other coordinators must still disappear.
   const offsets = cluster.topics.find(({ name }) => name === offsetsTopic)
   for (const [name, group] of before?.groups ?? [])
     if (isAnySilent || lacksCoordinator(name, offsets)) groups.set(name, { ...group, isOld: true })
@@ -99,7 +104,7 @@ export async function takeSurvey(
   }
 }
 
-/** Whether the partition that keeps a group has no leader. */
+/** Whether the group's `__consumer_offsets` partition has no leader. */
 function lacksCoordinator(group: string, offsets: SeenTopic | undefined): boolean {
   const partitions = offsets?.partitions ?? []
   if (partitions.length === 0) return false
@@ -112,7 +117,8 @@ async function surveyTopics(
   { atMs, before }: { readonly atMs: number; readonly before: Survey | undefined },
 ): Promise<ReadonlyMap<TopicId, SurveyedTopic>> {
   const places = topics.flatMap(placesOf)
-  // In this order, a stable offset below the end means an open transaction, and not records that came in between.
+  // List the end offsets first. A lower last stable offset then means an open transaction, not records that arrived in
+  // between.
   const ends = await offsetsAt(reach, places, { type: 'latest' })
   const [starts, stables] = await Promise.all([
     offsetsAt(reach, places, { type: 'earliest' }),
@@ -132,7 +138,7 @@ async function surveyTopics(
       }
     })
     const earlier = before?.topics.get(id)?.partitions
-    // A partition that is new began at its start; one that had no leader then counts from now on.
+    // A new partition counts from its start offset. One that was leaderless in the previous poll counts from now.
     const written = partitions.reduce((sum, { start, end = 0 }, at) => {
       const was = earlier?.[at] === undefined ? start : earlier[at].end
       return sum + Math.max(0, end - (was ?? end))
@@ -143,7 +149,7 @@ async function surveyTopics(
   return new Map(surveyed)
 }
 
-/** The groups that a broker coordinates; undefined when it does not say. */
+/** The groups that a broker coordinates, or undefined if a request fails. */
 async function groupsAt(reach: Reach, id: NodeId): Promise<FoundGroups | undefined> {
   const listed = await reach.askBroker(
     id,
@@ -212,7 +218,7 @@ function placesOfGroup(
 ): readonly GroupPlace[] {
   const keyOf = (place: Pick<GroupPlace, 'topicId' | 'partition'>): string =>
     `${place.topicId}${place.partition}`
-  // Every member of a share group reads every partition.
+  // Members of a share group do not own partitions.
   const owned = (described.type === 'share' ? [] : described.members).flatMap(
     ({ memberId, assignment }) =>
       assignment.flatMap(({ topicId, partitions }) =>
@@ -236,7 +242,8 @@ function placesOfGroup(
     const was = earlier.get(key)
     const hadBacklog = was !== undefined && (was.lag ?? 0) > 0 && was.hasOnlyMarkers !== true
     const isStill = hadBacklog && was.committed === committed && lag !== 0
-    // A share group gets on behind a record that is not done.
+    // A share group can make progress past an unacknowledged record, so a fixed start offset does not mean that it is
+    // stuck.
     const stillSinceMs = isStill && shared === undefined ? was.stillSinceMs : atMs
     return {
       topicId,

@@ -1,59 +1,59 @@
-/** The facts that a survey finds. */
+/** The result types of a cluster status poll. */
 import { type NodeId, type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../../core/api/consumer-groups.ts'
 import { type DescribedLogDir } from '../../../core/api/log-directories.ts'
 import { type SharedProgress } from '../../../engine/client/group/group-admin.ts'
 
-/** Offsets are undefined while no leader answers. */
+/** Offsets are undefined if the leader did not respond. */
 export interface SurveyedPartition {
   readonly start: number | undefined
   readonly end: number | undefined
   readonly stable: number | undefined
-  /** The size of its largest copy. */
+  /** The size of the largest replica. */
   bytes: number | undefined
 }
 
 export interface SurveyedTopic {
   readonly name: string
   readonly partitions: readonly SurveyedPartition[]
-  /** Records a second since the survey before; undefined in the first. */
+  /** Records per second since the previous poll. Undefined in the first poll. */
   readonly rate: number | undefined
 }
 
-/** A group in a partition that it has committed in, or that one of its members has. */
+/** A group's progress in a partition that has a committed offset or is assigned to a member. */
 export interface GroupPlace {
   readonly topicId: TopicId
   readonly partition: number
   readonly committed: number | undefined
-  /** The next record that it has to deal with. */
+  /** The next offset that the group has to process. */
   readonly offset: number
   readonly lag: number | undefined
   /** The lag contains no record to consume, so the group is not stuck. */
   readonly hasOnlyMarkers?: true
   readonly memberId: string | undefined
-  /** Since then it is at this offset while records wait. */
+  /** Since when the group has been at this offset with records waiting. */
   readonly stillSinceMs: number
-  /** Only share groups have it. There `committed` is the first record that is not done. */
+  /** Set only for share groups, whose `committed` is the share-partition start offset. */
   readonly shared?: SharedProgress | undefined
 }
 
 export interface SurveyedGroup {
   readonly described: DescribedGroup
   readonly places: readonly GroupPlace[]
-  /** It is as an earlier survey found it: a broker that may be its coordinator does not answer. */
+  /** Set if the entry was carried over from an earlier poll, because its coordinator may be unavailable. */
   readonly isOld?: true
 }
 
 export interface Survey {
-  /** When it began, on the monotonic clock. */
+  /** When the poll started, on the monotonic clock. */
   readonly atMs: number
   readonly topics: ReadonlyMap<TopicId, SurveyedTopic>
   readonly groups: ReadonlyMap<string, SurveyedGroup>
-  /** Brokers whose groups are missing or old: they gave no answer, or are down and no other can take their place. */
+  /** Brokers whose groups are missing or stale: they did not respond, or are down and cannot be failed over. */
   readonly unheardBrokers: readonly NodeId[]
-  /** See `markers.ts`. */
+  /** The cache of `findTrailingMarkers`: whether a group's lag in a partition contains no records. */
   readonly markers: ReadonlyMap<string, boolean>
-  /** The log directories of the brokers that answered. */
+  /** The log directories of the brokers that responded. */
   readonly directories: ReadonlyMap<
     NodeId,
     readonly (Omit<DescribedLogDir, 'logs'> & { readonly bytes: number })[]

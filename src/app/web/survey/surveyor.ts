@@ -1,6 +1,7 @@
 /**
- * Takes the surveys of one broker, one at a time and as the node itself: for the history at the pace of `survey-pace.ts`, and
- * whenever somebody looks. All callers share them, so many open pages cost what one does; `seen-survey.ts` gives each only what it may see.
+ * Polls the cluster status on one broker, one poll at a time and with the node's own permissions. It polls periodically
+ * for the history, and on demand for API requests. All callers share the result, so many open pages cost no more than
+ * one. `VisibleStatus` filters it for each caller.
  */
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
 import { ownNode } from '../../../core/api/request-context.ts'
@@ -14,17 +15,20 @@ import { type NodeReach, Reach } from '../reach.ts'
 import { takeSurvey } from './survey.ts'
 import { type Survey } from './surveyed.ts'
 
-/** A survey is new enough for so long, and for five times as long as it took: a large cluster spends a fifth of its time on them at most. */
+/**
+ * A result is fresh for this long, or for five times the poll's duration, so that polling takes at most a fifth of the
+ * time.
+ */
 const freshMsMin = 1500
 const restShare = 5
-/** A caller waits so long for a new survey before it gets the last one. */
+/** How long a caller waits for a new poll before it gets the previous result. */
 const patienceMs = 400
-/** A survey of this age is shown to nobody. */
+/** A result older than this is never returned. */
 const staleMs = 2 * surveyPauseMsMin
 
 /**
- * The name of a series of the history; `rate` and `lag` alone are those of the cluster. A group has a series in each of its
- * topics, so that a caller is shown the sum of those that it may see.
+ * The name of a history series. Plain `rate` and `lag` are cluster-wide. A group has one series per topic, so that a
+ * caller can be shown the sum over only the topics that it may describe.
  */
 export function seriesName(
   what: 'rate' | 'lag',
@@ -34,7 +38,7 @@ export function seriesName(
   return of.group === undefined ? `${what} ${of.topic}` : `${what} ${of.topic} ${of.group}`
 }
 
-/** The inverse of `seriesName`. A topic's name has no space; a group's may. */
+/** The inverse of `seriesName`. A topic name contains no spaces, but a group ID may. */
 export function subjectOfSeries(name: string): {
   readonly what: string
   readonly topic: string | undefined
@@ -53,7 +57,7 @@ export class Surveyor {
   #tookMs = 0
   #isDue = false
   #running: Promise<Survey> | undefined
-  /** Surveys that began before this time do not show a change that was made through this node. */
+  /** The time of the last change through this node. Polls that started earlier do not reflect it. */
   #changedAtMs = -Infinity
   #askedAtMs = -Infinity
 
@@ -72,7 +76,10 @@ export class Surveyor {
     })
   }
 
-  /** A survey of the last seconds; an older one while a new one is slow. Rejects with `SluiceError` while the node is not ready. */
+  /**
+   * A status from the last few seconds, or an older one if polling is slow. Rejects with `SluiceError` if the node is
+   * not ready.
+   */
   async recent(): Promise<Survey> {
     const last = this.#last
     this.#askedAtMs = this.#clock.nowMs()
@@ -83,7 +90,8 @@ export class Surveyor {
     }
     if (this.#clock.nowMs() - last.atMs < Math.max(freshMsMin, this.#tookMs * restShare))
       return last
-    // A large cluster's survey would not end in time, and would hold up the answers of a page that has just opened.
+    // On a large cluster the poll would not finish in time, and would delay the other requests of a page that is
+    // loading.
     if (this.#tookMs > patienceMs / 2) {
       this.#takeSoon()
       return last
@@ -91,19 +99,19 @@ export class Surveyor {
     return Promise.race([this.#take(), sleep(this.#clock, patienceMs).then(() => last)])
   }
 
-  /** The topics in which the last survey has found a group. */
+  /** The topics that the group consumed in the last poll. */
   topicsOf(group: string): readonly string[] {
     const places = this.#last?.groups.get(group)?.places ?? []
     const ids = new Set(places.map(({ topicId }) => topicId))
     return [...ids].flatMap((id) => this.#last?.topics.get(id)?.name ?? [])
   }
 
-  /** The brokers whose groups the last survey lacks. */
+  /** The brokers whose groups are missing from the last poll. */
   unheardBrokers(): Survey['unheardBrokers'] {
     return this.#last?.unheardBrokers ?? []
   }
 
-  /** Something was changed: the next caller waits for a survey that shows it. */
+  /** Makes the next caller wait for a new poll, after a change to the cluster. */
   changed(): void {
     this.#changedAtMs = this.#clock.nowMs()
   }
@@ -134,7 +142,7 @@ export class Surveyor {
     })
   }
 
-  /** For surveys that nobody waits for. */
+  /** Polls in the background, and only logs a failure. */
   async #takeQuietly(): Promise<void> {
     await this.#take().catch((cause: unknown) => {
       this.#shared.started.ports.telemetry.log('debug', 'survey-failed', { cause })
@@ -151,7 +159,7 @@ export class Surveyor {
   async #takeOne(): Promise<Survey> {
     const done = new AbortController()
     const caller = { principal: ownNode, clientId: 'console', peer: 'this node:0' }
-    // A node that stops does not wait for brokers that are silent.
+    // A node that is stopping does not wait for unresponsive brokers.
     const signal = AbortSignal.any([done.signal, this.#lifecycle.signal])
     const reach = new Reach(this.#shared, { caller, signal })
     const before = this.#last
@@ -167,9 +175,12 @@ export class Surveyor {
   }
 }
 
-/** Those of the cluster come first, then of topics, then of groups: who comes late may find no room. */
+/**
+ * The history values of a poll, in priority order: cluster, topics, groups. Later series are dropped if the history is
+ * full.
+ */
 function valuesOf({ topics, groups }: Survey): ReadonlyMap<string, number> {
-  // A series that is 0 takes no room, and those of the cluster must have theirs.
+  // A series of zeros gets no slot in the history, so use a tiny value to reserve the cluster-wide ones.
   const values = new Map([
     ['rate', Number.MIN_VALUE],
     ['lag', Number.MIN_VALUE],
