@@ -1,11 +1,14 @@
-/** The pages' way to the JSON API of the node that served them. URLs are relative, so the console works below any path of a proxy. */
+/**
+ * The console's client for the JSON API of the node that served it. URLs are relative, so the console works under any
+ * path prefix of a proxy.
+ */
 import { signal } from '@preact/signals'
 import type { EndpointName, Gives, Takes } from '../core/web/endpoints.ts'
 import type { NodeView } from '../core/web/views.ts'
 
 export class ApiError extends Error {
   readonly code: string
-  /** 0 when the node did not answer. */
+  /** The HTTP status, or 0 if the node did not respond. */
   readonly status: number
 
   constructor(status: number, code: string, message: string) {
@@ -16,18 +19,18 @@ export class ApiError extends Error {
 }
 
 export interface Question<E extends EndpointName> {
-  /** The value of the name in the endpoint's path. */
+  /** The endpoint's path parameter. */
   readonly name?: string
   readonly asked?: Takes<E>
   readonly dryRun?: boolean
   readonly signal?: AbortSignal
-  /** In place of the session's. */
+  /** An `Authorization` header to use instead of the session token. */
   readonly authorization?: string
 }
 
-/** The node and the caller; undefined until the caller is let in. */
+/** Information about the node and the caller. Undefined until the caller is admitted. */
 export const node = signal<NodeView | undefined>(undefined)
-/** Why the node does not let the caller in. */
+/** Why the node denies access. While it is set, the login page is shown. */
 export const barrier = signal<ApiError | undefined>(undefined)
 
 const tokenKey = `session ${location.pathname}`
@@ -40,7 +43,7 @@ export async function ask<E extends EndpointName>(
   return (await askForPart(endpoint, question)).value
 }
 
-/** As `ask`, with the ids of the brokers whose part the answer lacks. */
+/** Like `callApi`, but also returns the IDs of the brokers whose data is missing from the response. */
 export async function askForPart<E extends EndpointName>(
   endpoint: E,
   question: Question<E>,
@@ -50,7 +53,10 @@ export async function askForPart<E extends EndpointName>(
   return { value: (await response.json()) as Gives<E>, unheardBrokers }
 }
 
-/** Calls `heard` for each server-sent event, until the stream ends. `EventSource` could send no login. */
+/**
+ * Calls `onEvent` for each server-sent event until the stream ends. `EventSource` cannot send an `Authorization`
+ * header.
+ */
 export async function listen<E extends EndpointName>(
   endpoint: E,
   question: Question<E>,
@@ -72,7 +78,7 @@ export async function listen<E extends EndpointName>(
   }
 }
 
-/** Enters with a login or a key, or else with the session that this browser has. Rejects with `ApiError`. */
+/** Logs in with credentials or a one-time key, or resumes this browser's session. Rejects with `ApiError`. */
 export async function enter(authorization?: string): Promise<void> {
   if (authorization !== undefined)
     localStorage.setItem(tokenKey, (await ask('POST /session', { authorization })).token)

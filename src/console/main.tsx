@@ -1,4 +1,4 @@
-/** The console's start: lets the reader in, then shows the frame with the page that the URL names. */
+/** The console's entry point. It authenticates the user, then renders the layout with the page that the URL selects. */
 import { effect, signal } from '@preact/signals'
 import { render, type VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
@@ -21,7 +21,7 @@ import { Changes } from './parts/change.tsx'
 import { link, place } from './place.ts'
 import { useAnswer } from './use-answer.ts'
 
-/** A row for each entry of the menu: the first part of its links, and its page by the parts behind that. */
+/** The pages in menu order, keyed by the first segment of their route. Each receives the remaining segments. */
 const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = {
   overview: () => <Overview />,
   topics: (name, tab) =>
@@ -56,7 +56,7 @@ function Frame({ known }: { readonly known: NodeView }): VNode {
   const [current = names[0] ?? '', name, tab] = place.value.parts
   const page = names.includes(current) ? pages[current] : undefined
   const main = useRef<HTMLElement>(null)
-  // A screen reader goes on in the new page, and the keyboard behind the menu.
+  // Move the focus to the new page, so that screen readers and the keyboard continue there and not in the menu.
   useEffect(() => {
     main.current?.focus({ preventScroll: true })
     scrollTo(0, 0)
@@ -109,7 +109,7 @@ function Frame({ known }: { readonly known: NodeView }): VNode {
   )
 }
 
-/** Says on every page that the metadata may be old. */
+/** Warns on every page that the metadata may be stale. */
 function Outdated(): VNode | null {
   if (useAnswer('GET /node').value?.hasController !== false) return null
   return (
@@ -119,12 +119,15 @@ function Outdated(): VNode | null {
   )
 }
 
-/** A link of a container has a key behind its `#`, one of `sluice console` a session. Either opens once, and leaves the address bar. */
+/**
+ * Logs in from the URL fragment, and removes the secret from the address bar. A link that a node prints has a one-time
+ * key, and a link from `sluice console` has a session token.
+ */
 function arrive(): void {
   const [, sort, secret = ''] = /^#(key|session)=([\w-]+)$/.exec(location.hash) ?? []
   if (sort !== undefined) history.replaceState(null, '', '#/')
   else if (node.value !== undefined) return
-  // A link that was used already is no reason to keep out a browser that has a session.
+  // If the link was already used, fall back to the browser's existing session.
   const entered =
     sort === undefined ? enter() : enter(`${sort} ${secret}`).catch(async () => enter())
   entered.catch((cause: unknown) => {

@@ -1,4 +1,7 @@
-/** Where in the console the reader is. All of it stands behind the `#` of the URL, so every view has a link, and the node needs no routes. */
+/**
+ * Client-side routing. All view state is in the URL fragment, so every view has a link and the node needs no page
+ * routes.
+ */
 import { signal } from '@preact/signals'
 
 export interface Place {
@@ -14,7 +17,7 @@ addEventListener('hashchange', () => {
   place.value = read()
 })
 
-/** `link(['topics', 'orders'], { partition: 3 })`; empty values are left out. */
+/** Builds a link, as in `link(['topics', 'orders'], { partition: 3 })`. Empty values are omitted. */
 export function link(parts: readonly string[], query: Query = {}): string {
   const given = Object.entries(query).flatMap(([name, value = '']) =>
     value === '' ? [] : [[name, String(value)]],
@@ -22,13 +25,13 @@ export function link(parts: readonly string[], query: Query = {}): string {
   return `#/${parts.map(encodeURIComponent).join('/')}${given.length === 0 ? '' : `?${new URLSearchParams(given)}`}`
 }
 
-/** Changes parameters of the present view, without a new entry in the browser's history. */
+/** Updates the query of the current route without adding a browser history entry. */
 export function adjust(changes: Query): void {
   history.replaceState(null, '', link(place.value.parts, { ...place.value.query, ...changes }))
   place.value = read()
 }
 
-/** The link to one record, opened, and those behind it. */
+/** A link to a topic's records that starts at this record and expands it. */
 export function recordLink(at: {
   readonly topic: string
   readonly partition: number

@@ -1,29 +1,32 @@
-/** Keeps the answer of an endpoint fresh while its page is looked at. */
+/** A hook that polls an API endpoint while its page is visible. */
 import { signal } from '@preact/signals'
 import { useEffect, useState } from 'preact/hooks'
 import type { EndpointName, Gives } from '../core/web/endpoints.ts'
 import { type ApiError, apiErrorOf, askForPart, type Question } from './api.ts'
 
-/** Both are there when an answer came, and a later one did not. */
+/** After a transient failure, `error` is set and `value` keeps the last successful response. */
 export interface Answer<T> {
   readonly value?: T | undefined
-  /** When the value came. */
+  /** When `value` was received. */
   readonly atMs?: number | undefined
-  /** The brokers whose part the value lacks. */
+  /** The brokers whose data is missing from `value`. */
   readonly unheardBrokers?: readonly string[]
   readonly error?: ApiError
 }
 
-/** Changes that were made in this page. Everything is asked again after each. */
+/** Counts the changes made from this page. Every query is refetched after each. */
 export const changeCount = signal(0)
-/** Times that the page came back into sight: while it is hidden, nothing is asked. */
+/** Counts how often the page became visible again. Polling stops while it is hidden. */
 const returnCount = signal(0)
 
 document.addEventListener('visibilitychange', () => {
   if (!document.hidden) returnCount.value += 1
 })
 
-/** Asks now, and again `everyMs` after each answer; 0: only once. A missing right ends the asking: each refusal is a line in the audit. */
+/**
+ * Fetches now, and again `everyMs` after each response; 0 fetches only once. A 403 stops the polling, because every
+ * denial is written to the audit log.
+ */
 export function useAnswer<E extends EndpointName>(
   endpoint: E,
   question: Question<E> = {},

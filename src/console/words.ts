@@ -1,4 +1,4 @@
-/** Numbers, sizes and times as people read them. A dash stands for what is not known. */
+/** Formats numbers, sizes and times for display. An unknown value is shown as a dash. */
 
 type Known = number | null | undefined
 
@@ -14,7 +14,7 @@ export function counted(value: number, noun: string): string {
   return `${count(value)} ${noun}${value === 1 ? '' : 's'}`
 }
 
-/** `12.3K`. */
+/** A compact number, such as `12.3K`. */
 export function short(value: Known): string {
   return typeof value === 'number' ? compact.format(Math.round(value * 100) / 100) : '–'
 }
@@ -41,7 +41,7 @@ export function duration(ms: number): string {
   return `${count(Math.round(ms / unitMs))} ${name}`
 }
 
-/** `2026-11-23 08:00:00.123` in the reader's time zone; the number itself where no calendar has it. */
+/** Local time, as `2026-11-23 08:00:00.123`. A timestamp beyond the range of `Date` is shown as a number. */
 export function time(ms: number): string {
   const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60_000)
   if (ms < 0 || Number.isNaN(local.getTime())) return ms < 0 ? '–' : String(ms)
@@ -53,7 +53,7 @@ export function clock(ms: number): string {
   return time(ms).slice(11, 19)
 }
 
-/** Characters that would hide or reorder what stands around them are written as escapes; tabs and line feeds stay. */
+/** Escapes characters that are invisible or that reorder the surrounding text. Tabs and line feeds are kept. */
 export function visible(text: string): string {
   return text.replaceAll(
     /[\0-\x08\x0b-\x1f\x7f-\x9f\u200b\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/g,

@@ -1,4 +1,4 @@
-/** Who can log in, who may do what, and how much each may use. */
+/** The Access page: users, ACLs and quotas. */
 import type { VNode } from 'preact'
 import type { Takes } from '../../core/web/endpoints.ts'
 import { Badge, Head, Loaded, Section } from '../parts/basics.tsx'

@@ -1,4 +1,4 @@
-/** The page for a caller who is not let in: a login, or the reason with the way in. */
+/** The login page. If logging in cannot help, it shows why access is denied and what to do. */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
 import { type ApiError, enter } from '../api.ts'
@@ -19,7 +19,7 @@ export function Entrance({
     const basic = btoa(
       String.fromCharCode(...new TextEncoder().encode(`${name.value}:${secret.value}`)),
     )
-    // A refusal becomes the barrier, which this page shows.
+    // A failure sets `accessError`, which this page shows.
     enter(way.value === 'token' ? `Bearer ${secret.value.trim()}` : `Basic ${basic}`).catch(
       () => undefined,
     )

@@ -1,4 +1,4 @@
-/** One group: why it stands still if it does, its lag by partition, its members, and the way to another offset. */
+/** The page of one group: why it is stuck, if it is, its lag by partition, its members, and offset resets. */
 import type { VNode } from 'preact'
 import type { GroupView } from '../../core/web/views.ts'
 import { Badge, Head, Loaded, Meter, Named, Section } from '../parts/basics.tsx'
@@ -13,7 +13,7 @@ import { Standing, State } from './groups.tsx'
 import { sharedColumns } from './queues.tsx'
 import { Timeline } from './why.tsx'
 
-/** A partition is marked when it has not moved for longer than commits usually take. */
+/** A partition is marked as stuck after this long without progress, which is longer than a usual commit interval. */
 const stillMsMin = 12_000
 
 export function Group({ name }: { readonly name: string }): VNode {

@@ -1,4 +1,4 @@
-/** All groups, with their lag and whether they get on. */
+/** The Groups page: all groups, with their state and lag. */
 import type { ComponentChildren, VNode } from 'preact'
 import type { GroupRow, Standstill } from '../../core/web/views.ts'
 import { node } from '../api.ts'
@@ -107,7 +107,7 @@ export function State({ state, standstill }: Pick<GroupRow, 'state' | 'standstil
   )
 }
 
-/** Why a group stands still, with a link to where more is seen. The children come first, in bold. */
+/** Explains why a group is stuck, with a link to the details. The children are shown first, in bold. */
 export function Standing(props: {
   readonly group: string
   readonly standstill: Standstill

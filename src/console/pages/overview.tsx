@@ -1,4 +1,4 @@
-/** The first page: what is wrong, if anything is; then rates and lag over time, and the brokers with their disks. */
+/** The Overview page: current problems, the history of write rate and lag, and the brokers with their disks. */
 import type { VNode } from 'preact'
 import type { BrokerView, GroupRow } from '../../core/web/views.ts'
 import { Badge, Head, Loaded, Meter, Named, Note, Section, Sentence } from '../parts/basics.tsx'
@@ -73,7 +73,10 @@ export function Overview(): VNode {
   )
 }
 
-/** Groups with members first: one without may only have ended its work. Of a partition without a leader the doctor tells. */
+/**
+ * Groups with members come first, because an empty group may simply have finished. Leaderless partitions are left to
+ * the doctor's findings.
+ */
 function Standstills({ groups }: { readonly groups: readonly GroupRow[] }): VNode {
   const still = groups
     .filter(({ standstill }) => standstill !== null && standstill.cause !== 'no-leader')

@@ -1,4 +1,6 @@
-/** Work that is not done yet: records that wait for their time, and dead letters by reason, with the way back. */
+/**
+ * The Queues page: share groups, scheduled records, and dead-letter records by reason, with retry and delete actions.
+ */
 import type { VNode } from 'preact'
 import type { Takes } from '../../core/web/endpoints.ts'
 import type { GroupRow, QueueView } from '../../core/web/views.ts'
@@ -27,10 +29,10 @@ export const sharedColumns: readonly Column<{
   { head: 'Dead', is: 'number', cell: ({ shared }) => count(shared?.dead) },
 ]
 
-/** Nothing marks a topic of dead letters but its records, so the list goes by the names that people give them. */
+/** Dead-letter topics have no marker in the metadata, so they are recognized by naming convention. */
 const letterName = /(^|[._-])(dead|dlq|dlt)/i
 
-/** With a name, the queue of that topic, which may be gone while its dead letters are not. */
+/** With a name, shows the queue of that topic. Its dead-letter records may outlive the topic itself. */
 export function Queues({ name }: { readonly name: string | undefined }): VNode {
   if (name === undefined) return <AllQueues />
   return (
@@ -103,7 +105,6 @@ function AllQueues(): VNode {
   )
 }
 
-/** The share groups. */
 function Workers(): VNode {
   return (
     <Loaded answer={useAnswer('GET /groups')}>
@@ -275,7 +276,7 @@ function reasonColumns(
     {
       head: '',
       is: 'buttons',
-      // This row stands for all reasons beyond the first 1000, so no reason selects its records.
+      // This row aggregates all reasons beyond the first 1000, so its records cannot be selected by reason.
       cell: ({ reason }) =>
         reason === '(other reasons)' ? '' : <Ways name={name} asked={{ exactReason: reason }} />,
     },

@@ -1,4 +1,4 @@
-/** The metadata quorum: who leads, how far each replica is, who led before, and the metadata as a tree. */
+/** The Quorum page: the leader, the lag of each replica, past elections, and a metadata browser. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { QuorumView } from '../../core/web/views.ts'
@@ -9,7 +9,7 @@ import { useAnswer } from '../use-answer.ts'
 import { count, counted, duration, visible } from '../words.ts'
 import { Timeline } from './why.tsx'
 
-/** A replica fetches several times within this time. */
+/** A healthy replica fetches several times within this interval, so a larger lag is flagged. */
 const lateMs = 3000
 const childCountMax = 200
 
@@ -121,7 +121,7 @@ function Replicas({
   )
 }
 
-/** One place of the tree; those below it are asked for when they are opened. */
+/** One node of the metadata tree. Its children are fetched when they are expanded. */
 function Branch({ path }: { readonly path: string }): VNode {
   const answer = useAnswer('GET /metadata', { asked: { path } }, 0)
   const shownCount = useSignal(childCountMax)

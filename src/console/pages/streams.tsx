@@ -1,4 +1,4 @@
-/** The applications that process streams, each with its topology and the tasks of its processes. */
+/** The Streams page: each application, with its topology and the tasks of its instances. */
 import type { VNode } from 'preact'
 import { Head, Loaded, Named, Section } from '../parts/basics.tsx'
 import { Topology } from '../parts/topology.tsx'

@@ -1,4 +1,4 @@
-/** One topic: its records, its partitions, its settings and its past. */
+/** The page of one topic, with tabs for its records, partitions, queue, settings and timeline. */
 import type { VNode } from 'preact'
 import type { Gives } from '../../core/web/endpoints.ts'
 import type { TopicView } from '../../core/web/views.ts'
@@ -306,7 +306,7 @@ function settingColumns(
   ]
 }
 
-/** 604800000 of `retention.ms` is 7 d. */
+/** A readable form of a duration or size setting: 604800000 for `retention.ms` is `7 d`. */
 function inUnits(key: string, value: number): string {
   if (!(value >= 1000 && value < Number.MAX_SAFE_INTEGER)) return ''
   return key.endsWith('.ms') ? duration(value) : key.endsWith('.bytes') ? size(value) : ''

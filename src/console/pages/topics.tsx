@@ -1,4 +1,4 @@
-/** All topics: their size, their rate, who reads them and how far behind. */
+/** The Topics page: all topics, with their size, write rate, consumer groups and lag. */
 import type { VNode } from 'preact'
 import type { TopicRow } from '../../core/web/views.ts'
 import { Badge, Finder, Head, isFound, Loaded, Named, Toggle } from '../parts/basics.tsx'
@@ -119,7 +119,7 @@ const columns: readonly Column<TopicRow>[] = [
   },
 ]
 
-/** The groups of a topic, those furthest behind first. */
+/** The consumer groups of a topic, highest lag first. */
 export function Readers({
   readers,
   countMax,

@@ -1,4 +1,4 @@
-/** Transactional ids: which have a transaction open, which of those hang, and the way to abort one. */
+/** The Transactions page: transactional IDs with their open and hanging transactions, and an abort action. */
 import type { VNode } from 'preact'
 import type { TransactionView } from '../../core/web/views.ts'
 import { Badge, Finder, Head, isFound, Loaded, Note } from '../parts/basics.tsx'

@@ -1,4 +1,4 @@
-/** Recent events and their causes, as a timeline: of the cluster, or of one thing in it. */
+/** The Why page: a timeline of recent events and their causes, for the cluster or for one resource. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { Takes } from '../../core/web/endpoints.ts'
@@ -10,7 +10,7 @@ import { clock, time, visible } from '../words.ts'
 
 type Subject = Takes<'GET /why'>
 
-/** Words by which an event is marked as trouble. */
+/** Events that match are highlighted as problems. */
 const trouble =
   /\b(fenced|dead|died|crash|silent|out of sync|no leader|nobody leads|removed|aborted|lost|unclean)/i
 
@@ -80,7 +80,10 @@ export function Timeline({ of }: { readonly of: Subject }): VNode {
 
 type Events = [EventView, ...EventView[]]
 
-/** A broker that dies is an event of every topic, and a new topic one of every broker: the events of one moment are one entry. */
+/**
+ * Merges simultaneous events into one entry: a broker failure is an event of every topic, and a new topic is an event
+ * of every broker.
+ */
 function runsOf(events: readonly EventView[]): readonly Events[] {
   const runs = new Map<string, Events>()
   for (const [index, event] of events.entries()) {
@@ -91,7 +94,8 @@ function runsOf(events: readonly EventView[]): readonly Events[] {
   }
   return [...runs.values()].flatMap((run): readonly Events[] => {
     if (run.length <= 3) return run.map((event) => [event])
-    // The cause comes first: neither a broker's count of partitions, nor what happened to a topic because of something else.
+    // Put the root cause first. It is neither a change in a broker's partition count nor a topic event that has a cause
+    // of its own.
     const cause =
       run.find(({ type, what, why }) =>
         type === 'broker' ? !/ (more|fewer) partition/.test(what) : why === null,

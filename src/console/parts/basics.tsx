@@ -1,4 +1,4 @@
-/** The small things that pages are made of. Whatever comes from the cluster is given to Preact as text, never as markup. */
+/** The basic components that all pages use. Data from the cluster is always rendered as text, never as markup. */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
@@ -12,7 +12,7 @@ interface Parent {
   readonly children?: ComponentChildren
 }
 
-/** The head of a page: its title, a line of facts, and its buttons as children. */
+/** The page header: a title, a line of summary details, and action buttons as children. */
 export function Head(
   props: Parent & {
     readonly title: string
@@ -60,7 +60,7 @@ export function Section({
   )
 }
 
-/** Shows an answer once it is there, and says so when it is old or has not come. */
+/** Renders a query's value once it has loaded, with a note if the latest request failed. */
 export function Loaded<T>({
   answer,
   children,
@@ -95,7 +95,7 @@ export function Note({ tone, children }: Parent & { readonly tone: Tone }): VNod
   )
 }
 
-/** A message of the cluster. A command in one reaches to its end. */
+/** A message from the cluster. A trailing `sluice` command is rendered as code, and `sluice why` also as a link. */
 export function Sentence({ text }: { readonly text: string }): VNode {
   const [, words = text, command] = /^([^]*?: )(sluice [a-z].*)$/.exec(text) ?? []
   const [, type, name] = /^sluice why (broker|topic) (\S+)$/.exec(command ?? '') ?? []
@@ -113,7 +113,7 @@ export function Badge({ tone, children }: Parent & { readonly tone: Tone }): VNo
   return <span class={`badge ${tone}`}>{children}</span>
 }
 
-/** A link to a topic or a group. */
+/** A link to the page of a topic or group. */
 export function Named({
   to,
   name,
@@ -128,7 +128,7 @@ export function Named({
   )
 }
 
-/** A bar for a share from 0 to 1. The number that it pictures stands beside it. */
+/** A bar for a fraction from 0 to 1. It is hidden from screen readers, because the number is shown next to it. */
 export function Meter({ share, tone }: { readonly share: number; readonly tone: Tone }): VNode {
   return (
     <span class={`meter ${tone}`} aria-hidden="true">
@@ -137,7 +137,7 @@ export function Meter({ share, tone }: { readonly share: number; readonly tone: 
   )
 }
 
-/** Buttons of which one is pressed. */
+/** A group of buttons of which exactly one is selected. */
 export function Choice<T extends string>(props: {
   readonly label: string
   readonly options: Readonly<Partial<Record<T, string>>>
@@ -161,7 +161,7 @@ export function Choice<T extends string>(props: {
   )
 }
 
-/** A button that is on or off; its state is a parameter of the place. */
+/** An on/off button whose state is a query parameter of the route. */
 export function Toggle({ name, label }: { readonly name: string; readonly label: string }): VNode {
   const isOn = place.value.query[name] === 'on'
   return (
@@ -178,7 +178,7 @@ export function Toggle({ name, label }: { readonly name: string; readonly label:
   )
 }
 
-/** A field that narrows a list; its text is the parameter `find` of the place. */
+/** A filter field for a list. Its text is the route's `find` parameter. */
 export function Finder({ label }: { readonly label: string }): VNode {
   return (
     <input
@@ -194,7 +194,7 @@ export function Finder({ label }: { readonly label: string }): VNode {
   )
 }
 
-/** Whether one of the names has what the finder holds. */
+/** Whether any of the names contains the filter text. */
 export function isFound(...names: readonly string[]): boolean {
   const wanted = (place.value.query['find'] ?? '').trim().toLowerCase()
   return names.some((name) => name.toLowerCase().includes(wanted))
@@ -222,7 +222,7 @@ export function Copy({
   )
 }
 
-/** Browsers give their clipboard only to pages over https or from the own machine; others select and copy. */
+/** The Clipboard API needs a secure context (HTTPS or localhost). Other pages select the text and copy it. */
 async function toClipboard(text: string, button: HTMLElement): Promise<void> {
   if (isSecureContext) return navigator.clipboard.writeText(text)
   const field = Object.assign(document.createElement('textarea'), { value: text })

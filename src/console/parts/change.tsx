@@ -1,6 +1,6 @@
 /**
- * The one way in which the console changes anything: a dialog that asks the node what the change would do, shows that with the command that
- * does the same, and only then offers to do it.
+ * The dialog through which the console makes every change. It first requests a dry run, shows the effect and the
+ * equivalent CLI command, and only then enables the confirm button.
  */
 import { signal, useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
@@ -25,21 +25,21 @@ export interface Field {
 type Values<N extends string = string> = Readonly<Record<N, string>>
 
 export interface Change<E extends ChangeName = ChangeName, N extends string = string> {
-  /** Also the text of the button that makes it. */
+  /** Also the label of the confirm button. */
   readonly title: string
   readonly endpoint: E
   readonly fields?: Readonly<Record<N, Field>>
-  /** May throw an `Error` that says what is wrong with the values. */
+  /** Builds the request. May throw an `Error` that describes invalid values. */
   readonly question: (values: Values<N>) => Question<E>
   readonly isDangerous?: true
-  /** Has to be typed before the change is made. */
+  /** Text that the user must type to confirm the change. */
   readonly typed?: string
-  /** The link to go to afterwards. */
+  /** The link to open after the change. */
   readonly next?: (values: Values<N>) => string
 }
 
 interface Preview {
-  /** The values that it is about. */
+  /** The field values that this preview belongs to. */
   readonly values: Values
   readonly change?: ChangeView
   readonly error?: string
@@ -48,7 +48,7 @@ interface Preview {
 const open = signal<Change | undefined>(undefined)
 const done = signal('')
 
-/** A button that opens the dialog; nothing where the node allows no changes. */
+/** A button that opens the dialog. Renders nothing if the node does not allow changes. */
 export function ChangeButton<E extends ChangeName, N extends string = never>(
   props: Change<E, N> & { readonly label?: string; readonly isMain?: true },
 ): VNode | null {
@@ -67,7 +67,7 @@ export function ChangeButton<E extends ChangeName, N extends string = never>(
   )
 }
 
-/** The dialog while one is open, and the line that tells of the last change. */
+/** Renders the open dialog, if any, and a toast for the last change. */
 export function Changes(): VNode {
   useEffect(() => {
     const timer = setTimeout(() => (done.value = ''), 6000)
@@ -168,7 +168,7 @@ function firstValues(fields: Readonly<Record<string, Field>>): Values {
   )
 }
 
-/** Asks what the change would do, a moment after the last key. */
+/** Requests a dry run, debounced while the user types. */
 function usePreview(
   { endpoint, question, fields = {} }: Change,
   values: Values,
@@ -271,14 +271,14 @@ export function Input(props: {
   )
 }
 
-/** The number in a field under the API's name; nothing for an empty field. */
+/** Parses an integer field into `{ [name]: value }`, or `{}` if the field is empty. */
 export function numberField<N extends string>(name: N, text: string): Partial<Record<N, number>> {
   if (text.trim() === '') return {}
   if (!/^\s*-?\d+\s*$/.test(text)) throw new Error(`${text} is not an integer.`)
   return { [name]: Number(text) } as Record<N, number>
 }
 
-/** The pairs in lines of `name=value`. */
+/** Parses lines of `name=value`. */
 export function pairsIn(text: string): readonly (readonly [string, string])[] {
   const lines = text.split('\n').filter((line) => line.trim() !== '')
   return lines.map((line) => {

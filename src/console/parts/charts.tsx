@@ -1,4 +1,4 @@
-/** Numbers over time: a chart with axes for a history of the node, and a sparkline for a row of a table. */
+/** Time series components: a chart with axes for the node's history, and a sparkline for table rows. */
 import { signal } from '@preact/signals'
 import type { VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
@@ -8,10 +8,10 @@ import { useAnswer } from '../use-answer.ts'
 import { clock, count, short } from '../words.ts'
 import { Choice, Loaded, Section } from './basics.tsx'
 
-/** The same for all pages. */
+/** The selected time range, shared by all pages. */
 const range = signal<'recent' | 'day'>('recent')
 
-/** Colours that hold on light and on dark, since a canvas does not follow the theme. */
+/** The colours work in both light and dark mode, because a canvas does not follow the theme. */
 const sorts = {
   rate: { title: 'Records written', unit: 'per second', colour: '#12a0ad' },
   lag: { title: 'Lag', unit: 'records', colour: '#d98324' },
@@ -19,7 +19,7 @@ const sorts = {
 const height = 150
 const axis = { stroke: '#7d8896', font: '11px system-ui, sans-serif', ticks: { show: false } }
 
-/** The history of the cluster, a topic or a group, as far as this node has seen it. */
+/** The history of the cluster, a topic or a group, as recorded by this node. */
 export function History({
   of,
 }: {
@@ -83,7 +83,7 @@ function Chart({
     }
   }, [])
   useEffect(() => {
-    // A young node's few points get the whole width.
+    // Skip leading gaps, so that the few points of a recently started node fill the width.
     const first = Math.max(
       0,
       Math.min(

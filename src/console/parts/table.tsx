@@ -1,15 +1,15 @@
-/** A table that sorts by its columns and shows its rows a hundred at a time, so that ten thousand of them cost no more. */
+/** A sortable table. It renders 100 rows until the user asks for more, so that long lists stay fast. */
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
 import { count } from '../words.ts'
 
 export interface Column<R> {
-  /** '' for a column of buttons. */
+  /** Empty for a column of buttons. */
   readonly head: string
   readonly cell: (row: R) => ComponentChildren
-  /** With it the column sorts: numbers from the greatest, texts from A. */
+  /** The sort key, which makes the column sortable. Numbers first sort descending, and strings ascending. */
   readonly by?: (row: R) => number | string
-  /** `number` is aligned to the right; `extra` is left out at a phone's width. */
+  /** The CSS class. `number` is right-aligned, and `extra` is hidden on narrow screens. */
   readonly is?: 'number' | 'extra' | 'number extra' | 'wide' | 'buttons'
 }
 
@@ -20,7 +20,7 @@ export function Table<R>(props: {
   readonly label: string
   readonly columns: readonly Column<R>[]
   readonly rows: readonly R[]
-  /** Says what to do when there are no rows. */
+  /** Shown instead of the table if there are no rows. It should suggest a next step. */
   readonly empty: ComponentChildren
 }): VNode {
   const { label, columns, rows } = props

@@ -1,4 +1,6 @@
-/** Draws an application that processes streams, from top to bottom: topics, the parts that read them, and the topics between parts. */
+/**
+ * Draws the topology of a Streams application from top to bottom: source topics, subtopologies and repartition topics.
+ */
 import type { VNode } from 'preact'
 import type { GroupView } from '../../core/web/views.ts'
 import { link } from '../place.ts'
@@ -7,7 +9,7 @@ import { counted, short, sum } from '../words.ts'
 interface Box {
   readonly title: string
   readonly detail: string
-  /** Absent for a part. */
+  /** Absent for a subtopology. */
   readonly topic?: string
 }
 
@@ -17,7 +19,7 @@ const titleLengthMax = 38
 export function Topology({ group }: { readonly group: GroupView }): VNode {
   const { boxes, edges } = graphOf(group)
   const depths = new Map([...boxes.keys()].map((id) => [id, 0]))
-  // As many rounds as the longest path can have; a topology that leads in a circle ends with them too.
+  // Run as many rounds as the longest possible path, so that this terminates for a cyclic topology too.
   for (let round = 0; round < boxes.size; round++)
     for (const [from, to] of edges)
       depths.set(

@@ -1,4 +1,4 @@
-/** Tells that the survey lacks the groups of some brokers, on the pages that list groups. */
+/** Notes for pages that list groups, shown when the status poll lacks the groups of unresponsive brokers. */
 import type { ComponentChildren, VNode } from 'preact'
 import { useAnswer } from '../use-answer.ts'
 import { Note } from './basics.tsx'
@@ -7,7 +7,7 @@ function useUnheardBrokers(): readonly number[] {
   return useAnswer('GET /node').value?.unheardBrokers ?? []
 }
 
-/** Names the brokers; nothing while all groups are known. */
+/** Names the unresponsive brokers. Renders nothing if there are none. */
 export function Unheard(): VNode | null {
   const ids = useUnheardBrokers()
   if (ids.length === 0) return null
@@ -19,7 +19,7 @@ export function Unheard(): VNode | null {
   )
 }
 
-/** The text of an empty list, unless a broker that gives no answer may have what belongs in it. */
+/** The text of an empty list. It is replaced if an unresponsive broker may have items for the list. */
 export function NoneYet({ children }: { readonly children: ComponentChildren }): VNode {
   return (
     <>{useUnheardBrokers().length === 0 ? children : 'None found on the responding brokers.'}</>

@@ -1,4 +1,4 @@
-/** One record, opened: its key, value and headers as JSON, text or hex, and what can be done with it. */
+/** The expanded view of a record: its key, value and headers as JSON, text or hex, with copy and resend actions. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { JsonBytes, RecordView } from '../../core/web/views.ts'
@@ -17,7 +17,7 @@ import {
   whyNotJson,
 } from './record-text.ts'
 
-/** More of one field would make the page slow. Copy and download have all of it. */
+/** Rendering more of one field would slow the page down. Copy and download include the whole field. */
 const shownLengthMax = 100_000
 const headerCountMax = 200
 
@@ -87,7 +87,7 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
   )
 }
 
-/** The beginning of a field, on one line. */
+/** A one-line preview of a field. */
 export function Glimpse({
   field,
   lengthMax = 240,

@@ -1,4 +1,7 @@
-/** Keys and values as text: JSON laid out without being read as numbers, hex, and lines for files. Nothing here touches the page. */
+/**
+ * Pure functions that format keys and values as indented JSON, hex dumps, JSON lines and CSV. None of them touches the
+ * DOM.
+ */
 import type { JsonBytes, RecordView } from '../../core/web/views.ts'
 
 export function bytesOf(field: JsonBytes): Uint8Array {
@@ -6,12 +9,12 @@ export function bytesOf(field: JsonBytes): Uint8Array {
   return Uint8Array.from(atob(field.base64), (character) => character.charCodeAt(0))
 }
 
-/** Bytes that are no UTF-8 become replacement characters. */
+/** Invalid UTF-8 becomes replacement characters. */
 export function textOf(field: JsonBytes): string {
   return typeof field === 'string' ? field : new TextDecoder().decode(bytesOf(field))
 }
 
-/** Why a text is no JSON; undefined when it is. */
+/** The parse error, or undefined for valid JSON. */
 export function whyNotJson(text: string): string | undefined {
   try {
     JSON.parse(text)
@@ -21,13 +24,16 @@ export function whyNotJson(text: string): string | undefined {
   }
 }
 
-/** A piece of JSON that was laid out. */
+/** One token of formatted JSON, with its highlighting class. */
 export interface JsonPiece {
   readonly text: string
   readonly is?: 'name' | 'string' | 'literal'
 }
 
-/** Lays valid JSON out token by token: `JSON.parse` would round ids beyond 2^53, reorder names that are numbers and drop repeated ones. */
+/**
+ * Indents valid JSON token by token. `JSON.parse` would round integers above 2^53, reorder numeric keys and drop
+ * duplicate keys.
+ */
 export function jsonPieces(json: string): readonly JsonPiece[] {
   const tokens =
     json.match(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:"]+/g) ?? []
@@ -48,7 +54,7 @@ export function hexOf(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join(' ')
 }
 
-/** Sixteen bytes a line, with their place and their characters. */
+/** Sixteen bytes per line, with their offset and printable characters. */
 export function hexDump(bytes: Uint8Array): string {
   const lines = Array.from({ length: Math.ceil(bytes.length / 16) }, (_, index) => {
     const row = bytes.subarray(index * 16, index * 16 + 16)
@@ -60,23 +66,23 @@ export function hexDump(bytes: Uint8Array): string {
   return lines.join('\n')
 }
 
-/** Each header, also of a name that repeats. */
+/** All headers as pairs, including repeated names. */
 export function headersOf({ headers }: RecordView): readonly (readonly [string, JsonBytes])[] {
   return Object.entries(headers).flatMap(([name, value]) =>
     [value].flat().map((one) => [name, one] as const),
   )
 }
 
-/** The record as `sluice produce --format json` takes it. */
+/** The record in the input format of `sluice produce --format json`. */
 export function lineOf(record: RecordView): string {
   return JSON.stringify({ ...record, readableKey: undefined, readableValue: undefined })
 }
 
-/** A table for spreadsheets. A cell that one would take for a formula gets an apostrophe before it. */
+/** Formats records as CSV. A cell that a spreadsheet would run as a formula is prefixed with an apostrophe. */
 export function csvOf(records: readonly RecordView[]): string {
   const cell = (field: JsonBytes): string => {
     const text = typeof field === 'string' ? field : field === null ? '' : `base64:${field.base64}`
-    // Where the separator is a semicolon or a tab, a cell begins behind each of those, too.
+    // Some spreadsheets split on semicolons or tabs, so a cell may also start after those.
     const safe = text.replaceAll(/(^|[;\t\r\n])(?=[ "]*[=+\-@＝＋－＠])/g, "$1'")
     return `"${safe.replaceAll('"', '""')}"`
   }
@@ -96,6 +102,6 @@ export function csvOf(records: readonly RecordView[]): string {
       cell(JSON.stringify(headers)),
     ].join(',')
   })
-  // Without the byte order mark, Excel reads the file in the code page of its machine.
+  // Without a byte-order mark, Excel decodes the file with the system code page.
   return `\uFEFFpartition,offset,time,key,value,headers\r\n${rows.map((row) => `${row}\r\n`).join('')}`
 }

@@ -1,4 +1,4 @@
-/** The records of a topic: from where, which ones, live or not. All that is asked stands in the URL. */
+/** The Records tab of a topic: browsing, searching and live tailing. All query parameters are kept in the URL. */
 import { useSignal } from '@preact/signals'
 import type { VNode } from 'preact'
 import type { RecordView, TopicView } from '../../core/web/views.ts'

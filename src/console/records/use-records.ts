@@ -1,4 +1,7 @@
-/** Reads records for a page: step after step until a screenful is found, or live. Either can be stopped, and holds a bounded number. */
+/**
+ * A hook that loads records, either in search steps until a page is full, or as a live tail. Both can be stopped, and
+ * both keep a bounded number of records.
+ */
 import { type Signal, useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import type { Takes } from '../../core/web/endpoints.ts'
@@ -10,20 +13,20 @@ export type Asked = Takes<'POST /topics/{topic}/search'>
 
 export interface Reading extends StepView {
   readonly isRunning: boolean
-  /** While live: records that the node left out. */
+  /** In live mode, the number of records that the node skipped. */
   readonly leftOutCount: number
   readonly error?: string | undefined
 }
 
 export interface Records {
   readonly reading: Reading
-  /** Reads on from the cursor. */
+  /** Continues from the cursor. */
   readonly more: () => void
   readonly stop: () => void
 }
 
 const pageCount = 50
-/** Live, the page shows the newest so many, and takes so many a second. */
+/** Live mode keeps the newest `liveCountMax` records, and receives at most `liveRate` per second. */
 export const liveCountMax = 200
 const liveRate = 40
 const followAgainMs = 1000
@@ -64,7 +67,7 @@ export function useRecords(topic: string, asked: Asked, isLive: boolean): Record
   useEffect(() => {
     reading.value = begun
     run(isLive ? follow : search)
-    // A browser has six connections to a host: pages that nobody sees must not hold them.
+    // A browser opens at most six connections per host, so hidden tabs must release their streams.
     let wasRunning = false
     const look = (): void => {
       if (document.hidden) wasRunning = reading.value.isRunning
@@ -123,7 +126,9 @@ async function search(reading: Signal<Reading>, { topic, asked, signal }: Work):
   }
 }
 
-/** Follows until it is stopped or refused. A stream that breaks, as when a laptop changes its network, goes on at its cursor. */
+/**
+ * Tails until it is stopped or rejected. A broken stream, as when a laptop switches networks, resumes at its cursor.
+ */
 async function follow(reading: Signal<Reading>, work: Work): Promise<void> {
   for (;;) {
     try {
@@ -145,7 +150,7 @@ async function followOnce(reading: Signal<Reading>, { topic, asked, signal }: Wo
     ...(partition !== undefined && { partition }),
     ...(isolation !== undefined && { isolation }),
   }
-  // After a pause it goes on where it was, so that what came meanwhile is counted.
+  // Resume at the cursor after a pause, so that the records in between are counted.
   const { cursor, leftOutCount: countBefore } = reading.value
   let fresh: RecordView[] = []
   await listen(
