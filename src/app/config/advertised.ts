@@ -1,6 +1,6 @@
 /**
- * Remarks on addresses in `advertised.listeners` that lead clients nowhere, the commonest trouble there is. The node starts all the
- * same: clients on its own machine may find it.
+ * Warns about `advertised.listeners` entries that clients cannot use, the most common configuration mistake. The node
+ * still starts, because clients on the same host may be able to reach it.
  */
 import { type Settings } from '../../core/config/settings.ts'
 

@@ -1,6 +1,6 @@
 /**
- * Completes settings from a server.properties of Kafka: Kafka derives the listener between brokers and the
- * controller's address from other settings. Refuses protocols that no listener has here yet.
+ * Derives settings the way Kafka does, so that a Kafka server.properties works: the inter-broker listener and the
+ * controller's advertised address. It also validates `listener.security.protocol.map`.
  */
 import { type SettingLayer, type SourcedSetting } from '../../core/config/parse.ts'
 import { wrongProtocolMap } from '../../core/config/security-protocol.ts'
@@ -13,7 +13,7 @@ interface Parsed {
 
 type Changes = Partial<Pick<Settings, 'inter.broker.listener.name' | 'advertised.listeners'>>
 
-/** The completed settings, or one sentence that says what is not possible. */
+/** Returns the settings with the derived values, or a one-sentence error. */
 export function likeKafka(
   { settings, sourced }: Parsed,
   layers: readonly SettingLayer[],
@@ -38,10 +38,7 @@ export function likeKafka(
   }
 }
 
-/**
- * The listener between brokers, when none is named and none has the default name: the first one that is not
- * the controller's.
- */
+/** If no inter-broker listener is set and no listener has the default name, uses the first non-controller listener. */
 function brokerListener({ settings, sourced }: Parsed, names: readonly string[]): Changes {
   const key = 'inter.broker.listener.name'
   const isDefault = sourced.some((one) => one.key === key && one.source === 'default')
@@ -50,10 +47,7 @@ function brokerListener({ settings, sourced }: Parsed, names: readonly string[])
   return first === undefined ? {} : { [key]: first }
 }
 
-/**
- * The address that others are told for a controller that listens on every address: that of this node in the
- * list of voters.
- */
+/** If the controller listener has no advertised address, uses this node's entry in `controller.quorum.voters`. */
 function controllerAddress(settings: Settings, voters: string): Changes {
   const own = voters
     .split(',')

@@ -1,6 +1,6 @@
 /**
- * Reads the settings of a node: from flags, then the environment, then a `.properties` or YAML file, then
- * defaults. Used by all code that starts, formats or describes a node.
+ * Reads a node's configuration. In order of precedence, the sources are `--set` flags, environment variables, a
+ * `.properties` or YAML file, and defaults. Every command that starts, formats or describes a node uses this module.
  */
 import { readFile, stat } from 'node:fs/promises'
 import {
@@ -16,35 +16,34 @@ import { decodeText } from '../../base/encoding.ts'
 import { remarksOnAdvertised } from './advertised.ts'
 import { likeKafka } from './like-kafka.ts'
 
-/** The file and the flags with settings. */
 export interface ConfigInput {
   /** Path of a `.properties`, `.yaml` or `.yml` file. */
   readonly file?: string | undefined
-  /** Flags, each as `key=value`. */
+  /** The `--set` flags, each as `key=value`. */
   readonly set?: readonly string[]
 }
 
-/** The settings, with the source of each. */
+/** The parsed settings, and the source of each value. */
 export interface ReadConfig {
   readonly settings: Settings
   readonly sourced: readonly SourcedSetting[]
-  /** Sentences about settings that change nothing or lead nowhere, to be printed once. */
+  /** Warnings about ignored or suspicious settings, to be printed once. */
   readonly remarks: readonly string[]
 }
 
-/** Variables of the environment that are not settings of a node. */
+/** `SLUICE_` environment variables that are not node settings. */
 const reserved = [
   ...['SLUICE_BOOTSTRAP', 'SLUICE_DEBUG'],
   ...['SLUICE_TLS_CA', 'SLUICE_TLS_CERT', 'SLUICE_TLS_KEY'],
   ...['SLUICE_USER', 'SLUICE_PASSWORD', 'SLUICE_PASSWORD_FILE'],
 ]
 
-/** The longest file that is read. A configuration of a thousand lines has a tenth of this. */
+/** The size limit of a configuration file. A thousand lines take about a tenth of it. */
 const fileBytesMax = 256 * 1024
-/** The deepest nesting. Deeper ones come from a YAML anchor that contains itself. */
+/** The nesting limit. Anything deeper comes from a recursive YAML anchor. */
 const depthMax = 16
 
-/** Reads and checks the settings. Throws `StartFailure('INVALID_CONFIG')` with one sentence. */
+/** Reads and validates the settings. Throws `StartFailure('INVALID_CONFIG')` with a one-sentence message. */
 export async function readConfig(input: ConfigInput): Promise<ReadConfig> {
   const { layer: environment, strangers } = environmentLayer(process.env, reserved)
   const layers: SettingLayer[] = [
@@ -70,10 +69,10 @@ export async function readConfig(input: ConfigInput): Promise<ReadConfig> {
   return { ...adapted, remarks: [...remarks, ...parsed.remarks, ...onAddresses] }
 }
 
-/** `key=value` split at the first `=`. */
+/** Splits `key=value` at the first `=`. */
 export function pairOf(text: string): readonly [string, string] {
   const at = text.indexOf('=')
-  // The text may be a password, and is not repeated.
+  // The text may be a password, so the error does not echo it.
   if (at < 1) throw invalid('A setting must be given as key=value.')
   return [text.slice(0, at).trim(), text.slice(at + 1)]
 }
@@ -83,7 +82,7 @@ async function fileLayer(
 ): Promise<{ readonly layer: SettingLayer; readonly remarks: readonly string[] }> {
   const decoded = decodeText(await bytesOf(path))
   if (!decoded.ok) throw invalid(`The file ${path} ${decoded.reason}.`)
-  const text = decoded.text.replaceAll(/\r\n?/g, '\n') // in YAML, a lone carriage return does not end a comment
+  const text = decoded.text.replaceAll(/\r\n?/g, '\n') // a lone CR would not end a YAML comment
   const isYaml = /\.ya?ml$/i.test(path)
   const values = isYaml ? await readYaml(text, path) : readProperties(text)
   const remarks = isYaml ? [] : remarksOnEscapes(text, path)
@@ -108,11 +107,11 @@ async function readYaml(text: string, path: string): Promise<Readonly<Record<str
   const { parseDocument, visit } = await import('yaml')
   let document: unknown
   try {
-    // Values stay texts: a rack named 007 must not become the number 7, nor the text `on` a truth value.
+    // All values stay strings: a rack named 007 must not become the number 7, nor `on` a boolean.
     const parsed = parseDocument(text, { schema: 'failsafe', uniqueKeys: false })
     const [error] = parsed.errors
     if (error !== undefined) throw error
-    // The library would compare each key with all others, which takes seconds for a few thousand keys.
+    // The library's own duplicate check is quadratic, and takes seconds for a few thousand keys.
     visit(parsed, {
       Map: (_, { items }) => {
         checkUnique(items.map(({ key }) => String(key)))
@@ -140,7 +139,7 @@ function checkUnique(keys: readonly string[]): void {
   }
 }
 
-/** Joins nested keys by dots, and items of sequences by what separates them in that setting. */
+/** Joins nested keys with dots, and list items with the setting's separator. */
 function flatten(node: unknown, path: readonly string[], values: Map<string, string>): void {
   const key = path.join('.')
   if (path.length > depthMax)
@@ -148,7 +147,7 @@ function flatten(node: unknown, path: readonly string[], values: Map<string, str
   if (Array.isArray(node)) {
     if (node.some((item) => typeof item === 'object' && item !== null))
       throw invalid(`Setting ${key} must be a list of strings.`)
-    // Names from certificates have commas.
+    // Distinguished names contain commas.
     values.set(key, node.map(String).join(key === 'super.users' ? ';' : ','))
   } else if (typeof node === 'object' && node !== null) {
     for (const [name, child] of Object.entries(node)) flatten(child, [...path, name], values)

@@ -1,7 +1,6 @@
 /**
- * Finds out which server is behind an address: asks for the cluster as any Kafka client would, which both
- * Sluice and Kafka answer, and recognises other common servers by what they send. Each question has a
- * connection of its own.
+ * Identifies the server at an address. It sends a Kafka Metadata request, which both Sluice and Kafka support, and
+ * recognizes other common servers by their response. Each probe uses a new connection.
  */
 import { lookup } from 'node:dns/promises'
 import { connect, type Socket } from 'node:net'
@@ -15,14 +14,14 @@ import { WireReader } from '../../core/wire/reader.ts'
 import { apiVersionsApi, metadataApi } from '../../core/wire/schemas/cluster.ts'
 import { WireWriter } from '../../core/wire/writer.ts'
 
-/** A broker, with the address that the cluster tells clients. */
+/** A broker and its advertised address. */
 export interface AdvertisedBroker extends Address {
   readonly id: number
 }
 
 /**
- * The server that was found. Clients can use only a `cluster`; `text` is what the system or the other server
- * said.
+ * The result of a probe. Only a `cluster` is usable by clients. `text` is the detail from the OS or from the other
+ * server.
  */
 export type FoundServer =
   | {
@@ -33,10 +32,18 @@ export type FoundServer =
   | { readonly type: Trouble; readonly text: string }
 
 /**
- * `unresolved`: the name has no address; `refused`: no process listens; `unreachable`: there is no way to the
- * host; `silent`: no answer in time; `controller`: a port of Kafka's own quorum; `sasl`: it wants a login first; `tls`: it encrypts, and this side does not;
- * `untrusted`: no encrypted connection came about, and the text is a sentence that says why; `http2`: gRPC without the Kafka
- * protocol, as on ports of the metadata quorum.
+ * Why an address is not usable:
+ * - `unresolved`: the host name does not resolve.
+ * - `refused`: nothing listens on the port.
+ * - `unreachable`: there is no route to the host.
+ * - `silent`: the connection or the response timed out.
+ * - `tls`: the server requires TLS, and the client used plaintext.
+ * - `untrusted`: the TLS handshake failed, and `text` says why.
+ * - `controller`: the port is a Kafka controller listener.
+ * - `sasl`: the server requires authentication.
+ * - `http2`: gRPC without the Kafka protocol, as on a Sluice controller listener.
+ * - `http`: a web server.
+ * - `stranger`: any other server.
  */
 export type Trouble =
   | 'unresolved'
@@ -51,13 +58,13 @@ export type Trouble =
   | 'http'
   | 'stranger'
 
-/** The version of Metadata that Sluice and every Kafka since 0.10.1 answer, and that has the cluster's id. */
+/** This Metadata version includes the cluster ID, and is supported by Sluice and by Kafka since 0.10.1. */
 const metadataVersion = 2
 const correlationId = 0x5175
-/** Much more than the answer of a cluster with a thousand brokers. */
+/** Far more than the response of a cluster with a thousand brokers. */
 const answerBytesMax = 1 << 20
 
-/** Asks the server at an address; with `tls`, over an encrypted connection. */
+/** Probes the server at `address`, over TLS if `tls` is given. */
 export async function askPort(
   address: Address,
   timeoutMs: number,
@@ -90,11 +97,14 @@ interface How {
 
 interface Heard {
   readonly bytes: Uint8Array
-  /** Whether the server ended the connection. */
+  /** Whether the server closed the connection. */
   readonly isEnded: boolean
 }
 
-/** Sends a request and collects bytes until the answer is complete, the server ends the connection, or time is up. */
+/**
+ * Sends a request and collects bytes until the response is complete, the server closes the connection, or the timeout
+ * expires.
+ */
 async function exchange(
   { host, port }: Address,
   request: Uint8Array,
@@ -145,7 +155,7 @@ async function exchange(
   })
 }
 
-/** Finds out which server does not answer strangers: it may expect TLS, or be a Kafka that expects a login. */
+/** Identifies a server that sent nothing. It may expect TLS, require SASL, or be a Kafka controller. */
 async function whoSaidNothing(address: Address, heard: Heard, how: How): Promise<FoundServer> {
   const { timeoutMs, tls } = how
   if (tls === undefined && (await speaksTls(address, timeoutMs)))
@@ -159,7 +169,7 @@ async function whoSaidNothing(address: Address, heard: Heard, how: How): Promise
   return { type: 'controller', text: 'it has no metadata for clients' }
 }
 
-/** Whether Metadata is among the APIs that an answer to ApiVersions lists. */
+/** Whether an ApiVersions response lists the Metadata API. */
 function servesClients(answer: Uint8Array): boolean {
   const codec = codecOf(apiVersionsApi, apiVersionsApi.response, 0)
   try {
@@ -173,7 +183,7 @@ function servesClients(answer: Uint8Array): boolean {
 
 async function speaksTls({ host, port }: Address, timeoutMs: number): Promise<boolean> {
   return new Promise((resolve) => {
-    // This only finds out whether the server speaks TLS. Nothing is sent, so its certificate does not matter.
+    // This only tests whether the server speaks TLS. No data is sent, so the certificate need not be verified.
     const socket = connectTls({ host, port, rejectUnauthorized: false })
     const end = (isTls: boolean): void => {
       clearTimeout(timer)
@@ -186,7 +196,7 @@ async function speaksTls({ host, port }: Address, timeoutMs: number): Promise<bo
     socket.on('secureConnect', () => {
       end(true)
     })
-    // A server that wants a client certificate, or another version of TLS, says so in an alert, which is TLS too.
+    // A server that requires a client certificate or another TLS version sends an alert, which also proves TLS.
     socket.on('error', (cause) => {
       end(/^ERR_SSL_(?!WRONG_VERSION|PACKET_LENGTH)/.test(codeOf(cause)))
     })
@@ -205,19 +215,19 @@ function writeRequest(
   frame.int16(apiKey)
   frame.int16(version)
   frame.int32(correlationId)
-  frame.int16(-1) // no client id
+  frame.int16(-1) // null client ID
   body?.(frame)
   const length = new WireWriter()
   length.int32(frame.length)
   return Buffer.concat([...length.finish(), ...frame.finish()])
 }
 
-/** True when these bytes cannot be the beginning of an answer to this request. */
+/** Whether the bytes cannot be the start of a Kafka response to this request. */
 function isForeign(bytes: Uint8Array): boolean {
   return bytes.length >= 8 && int32At(bytes, 4) !== correlationId
 }
 
-/** The body of the answer, once it is complete. */
+/** The response body, or undefined until it is complete. */
 function bodyOf(bytes: Uint8Array): Uint8Array | undefined {
   if (bytes.length < 8 || isForeign(bytes)) return undefined
   const end = 4 + int32At(bytes, 0)
@@ -241,7 +251,7 @@ function recognise(bytes: Uint8Array): FoundServer {
   const [first = ''] = text.split(/[\r\n]/)
   if (bytes[0] === 0x15 && bytes[1] === 3) return { type: 'tls', text: 'a TLS alert' }
   if (text.startsWith('HTTP/')) return { type: 'http', text: first }
-  // Servers begin with a SETTINGS frame: three bytes of length, then its type, on stream 0.
+  // An HTTP/2 server starts with a SETTINGS frame: three length bytes, then frame type 4.
   if (bytes[0] === 0 && bytes[3] === 4) return { type: 'http2', text: 'HTTP/2' }
   return { type: 'stranger', text: `it sent “${first}”` }
 }

@@ -1,4 +1,7 @@
-/** Checks a whole cluster for faults: brokers, partitions, disks, the metadata quorum, and transactions that hang. */
+/**
+ * The checks of `sluice doctor` for a whole cluster: brokers, the metadata quorum, partitions, disks, hanging
+ * transactions, the object store and security settings.
+ */
 import { isInternalTopic } from '../../core/api/internal-topics.ts'
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataResponse } from '../../core/api/metadata.ts'
@@ -11,30 +14,30 @@ import { checkObjectStore, type StoreDirectory } from './check-object-store.ts'
 import { bad, type Finding, ok } from './finding.ts'
 import { adviseLeaderless, isFaulty } from './leaderless-advice.ts'
 
-/** A log directory of a broker that answers. */
+/** A log directory of a broker that responded. */
 type BrokerDirectory = StoreDirectory & Pick<DescribedLogDir, 'state'>
 
-/** The facts that the checks judge. */
+/** The input of the checks, collected by `gatherCluster`. */
 export interface ClusterFacts {
   readonly metadata: Pick<MetadataResponse, 'brokers' | 'topics'>
-  /** Absent when no leader of the quorum answered. */
+  /** Undefined if no quorum leader responded. */
   readonly quorum: Pick<DescribeQuorumResponse, 'voters'> | undefined
   readonly directories: readonly BrokerDirectory[]
-  /** Brokers that serve, but did not answer this machine. */
+  /** Unfenced brokers that did not respond to this host. */
   readonly silent: readonly number[]
-  /** Transactional ids; absent unless every coordinator answered. */
+  /** The IDs of hanging transactions. Undefined unless every coordinator responded. */
   readonly hanging: readonly string[] | undefined
-  /** The setting `super.users` by broker, of those that have an authorizer and tell their settings. */
+  /** `super.users` by broker ID, for brokers that have an authorizer and returned their configuration. */
   readonly superUsers: ReadonlyMap<number, string>
   /** Brokers that accept OAuth tokens for any audience. */
   readonly withoutAudience?: readonly number[]
 }
 
-/** A voter that is so far behind, in ms, would need time before it could take over. */
+/** A voter that lags by more than this could not take over promptly. */
 const voterLagMsMax = 10_000
 const namedCountMax = 5
 
-/** A finding for each part of the cluster. */
+/** Runs all checks. */
 export function checkCluster(facts: ClusterFacts): readonly Finding[] {
   return [
     ...[asOfNow(brokers), quorum, asOfNow(leaders), asOfNow(replicas)],
@@ -50,7 +53,7 @@ function checkAudience({ withoutAudience = [] }: ClusterFacts): readonly Finding
   return [bad('oauth-audience', `${where}: ${missingAudienceMessage}`)]
 }
 
-/** One finding for each entry that matches nobody, with all brokers that have it. */
+/** One finding for each `super.users` entry that matches no principal, naming all brokers that have it. */
 function checkSuperUsers({ superUsers }: ClusterFacts): readonly Finding[] {
   const byRemark = new Map<string, readonly number[]>()
   for (const [id, setting] of superUsers)
@@ -61,7 +64,7 @@ function checkSuperUsers({ superUsers }: ClusterFacts): readonly Finding[] {
   )
 }
 
-/** The metadata tells of the present only while a controller is active: nobody else notes what changes. */
+/** Fails a passing check if no controller is active, because the metadata is then no longer updated. */
 function asOfNow(check: Check): Check {
   return (facts) => {
     const finding = check(facts)
@@ -130,7 +133,7 @@ const replicas: Check = ({ metadata }) => {
   )
 }
 
-/** Finds partitions with two replicas on one machine. During a move only those count that are to stay. */
+/** Finds partitions with two replicas on one host. Replicas that a reassignment is removing do not count. */
 function neighbours(metadata: ClusterFacts['metadata']): Finding | undefined {
   const machines = new Map(metadata.brokers.map((broker) => [broker.id, machineOf(broker)]))
   const places = placesWhere(metadata, ({ replicas: all, removingReplicas = [] }) => {
@@ -172,12 +175,12 @@ const transactions: Check = ({ hanging }) => {
 
 type DescribedPartition = MetadataResponse['topics'][number]['partitions'][number]
 
-/** Names of the partitions that are wanted, as `orders-0`. */
+/** The names of the matching partitions, such as `orders-0`. */
 export function placesWhere(
   { topics }: Pick<MetadataResponse, 'topics'>,
   isWanted: (partition: DescribedPartition, topic: string) => boolean,
 ): readonly string[] {
-  // The user's own topics first.
+  // User topics come before internal topics.
   const ordered = [
     ...topics.filter(({ name }) => !isInternalTopic(name)),
     ...topics.filter(({ name }) => isInternalTopic(name)),
@@ -189,7 +192,7 @@ export function placesWhere(
   )
 }
 
-/** Ids of the brokers whose replicas of these partitions are not in sync, lowest first. */
+/** The IDs of the brokers with an out-of-sync replica of these partitions, in ascending order. */
 export function brokersOutOfSync(
   partitions: readonly { readonly replicas: readonly number[]; readonly isr: readonly number[] }[],
 ): readonly number[] {
@@ -197,7 +200,7 @@ export function brokersOutOfSync(
   return [...new Set(ids)].toSorted((left, right) => left - right)
 }
 
-/** The first names of a list, and how many more there are. */
+/** Lists the first few names, followed by the number of omitted ones. */
 export function named(names: readonly string[]): string {
   const more = names.length - namedCountMax
   const shown = names.slice(0, namedCountMax).join(', ')

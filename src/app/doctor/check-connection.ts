@@ -1,7 +1,7 @@
 /**
- * Explains why clients cannot reach a cluster though its address is right. A client asks the bootstrap
- * address for the brokers, and then connects to the addresses that they advertise (`advertised.listeners`):
- * each of these has to be reachable from where the client runs.
+ * `sluice doctor connect`: explains why clients cannot use a cluster. A client fetches the broker list from the
+ * bootstrap address and then connects to each broker's advertised address (`advertised.listeners`), so all of those
+ * must be reachable from the client's host.
  */
 import { isIP } from 'node:net'
 import { type Address, addressText } from '../../core/client/address.ts'
@@ -13,7 +13,7 @@ const askedAtOnceMax = 16
 
 type Asker = (address: Address, timeoutMs: number) => Promise<FoundServer>
 
-/** Checks one address of a cluster, and then the advertised address of every broker. */
+/** Checks one bootstrap address, and then the advertised address of every broker. */
 export async function checkConnection(
   bootstrap: Address,
   { timeoutMs, ask = askPort }: { readonly timeoutMs: number; readonly ask?: Asker },
@@ -73,7 +73,7 @@ function checkBroker(
   return { isOk: true, check, message: `Broker ${id} is reachable at ${place}.` }
 }
 
-/** Says what is wrong with an address; the sentence begins with the address itself. */
+/** Describes each failure as the rest of a sentence that starts with the address. */
 const troubles: Readonly<Record<Trouble, (text: string) => string>> = {
   unresolved: (text) => `cannot be resolved here (${text})`,
   refused: () => 'refuses the connection (no process is listening)',

@@ -1,4 +1,7 @@
-/** `sluice doctor migrate`: which settings, sizes and features of a source would not work here, or would not come along. */
+/**
+ * The checks of `sluice doctor migrate`: which settings, sizes and features of a source cluster would not work in
+ * Sluice, or would not be migrated.
+ */
 import { extensionsLevel } from '../../core/metadata/features.ts'
 import { someOf } from '../../core/mirror/names.ts'
 import { type SourcePartition } from '../../engine/mirror/source-cluster.ts'
@@ -11,15 +14,15 @@ export interface SourceFacts {
   readonly surveyed: Survey
   readonly partitions: readonly SourcePartition[]
   readonly brokerCount: number
-  /** Why some of its brokers gave no answer. */
+  /** The errors of the source brokers that did not respond. */
   readonly unreached: readonly string[]
-  /** The size of one replica of each partition; undefined when the source does not tell. */
+  /** The total size of one replica of each partition. Undefined if the source does not report sizes. */
   readonly bytes: number | undefined
   readonly topicConfigs: ReadonlyMap<string, Configs>
   readonly brokerConfigs: Configs
   readonly groups: readonly { readonly groupId: string; readonly protocolType: string }[]
   readonly leftOutAclCount: number
-  /** A sentence about the source's quotas, unless it is known to have none. */
+  /** A warning about the source's quotas, unless it is known to have none. */
   readonly quotaProblems: readonly string[]
 }
 
@@ -31,15 +34,15 @@ export interface TargetFacts {
   readonly brokerCount: number
   readonly freeBytes: number
   readonly topics: readonly string[]
-  /** The source of each topic that is a copy. */
+  /** The source cluster ID of each mirror topic. */
   readonly copies: ReadonlyMap<string, string>
   readonly users: readonly string[]
 }
 
-/** A copy that is behind by more than a compacted topic's `delete.retention.ms` misses deletions. */
+/** A shorter `delete.retention.ms` is flagged, because a mirror that lags by more than that misses tombstones. */
 const tombstoneMsMin = 3_600_000
 
-/** Settings of brokers that name code of their own, or features that Sluice lacks, with the values that do no harm. */
+/** Broker settings for plugins and for features that Sluice lacks, each with the pattern of its harmless values. */
 const brokerFeatures: Readonly<Record<string, RegExp>> = {
   'authorizer.class.name': /^$|StandardAuthorizer$|\.(Simple)?AclAuthorizer$/,
   'principal.builder.class': /^$|\.DefaultKafkaPrincipalBuilder$/,

@@ -1,38 +1,39 @@
 /**
- * Holds a topic, and a group that reads it, against the recipe for losing nothing: enough copies, none of
- * them skipped, on disk before the producer hears of it, and kept until the group has read it.
+ * The checks of `sluice doctor --no-loss`: whether a topic, and optionally a consumer group, can lose records. Records
+ * must have enough in-sync replicas, be flushed before they are acknowledged, and be retained until the group has read
+ * them.
  */
 import { bad, type Finding, ok } from './finding.ts'
 
-/** The position of a group in one partition. */
+/** A group's progress in one partition. */
 export interface ReadPartition {
   readonly partition: number
-  /** The first offset that is not deleted, and the end of the partition. */
+  /** The log start offset and the end offset. */
   readonly start: number
   readonly end: number
-  /** Absent where the group has committed nothing. */
+  /** Absent if the group has no committed offset. */
   readonly committed?: number
-  /** The first record that is younger than half of `retention.ms`. */
+  /** The offset of the first record that is younger than half of `retention.ms`. */
   readonly youngFrom: number
 }
 
-/** The facts about a topic that the recipe depends on. */
+/** The input of the checks, collected by `gatherNoLoss`. */
 export interface NoLossFacts {
   readonly topic: string
-  /** Replicas of the partition that has the fewest. */
+  /** The lowest replica count of any partition. */
   readonly replicaCount: number
-  /** Partitions with replicas out of sync. */
+  /** Partitions with out-of-sync replicas. */
   readonly outOfSync: readonly number[]
-  /** The brokers of those replicas. */
+  /** The brokers that host those replicas. */
   readonly brokersOutOfSync: readonly number[]
-  /** Set while no controller is active: nobody notes then which replicas fall behind. */
+  /** Set while no controller is active, because the ISR is then no longer updated. */
   readonly isOfPast?: boolean
-  /** Settings in force, by key. */
+  /** The topic's effective configuration. */
   readonly config: ReadonlyMap<string, string>
   readonly group?: {
     readonly name: string
     readonly partitions: readonly ReadPartition[]
-    /** The number of replicas of `__consumer_offsets`. */
+    /** The replication factor of `__consumer_offsets`. */
     readonly offsetsReplicaCount: number
     readonly offsetsRetentionMs: number
   }
@@ -42,7 +43,7 @@ type Check = (facts: NoLossFacts) => Finding
 
 const weekMs = 7 * 24 * 3_600_000
 
-/** A finding for each line of the recipe. */
+/** Runs all checks. */
 export function checkNoLoss(facts: NoLossFacts): readonly Finding[] {
   const checks = [replicas, minInSync, inSync, uncleanElection, flush, sizeLimit]
   const { group } = facts
@@ -186,7 +187,7 @@ function partitionsText(topic: string, partitions: readonly ReadPartition[]): st
   return `${topic}-${partitions.map(({ partition }) => partition).join(',')}`
 }
 
-/** Infinity where age deletes nothing. */
+/** Infinity if time-based retention is off. */
 function retentionMsOf(config: NoLossFacts['config']): number {
   const ms = Number(config.get('retention.ms'))
   return ms === -1 || config.get('cleanup.policy') === 'compact' ? Infinity : ms

@@ -1,16 +1,16 @@
-/** Checks the object store of a cluster, and says for how long the disks can do without it. */
+/** Checks a cluster's object store. If uploads are failing, it estimates how long the local disks will last. */
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { bad, type Finding, ok } from './finding.ts'
 import { roughBytes, roughTime } from './roughly.ts'
 
-/** A log directory of a broker that answers. */
+/** A log directory of a broker that responded. */
 export interface StoreDirectory extends Pick<DescribedLogDir, 'path' | 'disk' | 'objectStore'> {
   readonly broker: number
 }
 
 const check = 'object-store'
 
-/** No finding for a cluster that has no object store and asks for none. */
+/** Returns no finding if the cluster neither has nor needs an object store. */
 export function checkObjectStore(directories: readonly StoreDirectory[]): readonly Finding[] {
   const states = directories.flatMap(({ objectStore }) => objectStore ?? [])
   if (states.length === 0) return []
@@ -51,7 +51,7 @@ export function checkObjectStore(directories: readonly StoreDirectory[]): readon
   ]
 }
 
-/** A sentence on the disk that reaches its reserve first. */
+/** Describes the disk that will reach its reserve first. */
 function roomLeft(directories: readonly StoreDirectory[]): string {
   const lasting = directories.flatMap(({ broker, path, disk, objectStore }) => {
     const perSecond = objectStore?.growthBytesPerSecond ?? 0

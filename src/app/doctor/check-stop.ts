@@ -1,4 +1,7 @@
-/** Says what would stop if a broker, or all of a machine, ended now: to be asked before a restart, an upgrade or work on its machine. */
+/**
+ * The checks of `sluice broker safe-to-stop`: what would become unavailable if a broker, or all brokers of a host,
+ * stopped now. Operators run it before a restart, an upgrade or host maintenance.
+ */
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { minInsyncReplicas, topicResource } from '../../core/config/effective-config.ts'
@@ -10,21 +13,21 @@ export interface StopFacts {
   readonly brokers: readonly OnMachine[]
   readonly topics: MetadataResponse['topics']
   readonly quorum: Pick<DescribeQuorumResponse, 'voters'>
-  /** `min.insync.replicas` as it is set, by topic. */
+  /** The configured `min.insync.replicas` of each topic. */
   readonly minIsr: ReadonlyMap<string, string>
-  /** Brokers that do not respond now. They do not count as in sync, whatever the metadata says. */
+  /** Brokers that did not respond. They do not count as in sync, whatever the metadata says. */
   readonly silent: readonly number[]
-  /** Voters that do not fetch now. */
+  /** Voters that did not fetch from the leader in time. */
   readonly silentVoters: readonly number[]
 }
 
-/** A voter that is further behind, in ms, does not count: it may be down. */
+/** A voter that lags by more than this may be down, and does not count. */
 const voterLagMsMax = 10_000
 
-/** How many of these replicas would go on. */
+/** Counts the replicas that would keep running. */
 type LeftOf = (isr: readonly number[]) => number
 
-/** Judges the end of the broker `id`; if it is the first of its machine, that of all brokers there. */
+/** Checks the effect of stopping broker `id`. If it is the first broker of its host, all brokers of that host stop. */
 export function checkStop(id: number, given: StopFacts): readonly Finding[] {
   const ids = brokersMeant(given.brokers, id)
   const counts = (broker: number): boolean => ids.includes(broker) || !given.silent.includes(broker)
@@ -66,7 +69,7 @@ function checkWrites(leftOf: LeftOf, facts: StopFacts): Finding {
 
 type IsWanted = Parameters<typeof placesWhere>[1]
 
-/** The brokers that are out of sync in the wanted partitions, as `2, 3`. */
+/** The out-of-sync brokers of the matching partitions, formatted as `2, 3`. */
 function outOfSync({ topics }: StopFacts, isWanted: IsWanted): string {
   const wanted = topics.flatMap(({ name, partitions }) =>
     partitions.filter((partition) => isWanted(partition, name)),

@@ -1,17 +1,19 @@
-/** A result of `sluice doctor`: one sentence, which says what to change if something is wrong. */
+/** The result type of the `sluice doctor` checks. */
+
+/** The result of one check. If the check failed, the message says what to change. */
 export interface Finding {
   readonly isOk: boolean
-  /** A word for what was checked, on which programs can rely. */
+  /** A stable name for the check, which programs can match on. */
   readonly check: string
   readonly message: string
 }
 
-/** All is well with what was looked at. */
+/** A passed check. */
 export function ok(check: string, message: string): Finding {
   return { isOk: true, check, message }
 }
 
-/** Something is wrong, and the message says what to do. */
+/** A failed check. */
 export function bad(check: string, message: string): Finding {
   return { isOk: false, check, message }
 }

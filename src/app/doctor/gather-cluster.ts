@@ -1,11 +1,14 @@
-/** Asks a cluster for the facts that `check-cluster.ts` judges. What does not answer is a fact too. */
+/**
+ * Collects the input of `check-cluster.ts` from a cluster. Nodes that do not respond are recorded instead of causing an
+ * error.
+ */
 import { acceptsAnyAudience } from '../../core/security/token-audience.ts'
 import { type Admin } from '../../engine/client/admin.ts'
 import { type ClusterFacts } from './check-cluster.ts'
 
-/** How long one address may take to answer. */
+/** The timeout of each diagnostic request. */
 export const askMs = 3000
-/** A transaction that is open for longer holds readers back. */
+/** A transaction that is open for longer than this is reported as hanging. */
 export const hangingMs = 60_000
 
 export async function gatherCluster(admin: Admin): Promise<ClusterFacts> {

@@ -1,4 +1,4 @@
-/** Asks a source and this cluster for all that `check-migrate.ts` compares. It changes nothing in either. */
+/** Collects the input of `check-migrate.ts` from the source and target clusters. It modifies neither. */
 import { type SourceAccess } from '../../core/api/mirrors.ts'
 import { type Chosen } from '../../core/mirror/names.ts'
 import { planRights } from '../../core/mirror/rights.ts'
@@ -15,7 +15,7 @@ import { askConfigs, askGroups, askQuotas, askRights, survey } from '../../engin
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type SourceFacts, type TargetFacts } from './check-migrate.ts'
 
-/** The facts, or why the source cannot be asked. */
+/** Returns the source's state, or the fault that prevented the query. */
 export async function gatherSource(
   access: SourceAccess,
   chosen: Chosen,
@@ -43,7 +43,7 @@ export async function gatherTarget(admin: Admin): Promise<TargetFacts> {
   const directories = await Promise.all(
     live.map(async ({ id }) => admin.describeLogDirs(id, { topics: [] })),
   )
-  // Directories on one disk tell the same room.
+  // Directories on one disk report the same free space, so count each disk once.
   const rooms = directories.flatMap((all) => [
     ...new Map(
       all.map(({ disk }) => [

@@ -1,10 +1,10 @@
-/** Asks a cluster for what `check-no-loss.ts` wants to know. */
+/** Collects the input of `check-no-loss.ts` from a cluster. */
 import { offsetsTopic } from '../../core/api/internal-topics.ts'
 import { type Admin } from '../../engine/client/admin.ts'
 import { brokersOutOfSync } from './check-cluster.ts'
 import { type NoLossFacts, type ReadPartition } from './check-no-loss.ts'
 
-/** Everything about a topic, and a group that reads it. Rejects when one of them is not there. */
+/** Describes a topic and, optionally, a group that consumes it. Rejects if either does not exist. */
 export async function gatherNoLoss(
   admin: Admin,
   topic: string,

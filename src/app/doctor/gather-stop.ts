@@ -1,6 +1,6 @@
 /**
- * Collects the facts that `check-stop.ts` judges. The metadata lists a hung node as in sync until a timeout expires, so each node that has to
- * take over must show that it is alive now: a broker by responding, a voter by fetching.
+ * Collects the input of `check-stop.ts`. The metadata lists a hung node as in sync until a timeout expires, so each
+ * node that would take over must prove that it is alive now: a broker by responding, a voter by fetching.
  */
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { brokersMeant } from '../../core/metadata/machines.ts'
@@ -11,7 +11,7 @@ import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Client } from '../sdk/client.ts'
 import { type StopFacts } from './check-stop.ts'
 
-/** Requests for topic configurations that are in flight at once. */
+/** Maximum number of concurrent requests for topic configurations. */
 const atOnceMax = 32
 const pollMs = 100
 
@@ -65,7 +65,10 @@ async function askEveryBroker(
   return { cluster: await askAnyBroker(view, 'metadata', { topics: 'all' }, again), silent }
 }
 
-/** Waits until each voter that is to stay has fetched from the leader. `silentVoters` have not within the timeout. */
+/**
+ * Waits until each remaining voter has fetched from the leader. `unresponsiveVoters` are those that did not within the
+ * timeout.
+ */
 async function awaitVoters(
   client: Client,
   stopping: readonly number[],

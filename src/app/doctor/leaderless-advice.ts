@@ -14,7 +14,7 @@ interface LeaderlessPartition {
   readonly leaderEpoch: number
 }
 
-/** What is known about the brokers. */
+/** The brokers that may be unable to serve their replicas. */
 export interface BrokerFacts {
   readonly fencedIds: readonly number[]
   /** Brokers with a log directory that is full or offline, or that did not respond. */
@@ -26,7 +26,7 @@ export function isFaulty({ state }: Pick<DescribedLogDir, 'state'>): boolean {
   return state === 'full' || state === 'offline'
 }
 
-/** One or more sentences. With `topic`, an advised command is limited to that topic. */
+/** Returns the advice as one or more sentences. With `topic`, a suggested command is limited to that topic. */
 export function adviseLeaderless(
   partitions: readonly LeaderlessPartition[],
   { fencedIds, faultyIds }: BrokerFacts,

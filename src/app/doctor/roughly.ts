@@ -1,4 +1,4 @@
-/** Sizes and times in a word or two, for people. */
+/** Formats sizes and durations as short, rounded, human-readable text. */
 
 const timeUnits = [
   ['days', 86_400_000],
@@ -6,13 +6,13 @@ const timeUnits = [
   ['minutes', 60_000],
 ] as const
 
-/** In the largest unit of which there are two: `90 s`, `5 minutes`, `36 hours`. */
+/** Uses the largest unit that gives a value of at least 2: `90 s`, `5 minutes`, `36 hours`. */
 export function roughTime(ms: number): string {
   const [name, unitMs] = timeUnits.find(([, unitMs]) => ms >= 2 * unitMs) ?? ['s', 1000]
   return `${Math.floor(ms / unitMs)} ${name}`
 }
 
-/** `812 bytes`, `1.5 MB`, in powers of 1000. */
+/** Uses decimal units: `812 bytes`, `1.5 MB`. */
 export function roughBytes(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3))
   return power === 0

@@ -1,16 +1,16 @@
-/** Picks logs of a directory by topic and partition. */
+/** Selects logs of a log directory by topic and partition. */
 import { isUuid } from '../../base/id.ts'
 import { type DumpedRow } from './dump-log-directory.ts'
 import { topicNamesIn } from './topic-names.ts'
 
-/** The topic and partition that were asked for; all, where they are absent. */
+/** An absent field matches all logs. */
 export interface ChosenLogs {
-  /** Name or id. */
+  /** A topic name or ID. */
   readonly topic?: string | undefined
   readonly partition?: number | undefined
 }
 
-/** The rows of these logs. Rejects with a sentence when the metadata log does not have the topic. */
+/** The `log` rows that match. Rejects if the topic is not in the metadata log. */
 export async function chooseLogs(
   metadata: string,
   rows: readonly DumpedRow[],
@@ -25,7 +25,7 @@ export async function chooseLogs(
   )
 }
 
-/** The id of a topic that is named by id or, if the metadata log has it, by name. */
+/** Resolves a topic name through the metadata log. A topic ID is returned as is. */
 async function topicIdOf(metadata: string, topic: string): Promise<string> {
   for (const [id, name] of await topicNamesIn(metadata)) if (name === topic) return id
   if (isUuid(topic)) return topic

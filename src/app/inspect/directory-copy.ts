@@ -1,6 +1,6 @@
 /**
- * Opens a copy of a log directory, so that neither a running node nor the original is disturbed. The copy is
- * recovered like any directory and removed afterwards.
+ * Opens a temporary copy of a log directory, so that inspection disturbs neither a running node nor the original files.
+ * The copy goes through normal recovery and is removed afterwards.
  */
 import { existsSync } from 'node:fs'
 import { copyFile, cp, mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
@@ -24,26 +24,25 @@ import {
 import { systemCodeOf } from '../../edge/system/file-fault.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 
-/** The folder of the segment table in a log directory. */
+/** The subdirectory that holds the segment table. */
 export const tableFolder = 'table'
 
 const copyTriesMax = 20
 
-/** Which files are copied, and how the copy is opened. */
 export interface CopyOptions {
   readonly kind: 'data' | 'metadata'
-  /** Names the segment files that are not copied. Default: none. */
+  /** Selects segment files to skip. By default all are copied. */
   readonly without?: (fileName: string) => boolean
 }
 
-/** The marker file of the log directory at `path`. Rejects with a sentence when there is none. */
+/** Reads the marker file of a log directory. Rejects if there is none. */
 export async function markerAt(path: string): Promise<DirectoryMarker> {
   if (existsSync(join(path, markerName))) return readMarker(storagePorts().files, resolve(path))
   const problem = existsSync(path) ? 'is not a log directory' : 'does not exist'
   throw new Error(`${path} ${problem}: specify a directory of log.dirs, or metadata.log.dir`)
 }
 
-/** Copies the directory at `path`, calls `look` with the opened copy, and removes the copy. */
+/** Copies the directory at `path`, calls `inspect` with the opened copy, and removes the copy. */
 export async function withDirectoryCopy<T>(
   path: string,
   options: CopyOptions,
@@ -67,7 +66,7 @@ export async function withDirectoryCopy<T>(
   }
 }
 
-/** Copies the directory, and begins again when a running node deleted a file after its name was read. */
+/** Copies the directory, and starts over if a running node deletes a file that was already listed. */
 async function copyDirectory(
   from: string,
   to: string,
@@ -93,9 +92,8 @@ async function copyDirectory(
 }
 
 /**
- * Copies in the order in which files of a running node refer to each other: the journal is copied after the
- * commit mark, so it has all groups that the mark names; segments are copied after the table, so they have
- * all extents that it names.
+ * The order matters while the node is running. The journal is copied after the commit mark, so it has every group that
+ * the mark refers to. Segments are copied after the table, so they have every extent that the table refers to.
  */
 async function copyOnce(
   from: string,
@@ -109,14 +107,14 @@ async function copyOnce(
   await mkdir(join(to, 'segments'))
   for (const name of await readdir(join(from, 'segments')))
     if (!without(name)) await copyFile(join(from, 'segments', name), join(to, 'segments', name))
-  // Last, so that none is older than the start of the copied log.
+  // Snapshots come last, so that the newest is not older than the start of the copied log.
   const snapshots = join(from, snapshotFolder)
   if (existsSync(snapshots)) await cp(snapshots, join(to, snapshotFolder), { recursive: true })
 }
 
 /**
- * LevelDB replaces files while it runs. So a copy counts only if the names were the same before and after it:
- * then all files that the copied manifest names are there.
+ * LevelDB replaces files while it runs. A copy is valid only if the file list was the same before and after it, because
+ * then every file in the copied manifest is present.
  */
 export async function copyTable(from: string, to: string): Promise<void> {
   for (let tries = 1; ; tries += 1) {
@@ -141,7 +139,7 @@ export async function copyTable(from: string, to: string): Promise<void> {
   }
 }
 
-/** Default settings; a copy keeps no reserve on its disk. */
+/** The default settings, without a disk reserve. */
 function storageSettingsOf(kind: CopyOptions['kind']): StorageSettings {
   const defaults = Object.fromEntries(
     Object.entries(settings).map(([key, declaration]) => [key, declaration.default]),

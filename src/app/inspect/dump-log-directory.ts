@@ -1,6 +1,6 @@
 /**
- * Reads the rows of a log directory's segment table, also beside a running node: copies the LevelDB folder
- * and opens the copy. The newest records may still be in the journal only, and not in the table.
+ * Reads the segment table of a log directory from a copy of its LevelDB files, so the node may be running. The newest
+ * records may be only in the journal and not yet in the table.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -23,7 +23,7 @@ import { type SegmentOwner } from '../../engine/storage/files/segment-files.ts'
 import { storagePorts } from '../server/storage-ports.ts'
 import { copyTable, markerAt, tableFolder } from './directory-copy.ts'
 
-/** A row with its fields. `broken`: its CRC is wrong. */
+/** A decoded table row. A `broken` row failed its CRC check. */
 export interface DumpedRow {
   readonly row:
     | 'directory'
@@ -39,28 +39,27 @@ export interface DumpedRow {
 
 const scanCount = 1000
 
-/** All rows of the directory at `path`, logs first. Rejects with a sentence when it is not a log directory. */
+/** All rows of the directory at `path`, logs first. Rejects if it is not a log directory. */
 export async function dumpLogDirectory(path: string): Promise<readonly DumpedRow[]> {
   const marker = await markerAt(path)
   return [{ row: 'directory', ...marker }, ...(await onTableCopy(path, dump))]
 }
 
-/** The logs of a directory and their extents, as the segment table has them. */
+/** The logs of a directory and their extents, according to the segment table. */
 export interface LogTables {
   readonly directoryId: DirectoryId
-  /** The owners of logs that were not dropped, by log id. */
+  /** The topic-partition of each log that has not been dropped, by log ID. */
   readonly owners: ReadonlyMap<number, SegmentOwner>
   /** The extents of those logs, ordered by log and offset. */
   readonly extents: readonly DumpedExtent[]
   readonly brokenRows: readonly string[]
 }
 
-/** The row of an extent. */
 export interface DumpedExtent extends Extent {
   readonly logId: number
 }
 
-/** Reads the table of the directory at a path. */
+/** Reads the segment table of the directory at `path`. */
 export async function readLogTables(path: string): Promise<LogTables> {
   const { directoryId } = await markerAt(path)
   return onTableCopy(path, async (store) => {
@@ -89,8 +88,8 @@ export async function readLogTables(path: string): Promise<LogTables> {
 }
 
 /**
- * Finds out what the segment table at `path` has lost: its batches are numbered, and the commit mark has the
- * number of the last.
+ * Detects rows that the segment table has lost. Its write batches are numbered, and the commit mark records the number
+ * of the last one.
  */
 export async function lostRows(
   path: string,

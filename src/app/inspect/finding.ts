@@ -1,4 +1,6 @@
-/** Something that is wrong in a log directory. */
+/** The result type of `sluice log verify`. */
+
+/** One problem in a log directory. */
 export interface Finding {
   readonly what: 'directory' | 'table' | 'row' | 'log' | 'file' | 'extent' | 'journal' | 'snapshot'
   readonly name: string

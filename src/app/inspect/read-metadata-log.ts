@@ -1,6 +1,6 @@
 /**
- * Reads the metadata image of a log directory without a node: copies the directory and replays the log from the
- * newest snapshot on, with records that are not committed yet.
+ * Builds the metadata image from a log directory without a running node. It copies the directory and replays the log
+ * from the newest snapshot, including uncommitted records.
  */
 import { partitionIndex } from '../../base/id.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -13,7 +13,7 @@ import { readNewestSnapshot, readSnapshotFile } from './read-snapshots.ts'
 
 const readBytesMax = 1_048_576
 
-/** `path` may also be a snapshot file. Rejects with a sentence when the directory has no metadata log. */
+/** `path` may also be a snapshot file. Rejects if the directory has no metadata log. */
 export async function readMetadataLog(path: string): Promise<MetadataImage> {
   const image = await readSnapshotFile(path)
   if (image !== undefined) return image

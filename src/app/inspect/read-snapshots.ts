@@ -1,4 +1,4 @@
-/** Reads snapshots of the metadata log without a node: one by its file, or those of a metadata directory. */
+/** Reads and verifies metadata snapshots without a running node. */
 import { existsSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -7,7 +7,7 @@ import { SnapshotFiles, snapshotFolder, snapshotIdOf } from '../../engine/quorum
 import { storagePorts } from '../server/storage-ports.ts'
 import { type Finding } from './finding.ts'
 
-/** The state that a snapshot file keeps; undefined when `path` has not the name of one. */
+/** The image in a snapshot file, or undefined if `path` is not named like a snapshot. */
 export async function readSnapshotFile(path: string): Promise<MetadataImage | undefined> {
   const id = snapshotIdOf(basename(path))
   if (id === undefined) return undefined
@@ -15,7 +15,7 @@ export async function readSnapshotFile(path: string): Promise<MetadataImage | un
   return image
 }
 
-/** The state of the newest sound snapshot of a metadata directory; undefined without one. */
+/** The image of the newest intact snapshot in a metadata directory, if any. */
 export async function readNewestSnapshot(directory: string): Promise<MetadataImage | undefined> {
   const snapshots = snapshotsIn(directory)
   const ids = snapshots === undefined ? [] : await snapshots.list()
@@ -29,7 +29,7 @@ export async function readNewestSnapshot(directory: string): Promise<MetadataIma
   return undefined
 }
 
-/** The faults of the snapshots in a log directory; only that of the metadata log has some. */
+/** Reports the corrupt snapshots of a log directory. Only a metadata directory has snapshots. */
 export async function verifySnapshots(directory: string): Promise<readonly Finding[]> {
   const snapshots = snapshotsIn(directory)
   if (snapshots === undefined) return []
@@ -39,7 +39,7 @@ export async function verifySnapshots(directory: string): Promise<readonly Findi
       await snapshots.read(id)
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
-      // A running node has deleted it meanwhile.
+      // A running node deleted the snapshot after it was listed.
       if (cause.code === 'not-found') continue
       findings.push({ what: 'snapshot', name: snapshots.pathOf(id), problem: cause.message })
     }

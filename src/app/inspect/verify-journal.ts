@@ -1,7 +1,7 @@
 /**
- * Checks the journals of a log directory, also beside a running node. Every group that the commit mark names
- * as answered, and that may still be needed, must be there with sound batches. A missing commit mark is a
- * finding too, since the directory could not be opened without it.
+ * Verifies the journals of a log directory; the node may be running. Every group that the commit mark records as
+ * acknowledged, and that may still be needed, must be present with intact batches. A missing commit mark is also
+ * reported, because the directory cannot be opened without it.
  */
 import { type DirectoryId } from '../../base/id.ts'
 import { StorageFault } from '../../engine/ports/fault.ts'
@@ -13,14 +13,13 @@ import { type Finding } from './finding.ts'
 
 const modes = ['ack', 'interval'] as const
 
-/** How many groups were checked, and what is wrong. */
 export interface VerifiedJournals {
-  /** Groups that may still be needed. A group has all records that were written to the journal together. */
+  /** The number of groups that may still be needed. A group is the records of one journal write. */
   readonly groupCount: number
   readonly findings: readonly Finding[]
 }
 
-/** Checks the journals at `path`. After a clean stop none of their groups is needed. */
+/** Verifies the journals at `path`. After a clean shutdown none of their groups is needed. */
 export async function verifyJournals(files: FileStore, path: string): Promise<VerifiedJournals> {
   try {
     return await verify(files, path)
@@ -45,7 +44,8 @@ async function verify(files: FileStore, path: string): Promise<VerifiedJournals>
     }
     const verified = { groupCount, findings }
     if (findings.length === 0) return verified
-    // A running node reuses a journal file once both slots of the commit mark have a floor above its groups.
+    // A running node reuses a journal file once both commit mark slots have a floor above its groups. Retry if a floor
+    // moved.
     const { rings } = await readMark(files, path)
     if (modes.every((mode) => rings[mode].floor === mark.rings[mode].floor)) return verified
   }
@@ -71,7 +71,7 @@ async function verifyRing(
       wasClean: false,
       mayHaveHoles: false,
       trustsOnlyMark: true,
-      // Groups that are also in the table may be missing; opening the directory checks the others.
+      // Groups that are also in the table may be missing. The others are checked when the directory is opened.
       rangesAreSound: async () => Promise.resolve(true),
       lastSettled: 0,
     },

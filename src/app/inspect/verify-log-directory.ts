@@ -1,9 +1,14 @@
 /**
- * Checks a log directory, of a stopped node or beside a running one. It checks the marker; that all rows of
- * the segment table are there and sound; that the rows of each log have no gap between them; the header of
- * every segment file that a row names; the batch headers of every extent against its row, and the CRC of each
- * batch; that the journal has every answered group that may still be needed; and the snapshots of a metadata log.
- * The directories of a node's further brokers (`broker.processes`) lie inside its own, and are checked with it.
+ * Verifies a log directory; the node may be running. It checks:
+ * - the marker file;
+ * - that the segment table has all its rows, with valid CRCs and no offset gaps within a log;
+ * - the header of every segment file that a row refers to;
+ * - the batch headers of every extent against its row, and the CRC of every batch;
+ * - that the journal has every acknowledged group that may still be needed;
+ * - the snapshots of a metadata log.
+ *
+ * The directories of a node's additional broker processes (`broker.processes`) are nested in the node's own, and are
+ * verified with it.
  */
 import { readdir } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
@@ -28,15 +33,15 @@ import { verifySnapshots } from './read-snapshots.ts'
 import { metadataBeside, withTopicNames } from './topic-names.ts'
 import { verifyJournals } from './verify-journal.ts'
 
-/** How much was checked, and what is wrong. */
+/** The amount of data that was verified, and the problems found. */
 export interface Verified {
   readonly logCount: number
   readonly extentCount: number
   readonly bytes: number
-  /** Groups of the journal whose records are not in extents yet. */
+  /** Journal groups whose records are not in extents yet. */
   readonly journalGroupCount: number
   readonly findings: readonly Finding[]
-  /** The folders of further brokers that were checked too, such as `broker-1007`. The counts include them. */
+  /** The verified directories of additional broker processes, such as `broker-1007`. The counts include them. */
   readonly furtherFolders: readonly string[]
 }
 
@@ -44,8 +49,8 @@ type VerifiedOne = Omit<Verified, 'furtherFolders'>
 type Progress = (doneBytes: number, allBytes: number) => void
 
 /**
- * Checks the directory at `path`, and those of further brokers in it. `progress` gets the bytes that are checked and the total,
- * for one directory after the other; `metadata` is the log with the names of topics.
+ * Verifies the directory at `path` and those of additional brokers inside it. `progress` receives the verified and
+ * total bytes of one directory at a time. `metadata` is the metadata log that resolves topic names.
  */
 export async function verifyLogDirectory(
   path: string,
@@ -68,7 +73,9 @@ export async function verifyLogDirectory(
   }
 }
 
-/** Each finding names the directory. A directory that cannot be read is a finding too, so that it hides nothing of the others. */
+/**
+ * Each finding names the directory. An unreadable directory becomes a finding, so that the others are still verified.
+ */
 async function verifyFurther(
   path: string,
   progress: Progress,
@@ -130,7 +137,7 @@ async function verifyOne(path: string, progress: Progress, metadata: string): Pr
   }
 }
 
-/** Without the commit mark it is not known what is lost. The check of the journals reports the missing mark. */
+/** Without the commit mark, lost rows cannot be detected. The journal check reports the missing mark. */
 async function lostFrom(path: string): Promise<readonly ExtentFinding[]> {
   try {
     const { isHoled, cutLogs } = await lostRows(path)
@@ -151,10 +158,7 @@ async function lostFrom(path: string): Promise<readonly ExtentFinding[]> {
   }
 }
 
-/**
- * Drops findings whose rows are gone by now: a running node may have cut or dropped a log since its rows were
- * read.
- */
+/** Drops findings whose rows no longer exist: a running node may have truncated or deleted the log in the meantime. */
 async function stillThere(
   path: string,
   findings: readonly ExtentFinding[],
@@ -179,10 +183,7 @@ function nameOf(owners: LogTables['owners'], logId: number): string {
   return owner === undefined ? `log ${logId}` : `${owner.topicId}-${owner.partition}`
 }
 
-/**
- * The extents of a log must follow each other without a gap; offsets that compaction removed belong to the
- * extent after them.
- */
+/** The extents of a log must be contiguous. Offsets that compaction removed belong to the following extent. */
 function gapsIn({ extents, owners }: LogTables): readonly ExtentFinding[] {
   const ends = new Map<number, number>()
   const findings: ExtentFinding[] = []
@@ -241,7 +242,7 @@ async function problemOf(
   return bodiesAreSound(bytes) ? undefined : 'the CRC of a batch is wrong'
 }
 
-/** Bytes of a file, or why they cannot be read. */
+/** Reads a byte range of a file, or returns the error message. */
 async function bytesIn(
   files: FileStore,
   path: string,

@@ -1,6 +1,6 @@
 /**
- * Writes one log as a segment file of Apache Kafka. Sluice stores batches in Kafka's own format, so the file
- * has the batches of the log one after the other, unchanged; Kafka's tools and clients read it.
+ * Exports one log as an Apache Kafka segment file. Sluice stores batches in Kafka's format, so the file is just the
+ * log's batches in order, and Kafka's tools can read it.
  */
 import { type FileHandle, mkdir, open, rm, stat } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -15,20 +15,20 @@ import { withDirectoryCopy } from './directory-copy.ts'
 import { dumpLogDirectory } from './dump-log-directory.ts'
 import { metadataBeside } from './topic-names.ts'
 
-/** The log to write, and the file or folder for it. */
+/** The log to export, and its destination. */
 export interface WriteKafkaSegment {
   /** A log directory. */
   readonly path: string
   /**
-   * A new file, or a folder, in which a file with the name that Kafka expects is made. A folder that ends in
-   * `/` is made too.
+   * A new file, or a directory in which the file gets the name that Kafka expects. A path that ends in `/` is created
+   * as a directory.
    */
   readonly target: string
-  /** A topic's name or id. It may be left out when there is only one log. */
+  /** A topic name or ID. Optional if the directory has only one log. */
   readonly topic?: string
   /** Default: partition 0 of the named topic. */
   readonly partition?: number
-  /** The metadata log with the topic's name; default: the one beside the directory. */
+  /** The metadata log that resolves the topic name. Default: the one next to the directory. */
   readonly metadata?: string | undefined
 }
 
@@ -42,7 +42,7 @@ export interface WrittenSegment {
 
 const readBytesMax = 4_194_304
 
-/** Writes the log. When it cannot, it rejects with a sentence and leaves the target as it was. */
+/** Exports the log. On failure it rejects and leaves no partial file. */
 export async function writeKafkaSegment(options: WriteKafkaSegment): Promise<WrittenSegment> {
   const { topicId, partition, others } = await findLog(options)
   return withDirectoryCopy(
@@ -59,7 +59,7 @@ export async function writeKafkaSegment(options: WriteKafkaSegment): Promise<Wri
   )
 }
 
-/** The topic and partition of the log, and the segment files that have no records of it. */
+/** Finds the log's topic and partition, and the segment files that hold none of its records. */
 async function findLog({ path, topic, partition, metadata }: WriteKafkaSegment): Promise<{
   readonly topicId: string
   readonly partition: number
@@ -99,7 +99,7 @@ async function write(log: PartitionLog, target: string): Promise<WrittenSegment>
   )
   const name = `${String(startOffset).padStart(20, '0')}.log`
   const file = isFolder ? join(target, name) : target
-  // The metadata log can be exported too, and holds credentials.
+  // The metadata log can be exported too, and contains credentials.
   const mode = log.topicId === metadataTopicId ? 0o600 : 0o666
   const output = await open(file, 'wx', mode).catch((cause: unknown) => {
     const code = systemCodeOf(cause)

@@ -1,6 +1,6 @@
 /**
- * Guards the directory of a local cluster, which belongs to the user: a cluster is made only in an empty
- * directory, and removes only its own files. So a mistyped --dir costs no file.
+ * Protects the directory of a local cluster. A cluster is created only in an empty directory and removes only its own
+ * files, so a mistyped --dir cannot destroy data.
  */
 import { readdir, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -9,12 +9,11 @@ import { stateFileName } from './state-file.ts'
 
 const nodeDirName = /^node-[1-9]\d*$/
 
-/** The folder of a node. */
 export function nodeDirOf(dir: string, id: number): string {
   return join(dir, `node-${id}`)
 }
 
-/** Throws for a directory with other files than those of a cluster, and for a path that cannot stand in a setting. */
+/** Throws if the directory is neither empty nor a cluster's, or if its path cannot be used in `log.dirs`. */
 export async function requireClusterOrEmpty(dir: string): Promise<void> {
   if (/[,\p{Cc}]/u.test(dir))
     throw new LocalClusterError(
@@ -29,7 +28,7 @@ export async function requireClusterOrEmpty(dir: string): Promise<void> {
   )
 }
 
-/** Removes the cluster in a directory, and the directory if it is empty then. */
+/** Removes the cluster's files, and then the directory if it is empty. */
 export async function removeCluster(dir: string): Promise<void> {
   const names = await namesIn(dir)
   if (!names.includes(stateFileName)) return
@@ -39,18 +38,18 @@ export async function removeCluster(dir: string): Promise<void> {
     nodes.map((name) => join(dir, name)),
   )
   await rm(join(dir, `${stateFileName}.new`), { force: true })
-  await rm(join(dir, 'LOCK'), { force: true }) // left by a command that was killed
-  await rm(join(dir, stateFileName), { force: true }) // last: with this file the directory is a cluster's
+  await rm(join(dir, 'LOCK'), { force: true }) // left behind by a killed command
+  await rm(join(dir, stateFileName), { force: true }) // last, because it marks the directory as a cluster's
   await removeIfEmpty(dir)
 }
 
-/** Removes the folders of nodes, and the cluster's directory if it is empty then. */
+/** Removes the node directories, and then the cluster's directory if it is empty. */
 export async function removeNodes(dir: string, nodeDirs: readonly string[]): Promise<void> {
   await Promise.all(nodeDirs.map(async (path) => rm(path, { recursive: true, force: true })))
   await removeIfEmpty(dir)
 }
 
-/** Removes the directory if it is empty. A mount point or a link stays too. */
+/** Leaves a directory that is not empty, is a mount point or is a symlink. */
 async function removeIfEmpty(dir: string): Promise<void> {
   await rmdir(dir).catch(() => undefined)
 }

@@ -1,14 +1,11 @@
-/** Finds nodes that run but take no records, because a log directory has less free space than its reserve. */
+/** Finds running nodes that reject writes because a log directory has less free space than its reserve. */
 import { readFile } from 'node:fs/promises'
 import { readProperties } from '../../core/config/properties.ts'
 import { systemFileStore } from '../../edge/system/system-file-store.ts'
 import { reserveBytesOf } from '../../engine/storage/directory/directory-space.ts'
 import { configFileOf } from './node-process.ts'
 
-/**
- * Returns a sentence for each such directory. The settings are read from the file that the cluster wrote for
- * the node.
- */
+/** Returns one message for each such directory. The settings come from the node's generated configuration file. */
 export async function fullDisks(
   nodes: readonly { readonly id: number; readonly dir: string }[],
 ): Promise<readonly string[]> {

@@ -1,4 +1,7 @@
-/** Makes the directories and configurations of a new local cluster, from the files in `cluster/`. */
+/**
+ * Creates and formats the node directories of a new local cluster, with configurations based on the templates in
+ * `cluster/`.
+ */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -23,7 +26,7 @@ export interface FormatCluster {
 const templates = fileURLToPath(new URL('../../../cluster/', import.meta.url))
 const host = '127.0.0.1'
 
-/** Makes a formatted folder for each node and starts none. When a setting is wrong, it writes nothing. */
+/** Formats a directory for each node, without starting any. Writes nothing if a setting is invalid. */
 export async function formatCluster(options: FormatCluster): Promise<LocalClusterState> {
   const ports = storagePorts()
   const { entropy } = ports
@@ -50,7 +53,7 @@ export async function formatCluster(options: FormatCluster): Promise<LocalCluste
   const made: string[] = []
   const formatted = await Promise.allSettled(
     configured.map(async ({ dir, planned, values }): Promise<LocalNode> => {
-      await mkdir(dir) // fails when another command makes a cluster at the same time
+      await mkdir(dir) // fails if another command is creating a cluster here
       made.push(dir)
       await writeConfig(dir, planned, values)
       const { settings } = await readConfig({ file: configFileOf(dir) })
@@ -75,7 +78,7 @@ export async function formatCluster(options: FormatCluster): Promise<LocalCluste
   }
 }
 
-/** Refuses a directory that is set for all nodes, since each node needs its own. */
+/** Rejects a log directory that would be shared by several nodes. */
 function refuseShared(
   nodes: readonly { readonly values: Readonly<Record<string, string>> }[],
 ): void {
@@ -123,6 +126,6 @@ async function writeConfig(
   values: Readonly<Record<string, string>>,
 ): Promise<void> {
   const origin = `# Made from cluster/${planned.template} by sluice cluster up\n`
-  // A setting may be a password.
+  // The file may contain passwords.
   await writeFile(configFileOf(dir), origin + writeProperties(values), { mode: 0o600 })
 }

@@ -1,7 +1,9 @@
-/** Thrown for errors that the user of a local cluster can mend. The message is one sentence. */
+/** The error type of local clusters. */
+
+/** An error that the user can fix. The message is one sentence. */
 export class LocalClusterError extends Error {
   override readonly name = 'LocalClusterError'
-  /** `USAGE`: the command cannot work as it was given; `FAILED`: it did not work. */
+  /** `USAGE` for invalid arguments, `FAILED` for an operation that failed. */
   readonly code: 'USAGE' | 'FAILED'
 
   constructor(code: 'USAGE' | 'FAILED', message: string, options?: ErrorOptions) {

@@ -1,7 +1,7 @@
 /**
- * A cluster of real node processes on this machine, in one directory. `sluice cluster`, the quickstart, the
- * e2e tests and the benchmarks use it. Every method reads the state file and keeps it up to date. Signals are
- * sent only to processes that were started here, never to later ones with the same pid.
+ * Manages a cluster of real node processes in one directory on this host. `sluice cluster`, the quickstart, the
+ * end-to-end tests and the benchmarks use it. Every method works from the state file and keeps it up to date. Signals
+ * go only to processes that the cluster started, never to a later process that reuses a PID.
  */
 import { resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -25,7 +25,7 @@ import {
   writeState,
 } from './state-file.ts'
 
-/** A node as `cluster status` prints it. */
+/** A node in the output of `sluice cluster status`. */
 export interface LocalNodeStatus {
   readonly id: number
   readonly roles: readonly string[]
@@ -33,22 +33,22 @@ export interface LocalNodeStatus {
   readonly state: 'running' | 'paused' | 'stopped'
   readonly grpc: string | null
   readonly quorum: string | null
-  /** Null when the node has no role broker. It is the gRPC port, which also speaks the Kafka protocol. */
+  /** The same address as `grpc`, because that port also serves the Kafka protocol. Null without the broker role. */
   readonly kafka: string | null
   readonly http: string
   readonly dir: string
 }
 
-/** A cluster as `cluster status` prints it. */
+/** The output of `sluice cluster status`. */
 export interface LocalClusterStatus {
   readonly bootstrap: string
   readonly clusterId: string
   readonly nodes: readonly LocalNodeStatus[]
 }
 
-/** The cluster to start. For an existing one, options may be left out. */
+/** The options of `up`. */
 interface ClusterToStart extends Omit<ClusterShape, 'nodeCount'> {
-  /** Default: as many as the cluster has; for a new one `defaultNodeCount`. */
+  /** Default: the size of the existing cluster, or `defaultNodeCount` for a new one. */
   readonly nodeCount?: number | undefined
   /** Settings for every node of a new cluster, each as `key=value`. */
   readonly set: readonly string[]
@@ -56,15 +56,15 @@ interface ClusterToStart extends Omit<ClusterShape, 'nodeCount'> {
 
 const defaultNodeCount = 3
 
-/** A start takes seconds. Where 30 processes want two processors, a node needs 52 s to load its code alone. */
+/** A start normally takes seconds, but with 30 processes on two cores, loading the code alone took 52 s. */
 const readyLimitMs = 180_000
 const stopLimitMs = 20_000
-/** The kernel may free the ports of a process a moment after the process has ended. */
+/** The kernel may release the ports of a process shortly after it exits. */
 const releaseLimitMs = 2000
 const releasePollMs = 50
-/** Another program can take a port between the moment when it is found free and the moment when a node binds it. */
+/** Another program can take a port after it was found free and before the node binds it. */
 const portAttemptCountMax = 5
-/** Matches the errors of this file and those that a node prints when it cannot bind. */
+/** Matches the port errors of this file and the error that a node prints when it cannot bind. */
 const portTaken = /(?:Port \d+|:\d+) (?:of node \d+ )?is in use/
 const host = '127.0.0.1'
 
@@ -76,7 +76,7 @@ export class LocalCluster {
     this.#dir = resolve(dir)
   }
 
-  /** Formats the directory if it is new, starts all nodes that do not run, and waits until all are ready. */
+  /** Formats the directory if it is new, starts all stopped nodes, and waits until they are ready. */
   async up(shape: ClusterToStart): Promise<LocalClusterStatus> {
     await requireClusterOrEmpty(this.#dir)
     const known = await openState(this.#dir)
@@ -92,31 +92,28 @@ export class LocalCluster {
         if (!choosesPorts || !isPortTaken || attempt === portAttemptCountMax) throw cause
         const made = await openState(this.#dir)
         if (made === undefined) continue
-        // Log directories elsewhere would keep the old cluster ID.
+        // Log directories outside the cluster directory would keep the old cluster ID.
         if ((await directoriesOutside(this.#dir, made)).length > 0) throw cause
-        // The voters' ports are in the formatted metadata, so the new cluster is formatted again.
+        // The voters' ports are stored in the metadata, so new ports require a new format.
         await this.wipe()
       }
     }
   }
 
-  /**
-   * Starts one node. Returns true once it is ready, and false when it waits for other voters, because too few
-   * run.
-   */
+  /** Starts one node. Returns true once it is ready, or false if it is waiting because too few voters are running. */
   async start(id: number): Promise<boolean> {
     await this.#find(id)
     return this.#startAll([id])
   }
 
-  /** Stops one node in a controlled way. If that takes too long, kills it. */
+  /** Stops one node with a controlled shutdown, and kills it if that takes too long. */
   async stop(id: number): Promise<void> {
     const node = await this.#find(id)
     await stopNode(node)
     await this.#forget([node.process])
   }
 
-  /** Kills one node with SIGKILL, like a crash of the process. */
+  /** Kills one node with SIGKILL, to simulate a crash. */
   async kill(id: number): Promise<void> {
     const node = await this.#find(id)
     if (node.process === undefined || !signal(node.process, 'SIGKILL'))
@@ -125,17 +122,17 @@ export class LocalCluster {
     await this.#forget([node.process])
   }
 
-  /** Stops the process of a node with SIGSTOP, and resolves when it stands still. Its connections stay open. */
+  /** Suspends a node with SIGSTOP, and resolves once it is suspended. Its connections stay open. */
   async pause(id: number): Promise<void> {
     await waitForState(await this.#signal(id, 'SIGSTOP'), 'paused', stopLimitMs)
   }
 
-  /** Lets a paused process go on with SIGCONT, and resolves when it does. */
+  /** Resumes a paused node with SIGCONT, and resolves once it is running. */
   async resume(id: number): Promise<void> {
     await waitForState(await this.#signal(id, 'SIGCONT'), 'running', stopLimitMs)
   }
 
-  /** Stops all nodes at the same time. */
+  /** Stops all nodes concurrently. */
   async down(): Promise<void> {
     const { nodes } = await this.#state()
     await Promise.all(nodes.map(stopNode))
@@ -143,8 +140,8 @@ export class LocalCluster {
   }
 
   /**
-   * Kills all nodes and removes the files that the cluster made; others stay. Returns the log directories
-   * outside of the cluster's directory, which stay too.
+   * Kills all nodes and removes only the files that the cluster created. Returns the log directories outside the
+   * cluster directory, which are kept.
    */
   async wipe(): Promise<readonly string[]> {
     const state = await this.#state()
@@ -206,14 +203,14 @@ export class LocalCluster {
         'FAILED',
         `Port ${used} is in use: stop the process that uses it, or choose free ports with --ports auto.`,
       )
-    // Loaded only here, since a cluster that is formatted needs none of the storage code to start.
+    // Imported lazily, because starting an existing cluster needs none of the storage code.
     const { formatCluster } = await import('./format-cluster.ts')
     const state = await formatCluster({ dir: this.#dir, nodes, set: shape.set })
     await writeState(this.#dir, state)
     return state
   }
 
-  /** Starts those of the nodes that do not run; false when one waits for other voters. */
+  /** Starts those of the nodes that are stopped. Returns false if one is waiting for other voters. */
   async #startAll(ids: readonly number[]): Promise<boolean> {
     const started = await withStateLocked(this.#dir, async () => this.#spawnIdle(ids))
     try {
@@ -233,7 +230,7 @@ export class LocalCluster {
     }
   }
 
-  /** Called with the state locked, so that another command neither starts a node again nor forgets it. */
+  /** Requires the state lock, so that a concurrent command neither starts a node twice nor drops it from the state. */
   async #spawnIdle(ids: readonly number[]): Promise<ReadonlyMap<number, StartedNode>> {
     const state = await this.#state()
     await this.#refuseStrangers(state)
@@ -250,8 +247,8 @@ export class LocalCluster {
   }
 
   /**
-   * Refuses to start nodes when the port of one that does not run is in use. It may belong to a copy of this
-   * very cluster: a node that starts beside that copy would join it, with other records.
+   * Throws if a port of a stopped node is in use. The port may belong to a copy of this cluster, which a starting node
+   * would join although it has different records.
    */
   async #refuseStrangers({ nodes }: LocalClusterState): Promise<void> {
     const idle = nodes.filter((node) => processStateOf(node) === 'gone')
@@ -276,7 +273,7 @@ export class LocalCluster {
     return node.process
   }
 
-  /** Removes these processes from the state. One that another command started since then stays in it. */
+  /** Removes these processes from the state file. A process that another command has started since then is kept. */
   async #forget(gone: readonly (ProcessIdentity | undefined)[]): Promise<void> {
     await withStateLocked(this.#dir, async () => {
       const state = await this.#state()
@@ -316,7 +313,7 @@ function processStateOf(node: LocalNode): ProcessState {
   return node.process === undefined ? 'gone' : stateOf(node.process)
 }
 
-/** Whether a majority of the voters runs. */
+/** Whether a majority of the voters is running. */
 function isQuorum(nodes: readonly LocalNode[]): boolean {
   const voters = nodes.filter(({ roles }) => roles.includes('controller'))
   return voters.filter((node) => processStateOf(node) !== 'gone').length * 2 > voters.length
@@ -324,7 +321,7 @@ function isQuorum(nodes: readonly LocalNode[]): boolean {
 
 async function stopNode({ process: identity }: LocalNode): Promise<void> {
   if (identity === undefined || !signal(identity, 'SIGTERM')) return
-  signal(identity, 'SIGCONT') // a paused process gets SIGTERM only when it goes on
+  signal(identity, 'SIGCONT') // a paused process handles SIGTERM only after it resumes
   if (await waitForEnd(identity, stopLimitMs)) return
   signal(identity, 'SIGKILL')
   await waitForEnd(identity, stopLimitMs)

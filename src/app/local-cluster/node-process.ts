@@ -1,7 +1,4 @@
-/**
- * Starts a node as a process of its own, which goes on when the shell ends, and follows its log until it is
- * ready.
- */
+/** Starts a node as a detached process that outlives the shell, and polls its log until it is ready. */
 import { spawn } from 'node:child_process'
 import { chmodSync, closeSync, openSync, readSync, statSync } from 'node:fs'
 import { getCompileCacheDir } from 'node:module'
@@ -11,7 +8,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { identify, type ProcessIdentity, stateOf } from './process-identity.ts'
 
-/** A process that was started, and the position in its log file where its lines begin. */
+/** A started process. `logStart` is the position in the log file where its output begins. */
 export interface StartedNode {
   readonly identity: ProcessIdentity
   readonly logFile: string
@@ -22,29 +19,26 @@ const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const program = fileURLToPath(new URL(`../server/main.${extension}`, import.meta.url))
 const pollMs = 10
 
-/** Path of a node's log. */
 export function logFileOf(nodeDir: string): string {
   return join(nodeDir, 'node.log')
 }
 
-/** Path of a node's configuration. */
 export function configFileOf(nodeDir: string): string {
   return join(nodeDir, 'node.properties')
 }
 
-/** The configuration may hold passwords, and an older release or an editor may have left it readable for other users. */
+/**
+ * The configuration may contain passwords, and an older release or an editor may have left it readable by other users.
+ */
 function protectConfig(nodeDir: string): void {
   try {
     chmodSync(configFileOf(nodeDir), 0o600)
   } catch {
-    // The node reports a missing file itself, and a file of another user keeps its mode.
+    // The node reports a missing file itself, and a file that another user owns keeps its mode.
   }
 }
 
-/**
- * Starts the node of a directory, and appends its output to its log file. `variables` are added to its
- * environment.
- */
+/** Starts the node in `nodeDir`, and appends its output to its log file. `variables` are added to its environment. */
 export function spawnNode(
   nodeDir: string,
   variables: Readonly<Record<string, string>> = {},
@@ -59,7 +53,7 @@ export function spawnNode(
     env: { ...environment(), ...variables },
   })
   closeSync(output)
-  child.on('error', () => undefined) // handled below: there is no process to identify
+  child.on('error', () => undefined) // reported below, as a missing PID
   child.unref()
   const identity = child.pid === undefined ? undefined : identify(child.pid)
   if (identity === undefined)
@@ -68,11 +62,11 @@ export function spawnNode(
 }
 
 /**
- * Turns the compile cache on from the first module on: so Node need not load the code that strips types,
- * which saves 25 MB for each node.
+ * Enables the compile cache before the first module loads. Node.js then need not load its type stripper, which saves 25
+ * MB per node.
  */
 function environment(): NodeJS.ProcessEnv {
-  const cache = getCompileCacheDir() // below the folder that the variable names
+  const cache = getCompileCacheDir() // a subdirectory of NODE_COMPILE_CACHE
   return {
     UV_THREADPOOL_SIZE: '16',
     NODE_COMPILE_CACHE: cache === undefined ? join(tmpdir(), 'node-compile-cache') : dirname(cache),
@@ -81,8 +75,8 @@ function environment(): NodeJS.ProcessEnv {
 }
 
 /**
- * Resolves with true when the node prints its READY line, and with false when it waits for other voters of
- * which too few run, as `hasQuorum` says. Rejects when the process ends before, or after `limitMs`.
+ * Resolves to true when the node prints its READY line, or to false if it is waiting for a quorum leader and
+ * `hasQuorum` reports too few running voters. Rejects if the process exits first, or after `limitMs`.
  */
 export async function waitForReady(
   started: StartedNode,
@@ -103,7 +97,7 @@ export async function waitForReady(
   }
 }
 
-/** Resolves with true when the process has ended, and with false after `limitMs`. */
+/** Resolves to true when the process has exited, or to false after `limitMs`. */
 export async function waitForEnd(identity: ProcessIdentity, limitMs: number): Promise<boolean> {
   const limitAtMs = performance.now() + limitMs
   while (stateOf(identity) !== 'gone') {
@@ -113,7 +107,7 @@ export async function waitForEnd(identity: ProcessIdentity, limitMs: number): Pr
   return true
 }
 
-/** The sentence with which a node gave up, else the last line of its log. */
+/** The node's final error message, or else the last line of its log. */
 function reasonIn(log: string): string {
   const lines = log.trimEnd().split('\n')
   const sentence = lines.findLast((line) => line.startsWith('sluice: '))

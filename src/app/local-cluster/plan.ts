@@ -1,25 +1,24 @@
 /**
- * Plans a cluster on this machine: its nodes with their roles and ports, and the file in `cluster/` from
- * which each is configured. Node i adds 100 × (i − 1) to every port.
+ * Plans a local cluster: the roles and ports of each node, and its configuration template in `cluster/`. With default
+ * ports, node i adds 100 × (i − 1) to each port.
  */
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
 
-/** The ports of one node. */
 export interface NodePorts {
-  /** Absent without the role broker. */
+  /** Absent without the broker role. */
   readonly grpc?: number
-  /** Absent without the role controller. */
+  /** Absent without the controller role. */
   readonly quorum?: number
   readonly http: number
 }
 
-/** A node that is to be made. */
+/** A node that has not been formatted yet. */
 export interface PlannedNode {
   readonly id: number
   readonly roles: readonly ('broker' | 'controller')[]
   readonly ports: NodePorts
-  /** Path of its configuration below `cluster/`. */
+  /** The path of its configuration template, relative to `cluster/`. */
   readonly template: string
 }
 
@@ -33,7 +32,7 @@ const base = { grpc: 7092, quorum: 7093, http: 7080 } as const
 const controllerCount = 3
 const autoPorts = { from: 12_000, to: 32_000, blockSize: 16 } as const
 
-/** The nodes of a cluster. With `auto`, their ports are free ones. */
+/** Plans the nodes. With `ports: 'auto'`, free ports are chosen. */
 export async function planNodes(shape: ClusterShape): Promise<readonly PlannedNode[]> {
   const nodes: PlannedNode[] = []
   const total = shape.nodeCount + (shape.isSplit ? controllerCount : 0)
@@ -45,7 +44,7 @@ export async function planNodes(shape: ClusterShape): Promise<readonly PlannedNo
   return nodes
 }
 
-/** The first port of these nodes that another process uses. */
+/** The first port of these nodes that is already in use, if any. */
 export async function firstUsedPort(
   nodes: readonly Pick<PlannedNode, 'ports'>[],
 ): Promise<number | undefined> {
@@ -86,8 +85,8 @@ function neededPorts(
 }
 
 /**
- * Free ports that lie to each other as the default ones do, below the range from which the system takes ports for
- * outgoing connections: such a connection might take the port of a node that is down, or even connect to itself.
+ * Finds free ports with the same spacing as the default ones. They are below the ephemeral port range, because an
+ * outgoing connection could otherwise take the port of a stopped node, or even connect to itself.
  */
 async function freePorts(): Promise<Required<NodePorts>> {
   const { from, to, blockSize } = autoPorts
@@ -100,8 +99,8 @@ async function freePorts(): Promise<Required<NodePorts>> {
 }
 
 /**
- * Keeps other plans, of any process, off a block of ports until this process ends: a node takes its ports only
- * seconds after they were found free. The claim is the UDP port of that number, which is in no node's way.
+ * Reserves a block of ports against all other planners until this process exits, since a node binds its ports only
+ * seconds after they were found free. The lock is the UDP port with the same number, which no node uses.
  */
 async function claim(port: number): Promise<boolean> {
   const socket = createSocket('udp4').unref()

@@ -1,12 +1,12 @@
 /**
- * Identifies processes by more than their pid, which is used again: a signal is sent only if the process with
- * this pid began at the same moment as the one that was started. Uses /proc on Linux and ps elsewhere.
+ * Identifies a process by its PID and start time, because PIDs are reused. A signal is sent only if both match. Uses
+ * /proc on Linux and `ps` elsewhere.
  */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 
-/** A process: its pid, and the moment at which it began, which a later process with that pid does not share. */
+/** `birth` is the start time, which distinguishes the process from a later one with the same PID. */
 export interface ProcessIdentity {
   readonly pid: number
   readonly birth: string
@@ -16,20 +16,20 @@ const pollMs = 10
 
 export type ProcessState = 'running' | 'paused' | 'gone'
 
-/** The identity of the process with this pid; undefined when there is none. */
+/** The identity of the process with this PID, or undefined if there is none. */
 export function identify(pid: number): ProcessIdentity | undefined {
   const seen = look(pid)
   return seen === undefined ? undefined : { pid, birth: seen.birth }
 }
 
-/** Whether this process runs, is paused, or is gone. */
+/** A process whose PID has been reused is `gone`. */
 export function stateOf(identity: ProcessIdentity): ProcessState {
   const seen = look(identity.pid)
   if (seen?.birth !== identity.birth) return 'gone'
   return seen.isPaused ? 'paused' : 'running'
 }
 
-/** Sends a signal to this process; false when it is gone. */
+/** Sends a signal to the process. Returns false if it has exited. */
 export function signal(identity: ProcessIdentity, name: NodeJS.Signals): boolean {
   if (stateOf(identity) === 'gone') return false
   try {
@@ -39,7 +39,7 @@ export function signal(identity: ProcessIdentity, name: NodeJS.Signals): boolean
   }
 }
 
-/** Resolves when the process is in that state or gone, since a signal takes a moment, or after `limitMs`. */
+/** Waits for a signal to take effect. Resolves when the process is in `state` or has exited, or after `limitMs`. */
 export async function waitForState(
   identity: ProcessIdentity,
   state: ProcessState,
@@ -66,7 +66,7 @@ function lookInProc(pid: number): ObservedProcess | undefined {
   } catch {
     return undefined
   }
-  // Field 2 is the name, which may have spaces and parentheses; field 3 is the state and field 22 the start time.
+  // Field 2 is the name, which may contain spaces and parentheses. Field 3 is the state and field 22 the start time.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
   const [state = 'Z'] = fields
   if (state === 'Z' || state === 'X') return undefined

@@ -1,12 +1,12 @@
-/** Asks a node of a local cluster whether it is ready. That its process exists says nothing about this: it may be hung. */
+/** Queries the readiness endpoint of a local node. A running process is not enough, because it may be hung. */
 
 export interface Readiness {
   readonly isReady: boolean
-  /** Why not, in a sentence; null when it is ready. */
+  /** The reason, or null if the node is ready. */
   readonly whyNotReady: string | null
 }
 
-/** `http` is the address of its HTTP port. */
+/** `http` is the node's HTTP address, as `host:port`. */
 export async function readinessOf(http: string, timeoutMs: number): Promise<Readiness> {
   try {
     const response = await fetch(`http://${http}/readyz`, {

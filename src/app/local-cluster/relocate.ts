@@ -1,7 +1,7 @@
 /**
- * Opens the state of a cluster whose folder may have been moved or copied. The state file and the
- * configurations of nodes name paths. After `mv` or `cp -r` these would still lead to the old place, and a
- * copy would write to the records of its original. So paths into the old folder are changed to this one.
+ * Opens the state of a local cluster whose directory may have been moved or copied. The state file and the node
+ * configurations contain absolute paths, so a copy would write to the original's logs. This module rewrites the paths
+ * to the new location.
  */
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { dirname, join, relative, resolve, sep } from 'node:path'
@@ -13,7 +13,7 @@ import { type LocalClusterState, readState, stateFileName, writeState } from './
 
 const pathKeys = ['log.dirs', 'metadata.log.dir']
 
-/** The state of the cluster, with its paths set right; undefined when the folder has no cluster. */
+/** Returns the cluster's state after updating its paths, or undefined if the directory has no cluster. */
 export async function openState(dir: string): Promise<LocalClusterState | undefined> {
   const home = resolve(dir)
   const state = await readState(home)
@@ -29,7 +29,7 @@ export async function openState(dir: string): Promise<LocalClusterState | undefi
     nodes: state.nodes.map(({ process: identity, ...node }) => ({
       ...node,
       dir: nodeDirOf(home, node.id),
-      // The processes belong to the cluster from which this one was copied.
+      // The processes of a copy belong to the original cluster.
       ...(identity !== undefined && !isCopy && { process: identity }),
     })),
   }
@@ -37,7 +37,7 @@ export async function openState(dir: string): Promise<LocalClusterState | undefi
   return moved
 }
 
-/** Log directories outside of the cluster's folder. Only their owner removes them. */
+/** The configured log directories outside the cluster directory. They are never deleted automatically. */
 export async function directoriesOutside(
   dir: string,
   state: LocalClusterState,
@@ -56,7 +56,7 @@ interface Move {
   readonly home: string
 }
 
-/** Whether both paths lead to the same folder, by a link or another mount point: then nothing was moved. */
+/** Whether both paths are the same directory, through a symlink or another mount point. If so, nothing was moved. */
 async function isSameFolder(before: string, home: string): Promise<boolean> {
   const [left, right] = await Promise.all(
     [before, home].map(async (dir) => stat(join(dir, stateFileName)).catch(() => undefined)),
@@ -64,10 +64,7 @@ async function isSameFolder(before: string, home: string): Promise<boolean> {
   return left !== undefined && left.ino === right?.ino && left.dev === right.dev
 }
 
-/**
- * Refuses a copy whose settings name directories outside of the folder: it would write to the records of its
- * original.
- */
+/** Rejects a copy that shares an external log directory with the original, because both would write to it. */
 async function refuseShared(state: LocalClusterState, { before, home }: Move): Promise<void> {
   const here = state.nodes.map((node) => ({ ...node, dir: nodeDirOf(home, node.id) }))
   const theirs = await directoriesOutside(before, state)

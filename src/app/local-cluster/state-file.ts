@@ -1,7 +1,7 @@
 /**
- * The file in which `sluice cluster` keeps its state between two commands: the nodes of a directory, their
- * ports and processes. It is replaced atomically, so that a reader never sees half of it, and whoever changes
- * it holds a lock, so that two commands at once do not undo each other's changes.
+ * The state file that `sluice cluster` keeps between commands: the nodes of a directory, with their ports and
+ * processes. It is replaced atomically, so readers never see a partial file. Writers hold a lock, so concurrent
+ * commands do not overwrite each other's changes.
  */
 import { mkdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -13,7 +13,7 @@ import { LocalClusterError } from './local-cluster-error.ts'
 import { type NodePorts } from './plan.ts'
 import { type ProcessIdentity } from './process-identity.ts'
 
-/** A directory with this file belongs to a cluster. */
+/** This file marks a directory as a cluster's. */
 export const stateFileName = 'cluster.json'
 
 /** One node of a local cluster. */
@@ -21,9 +21,9 @@ export interface LocalNode {
   readonly id: number
   readonly roles: readonly ('broker' | 'controller')[]
   readonly ports: NodePorts
-  /** The folder with its configuration, log file and data. */
+  /** The directory with its configuration, log file and data. */
   readonly dir: string
-  /** The process that was started last; absent before the first start and after a stop. */
+  /** The most recently started process. Absent before the first start and after a stop. */
   readonly process?: ProcessIdentity
 }
 
@@ -32,10 +32,10 @@ export interface LocalClusterState {
   readonly nodes: readonly LocalNode[]
 }
 
-/** The state of the cluster in a directory; undefined when there is none. */
+/** Returns undefined if the directory has no state file. */
 export async function readState(dir: string): Promise<LocalClusterState | undefined> {
   try {
-    // Only `writeState` writes this file.
+    // The cast is safe because only `writeState` writes this file.
     return JSON.parse(await readFile(pathOf(dir), 'utf8')) as LocalClusterState
   } catch (cause) {
     if (cause instanceof Error && 'code' in cause && cause.code === 'ENOENT') return undefined
@@ -52,7 +52,7 @@ export async function writeState(dir: string, state: LocalClusterState): Promise
 const lockLimitMs = 20_000
 const lockPollMs = 10
 
-/** Runs `change`, which reads the state and writes it, while no other command changes it. */
+/** Runs `change`, a read-modify-write of the state, under the directory lock. */
 export async function withStateLocked<T>(dir: string, change: () => Promise<T>): Promise<T> {
   const lock = await lockSoon(dir)
   try {

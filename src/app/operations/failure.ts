@@ -1,12 +1,12 @@
 /**
- * Turns errors into what a command prints and exits with: one sentence for people, a code for programs, an
- * exit status. Every error that reaches the top of the command line passes through `describeFailure` once.
+ * Converts errors into a one-sentence message, a stable code and an exit status. Every error that reaches the top of
+ * the CLI passes through `describeFailure`, and the HTTP API uses it too.
  */
 
 /** The exit statuses of all commands. Scripts rely on them. */
 export const exitStatus = { done: 0, failed: 1, usage: 2, timedOut: 3, interrupted: 130 } as const
 
-/** An error of the command line itself. */
+/** An error raised by a command itself, as opposed to the SDK or the cluster. */
 export class CommandError extends Error {
   override readonly name = 'CommandError'
   readonly code: string
@@ -19,7 +19,7 @@ export class CommandError extends Error {
   }
 }
 
-/** The output and the exit status for an error. */
+/** What a command prints and exits with after an error. */
 export interface CommandFailure {
   readonly code: string
   readonly message: string
@@ -27,7 +27,7 @@ export interface CommandFailure {
   readonly status: number
 }
 
-/** The failure that stands for a thrown error. Decides by its `code`, never by its text. */
+/** Classifies a thrown value by its `code`, never by its message. */
 export function describeFailure(cause: unknown): CommandFailure {
   if (!(cause instanceof Error))
     return { code: 'FAILED', message: String(cause), isRetriable: false, status: exitStatus.failed }
@@ -41,8 +41,8 @@ export function describeFailure(cause: unknown): CommandFailure {
 }
 
 /**
- * The exit status for a code. Wrong settings of a node are wrong input of the user (`StartFailure`); those of
- * a topic are refused by the cluster.
+ * An invalid node configuration (`StartFailure`) is a usage error. An invalid topic configuration is a rejection by the
+ * cluster, and so a failure.
  */
 function statusOf(code: string, name = ''): number {
   switch (code) {
@@ -53,7 +53,7 @@ function statusOf(code: string, name = ''): number {
       return name === 'StartFailure' ? exitStatus.usage : exitStatus.failed
     case 'TIMED_OUT':
     case 'REQUEST_TIMED_OUT':
-    // Brokers look for the controller until the deadline, so this is a time-out.
+    // Brokers retry finding the controller until the deadline, so this is a timeout.
     case 'NOT_CONTROLLER':
       return exitStatus.timedOut
     case 'INTERRUPTED':
@@ -65,18 +65,18 @@ function statusOf(code: string, name = ''): number {
 }
 
 /**
- * The message as a sentence: it begins with a capital, unless its first word is a name (a setting, `topic-0`,
- * an address), and ends with a full stop or a command.
+ * Formats the message as a sentence. It is capitalized unless its first word is a name (a setting, `topic-0`, an
+ * address), and ends with a full stop or a command.
  */
 function sentence(cause: Error): string {
   const text = cause.message.trim()
   const isWord = /^[a-z]+[ ,;:]/.test(text)
   const large = isWord ? text.charAt(0).toUpperCase() + text.slice(1) : text
-  // A full stop behind a command would be copied with it.
+  // A full stop after a command would be copied and pasted with it.
   return /[.!?]\)?$|\bsluice [a-z][^\n]*$/.test(large) ? large : `${large}.`
 }
 
-/** True if a broker did not respond. Other brokers still may. */
+/** Whether the error means that a broker did not respond. Other brokers still may. */
 export function isUnreachable(cause: unknown): boolean {
   return ['BROKER_UNREACHABLE', 'TIMED_OUT'].includes(describeFailure(cause).code)
 }

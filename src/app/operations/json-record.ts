@@ -1,16 +1,16 @@
 /**
- * Records as lines of JSON: `sluice produce --format json` takes the lines that `sluice consume --format
- * json` prints, whatever bytes a record has.
+ * The JSON lines format of records. `sluice produce --format json` accepts what `sluice consume --format json` prints,
+ * without losing any bytes.
  *
- * Bytes that are UTF-8 are a text, others are `{ "base64": … }`. `headers` is an object by name; a name that
- * repeats has an array of its values. `headerOrder` is there only if the object alone would lose the order.
+ * Valid UTF-8 is a string, and other bytes are `{ "base64": … }`. `headers` is an object keyed by name, in which a
+ * repeated name has an array of values. `headerOrder` is present only if the object alone would lose the order.
  */
 import { utf8 } from '../../base/bytes.ts'
 import { nearestWord } from '../../core/config/nearest.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type ProducerRecord } from '../../engine/client/records.ts'
 
-/** A record that was read. */
+/** A consumed record. */
 export interface PrintableRecord {
   readonly topic: string
   readonly partition: number
@@ -21,10 +21,9 @@ export interface PrintableRecord {
   readonly headers: readonly Header[]
 }
 
-/** The bytes of a line's key and value, where a schema has made them (`schema-lines.ts`). */
+/** The key and value of a line that were already encoded with a schema (`schema-lines.ts`). */
 export type EncodedSides = Readonly<Partial<Record<'key' | 'value', Uint8Array>>>
 
-/** A record to send. */
 export type RecordToSend = ProducerRecord<Uint8Array | undefined, Uint8Array | undefined>
 
 interface Header {
@@ -34,7 +33,7 @@ interface Header {
 
 type JsonBytes = string | null | { readonly base64: string }
 
-// By default a decoder drops a byte-order mark. Here the mark is part of the bytes.
+// A decoder drops a byte-order mark by default, but here the mark is part of the data.
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 const fields = [
@@ -49,7 +48,7 @@ const fields = [
   ...['keySchemaId', 'keyMessage', 'valueSchemaId', 'valueMessage'],
 ]
 
-/** The record for `JSON.stringify`. */
+/** Converts a record to a value for `JSON.stringify`. */
 export function jsonOf(record: PrintableRecord): object {
   const { topic, partition, offset, timestampMs, key, value, headers } = record
   const byName = new Map<string, JsonBytes[]>()
@@ -79,8 +78,8 @@ export function jsonOf(record: PrintableRecord): object {
 }
 
 /**
- * The record in a line. Throws `INVALID_RECORD` with what is wrong. `topic` and `offset` say from where a
- * record was read and are ignored.
+ * Parses a line into a record, or throws `INVALID_RECORD`. `topic` and `offset` describe where the record was read, and
+ * are ignored.
  */
 export function recordOfJson(line: Uint8Array, encoded: EncodedSides = {}): RecordToSend {
   const json = parse(line)
@@ -100,7 +99,7 @@ export function recordOfJson(line: Uint8Array, encoded: EncodedSides = {}): Reco
     key: encoded.key ?? bytesOf(json['key'] ?? null, 'key'),
     value: encoded.value ?? bytesOf(json['value'], 'value'),
     headers: headersOf(json['headers'] ?? {}, json['headerOrder']),
-    ...(time !== undefined && time >= 0 && { timestampMs: time }), // -1 stands for none
+    ...(time !== undefined && time >= 0 && { timestampMs: time }), // -1 means no timestamp
     ...(place !== undefined && { partition: place }),
   }
 }
@@ -122,7 +121,7 @@ function parse(line: Uint8Array): Readonly<Record<string, unknown>> {
   throw invalid('the line is not a JSON object such as {"key":"ann","value":"tea"}')
 }
 
-/** Files that hold JSON, but not a record in each line, are told apart: the parser would name a character. */
+/** Recognizes JSON that is not one record per line, for which the parser would only report an unexpected character. */
 function whyNotJson(text: string, cause: unknown): string {
   if (text.includes('\r'))
     return 'it contains carriage returns, but only a line feed ends a line: save the file with LF line endings'
@@ -173,7 +172,7 @@ function bytesOf(json: unknown, what: string): Uint8Array | undefined {
   )
 }
 
-/** UTF-8 has no bytes for half a surrogate pair; another character would be written. */
+/** Rejects lone surrogates, which UTF-8 would silently replace with another character. */
 function utf8Of(text: string, what: string): Uint8Array {
   if (!/\p{Surrogate}/u.test(text)) return utf8(text)
   throw invalid(`${what} contains a lone surrogate`)
@@ -185,7 +184,7 @@ function wholeNumber(json: unknown, name: string): number | undefined {
   throw invalid(`${name} is not an integer: ${JSON.stringify(json)}`)
 }
 
-/** The bytes as text, null for null, and `{base64}` for bytes that are not UTF-8, so that no byte is lost. */
+/** A string for valid UTF-8, null for null, and `{ base64 }` otherwise, so that no byte is lost. */
 export function jsonBytes(bytes: Uint8Array | undefined): JsonBytes {
   if (bytes === undefined) return null
   try {

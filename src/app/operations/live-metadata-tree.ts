@@ -1,6 +1,6 @@
 /**
- * The metadata tree of a running cluster, made from the answers of its brokers. It has the paths of an
- * image's tree (`core/metadata/describe`), and the quorum.
+ * Builds the metadata tree of a running cluster from admin requests. It has the same paths as the tree of a metadata
+ * image (`core/metadata/describe`), plus the quorum.
  */
 import { type ConfigEntry } from '../../core/api/cluster-admin.ts'
 import { type FeatureDescription } from '../../core/api/features.ts'
@@ -13,24 +13,33 @@ import { quotaResource } from '../../core/config/client-quotas.ts'
 import { entityOf } from '../../engine/client/quota-admin.ts'
 import { isUnreachable } from './failure.ts'
 
-/** Requests for settings that are in flight at once. */
+/** Maximum number of concurrent configuration requests. */
 const atOnceMax = 32
 
-/** The answers of brokers from which the tree is made. */
+/** The responses from which the tree is built. */
 export interface ClusterAnswers {
   readonly metadata: MetadataResponse
   readonly quorum: DescribeQuorumResponse
   readonly features: readonly FeatureDescription[]
-  /** Settings that were changed from their defaults, by `topic/NAME`, `broker/ID`, `cluster`, and quotas by their keys in the image. */
+  /**
+   * Configuration overrides, keyed by `topic/NAME`, `broker/ID` or `cluster`. Quotas use their keys in the metadata
+   * image.
+   */
   readonly configs: ReadonlyMap<string, readonly Pick<ConfigEntry, 'key' | 'value'>[]>
 }
 
-/** Asks a cluster for its tree. Settings take a request for each topic and broker: without `hasConfigs` they are left out. */
+/**
+ * Reads the tree from a cluster. Configurations cost one request per topic and broker, and are read only with
+ * `hasConfigs`.
+ */
 export async function readLiveTree(
   admin: Admin,
   how: {
     readonly hasConfigs: boolean
-    /** How long one broker may take to tell its settings; `onSilent` hears of those that do not. */
+    /**
+     * The timeout of each broker's configuration request. `onUnresponsive` is called for a broker that does not
+     * respond.
+     */
     readonly timeoutMs: number
     readonly onSilent: (broker: string) => void
   },
@@ -47,7 +56,7 @@ export async function readLiveTree(
   const configs = await mapBounded(atOnceMax, how.hasConfigs ? resources : [], async (resource) => {
     const options = resource.type === 'broker' ? { timeoutMs: how.timeoutMs } : {}
     const entries = await admin.describeConfig(resource, options).catch((cause: unknown) => {
-      // Only a broker itself knows its settings, and those of a broker that is down are not in force.
+      // Only a broker itself can report its effective configuration, so an unreachable broker has none.
       if (resource.type !== 'broker' || !isUnreachable(cause)) throw cause
       how.onSilent(resource.name)
       return []
@@ -55,7 +64,7 @@ export async function readLiveTree(
     const path = resource.name === '' ? resource.type : `${resource.type}/${resource.name}`
     return [path, entries.filter(({ source }) => source === resource.type)] as const
   })
-  // Brokers of an earlier version know neither quotas nor features.
+  // Brokers of an older version support neither quotas nor features.
   const quotas = await admin.quotas.list().catch(() => [])
   const features = await admin.describeFeatures().catch(() => [])
   const owned = quotas.map(({ quotas: set, ...owner }) => {

@@ -1,14 +1,14 @@
-/** Prints the metadata tree like a file system: the names in a folder, one value, or the whole as a drawing. */
+/** Formats the metadata tree like a file system: a directory listing, a single value, or the whole tree. */
 import { type MetadataNode } from '../../core/metadata/describe.ts'
 
-/** The names of a node's children, with a slash after those that have children themselves. */
+/** The names of a node's children, with a trailing slash for those that have children. */
 export function listNames(node: MetadataNode): readonly string[] {
   return node
     .children()
     .map((child) => (child.children().length > 0 ? `${child.name}/` : child.name))
 }
 
-/** The paths of all nodes below a node, whose own path is `path`. */
+/** The paths of all descendants of the node at `path`. */
 export function pathsBelow(node: MetadataNode, path: string): readonly string[] {
   return node.children().flatMap((child) => {
     const own = `${path}/${child.name}`
@@ -16,14 +16,14 @@ export function pathsBelow(node: MetadataNode, path: string): readonly string[] 
   })
 }
 
-/** A value as `key = value` lines. */
+/** The node's value as `key = value` lines. */
 export function printValue(node: MetadataNode): string {
   return Object.entries(node.value ?? {})
     .map(([key, value]) => `${key} = ${textOf(value)}`)
     .join('\n')
 }
 
-/** A drawing of the tree below a node, line by line. */
+/** The lines of a tree diagram of the node's descendants. */
 export function drawTree(node: MetadataNode, indent = ''): readonly string[] {
   const values = Object.entries(node.value ?? {})
   const children = node.children()

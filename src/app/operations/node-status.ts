@@ -1,4 +1,4 @@
-/** The status of brokers and quorum replicas, as both the command line and the JSON API report it. */
+/** The status of brokers and quorum replicas, as reported by both the CLI and the HTTP API. */
 import { type BrokerDescription } from '../../core/api/metadata.ts'
 import { type DescribeQuorumResponse, type QuorumReplica } from '../../core/api/quorum.ts'
 
@@ -19,7 +19,7 @@ export interface ReplicaStatus {
   readonly lastFetchMs: number
 }
 
-/** A replica of the metadata log as JSON output shows it. */
+/** The JSON representation of a replica of the metadata log. */
 export function replicaStatusOf(
   replica: QuorumReplica,
   quorum: DescribeQuorumResponse,

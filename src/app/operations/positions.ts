@@ -9,8 +9,8 @@ import { instantOf } from './times.ts'
 export type StartPosition = Exclude<StartFrom, 'beginning' | 'end'> | { readonly beforeEnd: number }
 
 /**
- * `earliest` (or `beginning`), `latest` (or `end`), an offset, `-N` for N records before the end of each partition, or a
- * time.
+ * Parses `earliest` (or `beginning`), `latest` (or `end`), an offset, `-N` for N records before the end of each
+ * partition, or a time.
  */
 export function positionOf(text: string, option: string): StartPosition {
   if (text === 'earliest' || text === 'beginning') return 'earliest'

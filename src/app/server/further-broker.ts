@@ -1,6 +1,6 @@
 /**
- * The program of a further broker: a process that a node with `broker.processes` has started (`further-brokers.ts`). It gets its
- * settings from that node, tells it how it is, and does not outlive it.
+ * The main function of an additional broker process (`broker.processes`), which `BrokerSupervisor` forks. The process
+ * receives its settings from the parent node over IPC, reports its status to it, and never outlives it.
  */
 import { type ClusterId, nodeId } from '../../base/id.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -14,18 +14,21 @@ import { releaseStartMemory } from './prepare-process.ts'
 import { storagePorts } from './storage-ports.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
 
-/** A message of the node to one of its further brokers. */
+/** An IPC message from the node to an additional broker. */
 export type Order =
   | {
       readonly type: 'start'
       readonly settings: Settings
-      /** The cluster for which missing folders are formatted. Absent at a restart: a disk may have gone meanwhile. */
+      /**
+       * The cluster ID with which to format missing directories. Absent on a restart, where a missing directory may
+       * mean a failed disk.
+       */
       readonly formatFor?: ClusterId
     }
   | { readonly type: 'metrics' }
   | { readonly type: 'stop' }
 
-/** A message of a further broker to its node. */
+/** An IPC message from an additional broker to its node. */
 export type Report =
   | { readonly type: 'ready' }
   | { readonly type: 'heartbeat' }
@@ -36,7 +39,7 @@ export type Report =
 const lookMs = 250
 const failedStatus = 70
 
-/** Waits for the node's orders, and carries them out. */
+/** Handles the node's commands until the process exits. */
 export function runFurtherBroker(): void {
   let node: Node | undefined
   let isStopping = false
@@ -50,16 +53,16 @@ export function runFurtherBroker(): void {
   }
   process.on('message', (order: Order) => {
     if (order.type === 'stop') stop()
-    else if (order.type === 'metrics') tellMetrics().catch(() => undefined) // a broker that stops has none
+    else if (order.type === 'metrics') tellMetrics().catch(() => undefined) // a stopping broker has no metrics
     else start(order, (started) => (node = started)).catch(fail)
   })
   setInterval(() => {
     if (process.connected) report({ type: 'heartbeat' })
   }, heartbeatMs)
   process.on('SIGTERM', stop)
-  process.on('SIGHUP', () => undefined) // as for SIGINT
-  process.on('SIGINT', () => undefined) // a terminal sends Ctrl-C to the node too, which says when to stop
-  process.on('disconnect', () => process.exit(failedStatus)) // the node was killed, and its next start needs the folders
+  process.on('SIGHUP', () => undefined) // ignored, like SIGINT
+  process.on('SIGINT', () => undefined) // Ctrl-C also reaches the node, which decides when to stop
+  process.on('disconnect', () => process.exit(failedStatus)) // the node was killed, and its next start needs the directories
   if (!process.connected) process.exit(failedStatus)
   process.on('uncaughtException', fail)
 }
@@ -70,7 +73,7 @@ async function start(
 ): Promise<void> {
   const telemetry = await nodeTelemetry(settings)
   if (formatFor !== undefined) await formatMissing(settings, formatFor)
-  const onFailure = (): never => process.exit(failedStatus) // the node has logged the cause
+  const onFailure = (): never => process.exit(failedStatus) // the cause is already logged
   const { node } = await startSystemNode(settings, { telemetry, onFailure })
   started(node)
   await node.ready()
@@ -97,7 +100,7 @@ async function formatMissing(settings: Settings, clusterId: ClusterId): Promise<
       ignoreFormatted: true,
     })
   } catch (cause) {
-    // A disk that fails costs only its own directory: the start deals with it.
+    // A failed disk affects only its own log directory, which startup handles.
     if (!(cause instanceof StartFailure) || cause.code !== 'STORAGE_FAILED') throw cause
   }
 }

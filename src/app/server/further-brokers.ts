@@ -1,7 +1,7 @@
 /**
- * Keeps the further brokers of a node (`broker.processes`) running, each in a process of its own: one thread of JavaScript takes
- * only so many bytes a second, and a process is a broker that placement and clients know already. One that ends is started again.
- * The node's HTTP port speaks for all of them.
+ * Runs a node's additional brokers (`broker.processes`), each in a child process, and restarts any that exits. One
+ * JavaScript thread has limited throughput, and a separate process is an ordinary broker to replica placement and to
+ * clients. The node's HTTP port reports health and metrics for all of them.
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -23,21 +23,21 @@ import { type SystemNode } from './system-node.ts'
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const program = fileURLToPath(new URL(`../server/main.${extension}`, import.meta.url))
 
-/** The pause before a restart doubles from the first to the last, and begins anew once a process has lived that long. */
+/** The restart backoff doubles from `first` to `last`, and resets once a process has run for `last`. */
 const pausesMs = { first: 500, last: 30_000 } as const
 const metricsMsMax = 2000
 
-/** All further brokers of one node; none unless it asks for them. */
+/** Supervises the additional brokers of one node. There are none with `broker.processes=1`. */
 export class FurtherBrokers {
   readonly #planned: readonly Settings[]
   readonly #telemetry: Telemetry
   /** The heap limit of each process. */
   readonly #heapMib: number
   readonly #lifecycle: Lifecycle
-  /** The newest process of each broker, by id. */
+  /** The latest process of each broker, by broker ID. */
   readonly #processes = new Map<number, BrokerProcess>()
 
-  /** Throws `StartFailure` for settings that make no sense. */
+  /** Throws `StartFailure` for invalid settings. */
   constructor(settings: Settings, telemetry: Telemetry, heapMib: number) {
     this.#heapMib = heapMib
     this.#planned = planFurtherBrokers(settings)
@@ -46,8 +46,9 @@ export class FurtherBrokers {
   }
 
   /**
-   * Starts them beside a node that is ready, and resolves when they are. Throws the `StartFailure` of one that cannot start. While the
-   * cluster has a level at which controllers would take them for machines of their own, it resolves without them: they come later.
+   * Starts the brokers once the node itself is ready, and resolves when they are ready too. Throws the `StartFailure`
+   * of a broker that cannot start. At an older `metadata.version`, controllers would treat them as separate hosts, so
+   * this resolves immediately and starts them after the upgrade.
    */
   async start(first: SystemNode): Promise<void> {
     const { metadata } = first.node.parts()
@@ -57,12 +58,12 @@ export class FurtherBrokers {
     this.#telemetry.log('warn', 'further-brokers-wait', { reason: refusal.message })
     this.#lifecycle.spawn('further-brokers', async (signal) => {
       await metadata.published.until(() => knowsExtensions(metadata.current()), { signal })
-      // The node serves by now, and goes on doing so: a broker that cannot start is logged, and tried again.
+      // The node is already serving and continues to. A broker that cannot start is logged and retried.
       if (!signal.aborted) await this.#startAll(first).catch(() => undefined)
     })
   }
 
-  /** Why one of them does not serve, in a sentence. */
+  /** Why one of the brokers is not serving, or undefined if all are. */
   whyNotServing(): string | undefined {
     for (const [id, { isResponsive, whyNot }] of this.#processes) {
       if (whyNot !== undefined) return `Broker ${id} of this node: ${whyNot}`
@@ -71,7 +72,7 @@ export class FurtherBrokers {
     return undefined
   }
 
-  /** Their metrics, each sample with the label `process`. A broker that does not answer in time is left out. */
+  /** The brokers' metrics, each sample with a `process` label. A broker that does not respond in time is omitted. */
   async metrics(): Promise<readonly Metric[]> {
     const each = Array.from(this.#processes, async ([id, broker]) =>
       (await broker.metrics()).map((metric) => ({
@@ -92,7 +93,10 @@ export class FurtherBrokers {
     return [...(await Promise.all(each)).flat(), ...(up.samples.length > 0 ? [up] : [])]
   }
 
-  /** Stops them in a controlled way. They need a controller for that, which may be this node: it stops afterwards. */
+  /**
+   * Performs a controlled shutdown of the brokers. That needs a controller, which may be this node, so the node stops
+   * last.
+   */
   async stop(): Promise<void> {
     const closing = this.#lifecycle.close()
     for (const broker of this.#processes.values()) broker.tell({ type: 'stop' })
@@ -102,7 +106,7 @@ export class FurtherBrokers {
   async #startAll({ node, settings }: SystemNode): Promise<void> {
     if (this.#lifecycle.isClosing) return
     const key = 'controller.quorum.bootstrap.servers'
-    // A controller finds the quorum without this setting, which may therefore name nobody who runs.
+    // A controller does not need this setting, so it may list no live node. Add this node's own controller listener.
     const own = node
       .endpoints()
       .filter(({ listener }) => listener === settings['controller.listener.names'][0])
@@ -113,7 +117,10 @@ export class FurtherBrokers {
     await Promise.all(started)
   }
 
-  /** Runs one broker until the node stops. Resolves when its first process is ready, and rejects when that ends before. */
+  /**
+   * Keeps one broker running until the node stops. Resolves when its first process is ready, and rejects if that
+   * process exits earlier.
+   */
   async #keep(settings: Settings, formatFor: ClusterId): Promise<void> {
     const id = settings['node.id']
     let broker = new BrokerProcess({ type: 'start', settings, formatFor }, this.#heapMib)
@@ -142,21 +149,21 @@ export class FurtherBrokers {
 
 type StartRefusal = Pick<StartFailure, 'code' | 'message'>
 
-/** One life of a further broker. */
+/** One incarnation of an additional broker. */
 class BrokerProcess {
-  /** Resolves when it is ready, or with the reason why it has ended before. */
+  /** Resolves to undefined when the broker is ready, or to the failure if it exits earlier. */
   readonly ready: Promise<StartRefusal | undefined>
   readonly ended: Promise<void>
-  /** Whether its heartbeats arrive. */
+  /** Whether its heartbeats are arriving. */
   isResponsive = false
   whyNot: string | undefined = 'It starts.'
   readonly #child: ChildProcess
   readonly #scrapes = new Set<(metrics: readonly Metric[]) => void>()
 
   constructor(start: Order, heapMib: number) {
-    // Settings may have passwords, so they go over the channel. The node alone prints a READY line.
+    // Settings may contain passwords, so they are sent over IPC. Only the node prints a READY line.
     this.#child = fork(program, ['--further-broker'], {
-      // An operator's own limit in NODE_OPTIONS is inherited, and a flag here would override it.
+      // An operator's limit in NODE_OPTIONS is inherited, and a flag here would override it.
       execArgv: /--max.old.space.size/.test(process.env['NODE_OPTIONS'] ?? '')
         ? []
         : [`--max-old-space-size=${heapMib}`],
@@ -166,7 +173,7 @@ class BrokerProcess {
     let refusal: StartRefusal | undefined
     let settle: (refusal: StartRefusal | undefined) => void
     this.ready = new Promise((resolve) => (settle = resolve))
-    assert(start.type === 'start', 'the first order starts the broker')
+    assert(start.type === 'start', 'the first command starts the broker')
     const detector = new HangDetector(start.settings['broker.processes.hang.timeout.ms'])
     const watch = setInterval(() => {
       detector.tick()
@@ -200,7 +207,7 @@ class BrokerProcess {
     this.tell(start)
   }
 
-  /** An order to a process that has ended is lost, and does no harm. */
+  /** A command to a process that has exited is dropped. */
   tell(order: Order): void {
     if (this.#child.connected) this.#child.send(order, () => undefined)
   }

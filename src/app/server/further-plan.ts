@@ -1,4 +1,6 @@
-/** Derives the settings of a node's further brokers (`broker.processes`) from the node's own: ids, ports and folders. */
+/**
+ * Derives the settings of a node's additional brokers (`broker.processes`) from its own: IDs, ports and directories.
+ */
 import { type Settings } from '../../core/config/settings.ts'
 import { processIdStep } from '../../core/metadata/machines.ts'
 import { pathsOf } from '../../engine/node/directories.ts'
@@ -7,7 +9,7 @@ import { StartFailure } from '../../engine/node/start-failure.ts'
 const idMax = 0x7fffffff
 const portMax = 65_535
 
-/** The settings of each broker but the first; none without the role broker. Throws `StartFailure`. */
+/** The settings of every broker except the first. Empty without the broker role. Throws `StartFailure`. */
 export function planFurtherBrokers(settings: Settings): readonly Settings[] {
   const count = settings['process.roles'].includes('broker') ? settings['broker.processes'] : 1
   if (count > 1 && settings['broker.machine'] !== -1)
@@ -25,7 +27,7 @@ function further(settings: Settings, rank: number): Settings {
       .map((listener) =>
         withPort(listener, (port) => (step === 0 || port === 0 ? 0 : port + step * rank)),
       )
-  // Inside the node's directories, since each may be the root of a disk.
+  // Nest inside the node's directories, because each of those may be a mount point.
   const inside = (path: string): string => `${path}/broker-${id}`
   const { data, metadata } = pathsOf(settings)
   return {

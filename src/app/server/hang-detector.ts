@@ -26,7 +26,7 @@ export class HangDetector {
     this.#timeoutMs = timeoutMs
   }
 
-  /** A message has arrived from the process. `isReady`: the one which says that it has started. */
+  /** Records a message from the process. `isReady` is true for the message that ends its startup. */
   heard(isReady: boolean): void {
     this.#silentMs = 0
     if (isReady) this.#isStarting = false

@@ -1,6 +1,7 @@
 /**
- * Decides whether the heap of this process may contain a secret, in which case `/debug/heap` is denied to every caller. Once a secret may
- * have entered the process the result stays until a restart: nothing proves that the last reference to it is gone.
+ * Decides whether the heap of this process may contain a secret, in which case `/debug/heap` is denied to every caller.
+ * Once a secret may have entered the process, the result holds until a restart, because nothing proves that it has been
+ * collected.
  */
 import { type ApiName } from '../../core/api/apis.ts'
 import { protocolOf } from '../../core/config/security-protocol.ts'
@@ -12,14 +13,14 @@ import { type SystemNode } from './system-node.ts'
 const mirrorCredentials = 'the credentials of a mirror'
 const userCredentials = 'the credentials of users'
 
-/** Requests that carry credentials, also when they are rejected and never reach the metadata. */
+/** Requests that carry credentials, even if they are rejected and never reach the metadata. */
 const secretRequests: Readonly<Partial<Record<ApiName, string>>> = {
   'start-mirror': mirrorCredentials,
   'alter-mirror': mirrorCredentials,
   'alter-users': userCredentials,
 }
 
-/** Returns a function that names the kind of secret, or returns undefined while there is none. */
+/** Returns a function that names the kind of secret that the heap may contain, if any. */
 export function watchHeapSecrets(
   { node, settings }: SystemNode,
   signal: AbortSignal,

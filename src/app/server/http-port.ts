@@ -1,6 +1,7 @@
 /**
- * The HTTP port of a node on this host. It opens before the node does, for health alone, and gets the node once that has started.
- * The door and its routes (`app/web`) are loaded by the first request that needs them, or after a minute.
+ * A node's HTTP port. It opens before the node starts, so that health checks work during recovery, and is attached to
+ * the node afterwards. The web server and its routes (`app/web`) are loaded by the first request that needs them, or
+ * after a minute.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { type IncomingMessage, type ServerResponse } from 'node:http'
@@ -15,7 +16,7 @@ import { httpProtection } from './http-protection.ts'
 import { type SystemNode } from './system-node.ts'
 
 const starting = 'This node is loading its log directories.'
-/** The history begins so long after the start unless somebody looks before: a start has enough to do. */
+/** Delay before the routes are loaded and the history starts, so that this work does not compete with startup. */
 const historyAfterMs = 60_000
 
 export class HttpPort {
@@ -32,7 +33,7 @@ export class HttpPort {
     this.#host = host
   }
 
-  /** Undefined when the settings ask for none. Throws `StartFailure`. */
+  /** Returns undefined if `http.listener` is empty. Throws `StartFailure`. */
   static async open(settings: Settings, further?: FurtherBrokers): Promise<HttpPort | undefined> {
     const listener = settings['http.listener']
     if (listener === '') return undefined
@@ -72,7 +73,7 @@ export class HttpPort {
     return `${this.#host}:${this.#server?.port ?? 0}`
   }
 
-  /** From now on the port answers for this node. */
+  /** Attaches the started node. */
   serve(started: SystemNode): void {
     this.#started = started
     this.#secretInHeap = watchHeapSecrets(started, this.#closed.signal)
@@ -84,8 +85,8 @@ export class HttpPort {
   }
 
   /**
-   * Prints the link with the key, where other machines can reach the port and have no other way in: in a container, whose host is another
-   * machine to it. It is printed anew when it was used.
+   * Prints a console link with a one-time key, if remote hosts can reach the port but have no other way to
+   * authenticate. The typical case is a container, to which its host is remote. A new link is printed after each use.
    */
   invite(): void {
     const rules = this.#started && anonymousRules(httpProtection(this.#started).rules)

@@ -1,6 +1,6 @@
 /**
- * Says how the HTTP port of a node is protected: as the strictest of the listeners at which it serves clients. So HTTP is no way around a
- * login or a certificate that any of them asks for. A node that is only a controller goes by its controller listeners.
+ * Derives the security of the HTTP port from the node's strictest client listener, so that HTTP cannot bypass SASL or
+ * mutual TLS. A controller-only node uses its controller listeners instead.
  */
 import { hostname } from 'node:os'
 import { type DoorRules } from '../../core/web/admission.ts'
@@ -18,7 +18,7 @@ export interface HttpProtection {
 export function httpProtection({ node, settings, listeners }: SystemNode): HttpProtection {
   const forClients = listeners.filter(({ listen }) => listen.topics !== undefined)
   const own = forClients.length > 0 ? forClients : listeners
-  // When two listeners ask for the same login, the one that encrypts comes first.
+  // Among listeners with the same authentication, prefer one with TLS.
   const sorted = own.toSorted((one, other) => Number(!!other.tls) - Number(!!one.tls))
   const model =
     sorted.find(({ listen }) => listen.logins !== undefined) ??

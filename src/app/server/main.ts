@@ -1,7 +1,7 @@
 /**
- * The program of a node. It prepares the process before it loads anything else, because the size of the
- * thread pool and V8's heap limits count only when they are set before their first use; hence the dynamic
- * import below. `sluice start` runs the same code in its own process.
+ * The entry point of a node process. The thread pool size and V8's heap flags take effect only if they are set before
+ * first use, so everything else is imported dynamically after `prepareProcess`. `sluice start` runs the same code in
+ * the CLI's process.
  */
 import { prepareProcess } from './prepare-process.ts'
 

@@ -1,14 +1,16 @@
-/** Prepares the process of a node before any other module is loaded. Imports only modules of Node. */
+/** Tunes the Node.js runtime of a node before any other module is loaded. It must import only built-in modules. */
 import { enableCompileCache } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 
 /**
- * Sets V8 flags and the size of the thread pool. Memory outside V8's heap counts towards its limit, so that
- * Buffers alone do not cause full collections (Node 24 collects too eagerly when there are many Buffers), and
- * the limit is three times the live memory. Frames of 1 MiB come and go on a small heap, which is so marked
- * once in 150 MB of them and not once in 40 (produce at 1 KiB: 2.0 CPU s/GB instead of 2.7). Young objects
- * get more room, and the pool has threads for the file system besides those that compress.
+ * Sets V8 flags and the thread pool size:
+ * - External memory counts towards the heap limit, so that Buffers alone do not trigger full collections. Node 24
+ *   collects too eagerly when there are many Buffers.
+ * - The heap may grow to three times the live memory. With 1 MiB frames passing through a small heap, a full collection
+ *   then runs once per 150 MB instead of once per 40 MB (produce at 1 KiB: 2.0 CPU s/GB instead of 2.7).
+ * - The young generation grows faster.
+ * - The thread pool is large enough for file I/O to run alongside compression.
  */
 export function prepareProcess(): void {
   setFlagsFromString('--external-memory-accounted-in-global-limit')
@@ -19,8 +21,8 @@ export function prepareProcess(): void {
 }
 
 /**
- * Collects the garbage of loading and starting. V8 collects none while nothing happens, so an idle node would
- * keep it (146 MB resident without this, 117 MB with it; three nodes, 14 s after their start).
+ * Collects the garbage from startup. V8 does not collect while idle, so an idle node would keep it: 146 MB resident
+ * instead of 117 MB, measured on three nodes 14 s after their start.
  */
 export function releaseStartMemory(): void {
   setFlagsFromString('--expose-gc')

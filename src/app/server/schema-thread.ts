@@ -1,4 +1,7 @@
-/** The program of the thread in which a node checks schemas; `edge/system/schema-thread.ts` starts it and asks. */
+/**
+ * The entry point of the worker thread that parses and checks schemas. `edge/system/schema-thread.ts` starts it and
+ * sends it requests.
+ */
 import { parentPort } from 'node:worker_threads'
 import { judge } from '../../core/schema/judge.ts'
 import { type Question } from '../../core/schema/question.ts'

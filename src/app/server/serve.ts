@@ -1,6 +1,6 @@
 /**
- * Runs one node in this process until it is told to stop. SIGTERM and SIGINT stop it in a controlled way, a
- * second signal at once. A defect is logged with the node's state and ends the process.
+ * Runs one node in this process. SIGTERM, SIGINT or SIGHUP starts a controlled shutdown, and a second SIGTERM or SIGINT
+ * exits immediately. A bug is logged with the node's state and ends the process.
  */
 import { parseArgs } from 'node:util'
 import { bufferSettings, planMemory } from '../../core/config/memory-plan.ts'
@@ -16,12 +16,12 @@ import { HttpPort } from './http-port.ts'
 import { releaseStartMemory } from './prepare-process.ts'
 import { nodeTelemetry, startSystemNode } from './system-node.ts'
 
-/** Exit status of a node that found a defect or lost its storage. */
+/** The exit status after a bug or the loss of the node's storage. */
 const failedStatus = 70
 
 /**
- * Runs a node with the flags of `sluice start`. When it cannot start, prints one sentence on stderr and exits
- * with status 1.
+ * Runs a node with the flags of `sluice start`. If it cannot start, prints one sentence on stderr and exits with status
+ * 2 for an invalid configuration, or 1 otherwise.
  */
 export async function serveFromArguments(argv: readonly string[]): Promise<void> {
   try {
@@ -35,7 +35,7 @@ export async function serveFromArguments(argv: readonly string[]): Promise<void>
     await serve(await readConfig({ file: values.config, set: values.set ?? [] }))
   } catch (cause) {
     const message = cause instanceof Error ? cause.message : String(cause)
-    // Any other error than a `StartFailure` is a defect: its stack says where.
+    // Anything other than a `StartFailure` is a bug, so print its stack.
     if (cause instanceof Error && !(cause instanceof StartFailure))
       process.stderr.write(`${cause.stack ?? ''}\n`)
     process.stderr.write(`sluice: ${message}\n`)
@@ -44,8 +44,8 @@ export async function serveFromArguments(argv: readonly string[]): Promise<void>
 }
 
 /**
- * Starts the node and returns when it is ready; the process ends with the node. Throws `StartFailure`, also
- * when the node is not ready after `readyMsMax` (default: it waits for its quorum for ever).
+ * Starts the node and returns when it is ready. The process exits when the node stops. Throws `StartFailure`, also if
+ * the node is not ready within `readyMsMax`. By default it waits for the quorum indefinitely.
  */
 export async function serve(
   { settings: given, sourced, remarks }: ReadConfig,
@@ -62,7 +62,7 @@ export async function serve(
   const further = new FurtherBrokers(settings, telemetry, brokerHeapMib)
   const running: RunningNode = { telemetry, further, isStopping: false }
   watchProcess(running)
-  // First, since a start that reads large disks again takes longer than orchestrators wait for a sign of life.
+  // Open the HTTP port first, because recovering large disks takes longer than orchestrators wait for a liveness probe.
   running.http = await HttpPort.open(settings, further)
   try {
     const started = await startSystemNode(settings, {
@@ -77,7 +77,7 @@ export async function serve(
     running.http?.serve(started)
     await readyWithin(node, readyMsMax)
     await further.start(started)
-    // Collects garbage before the address is printed, so that no client waits for it.
+    // Collect garbage before the address is printed, so that no client is delayed by the pause.
     releaseStartMemory()
     process.stdout.write(`${readyLine(settings, node, running.http)}\n`)
     running.http?.invite()
@@ -99,7 +99,7 @@ async function readyWithin(node: Node, limitMs: number): Promise<void> {
     }, limitMs)
   })
   const ready = node.ready()
-  ready.catch(() => undefined) // closing the node after a time-out also rejects `ready`
+  ready.catch(() => undefined) // closing the node after a timeout also rejects `ready`
   try {
     await Promise.race([ready, late])
   } finally {
@@ -115,7 +115,7 @@ interface RunningNode {
   isStopping: boolean
 }
 
-/** The line for which the program that started this process waits. */
+/** The READY line, which the parent process waits for. */
 function readyLine(settings: Settings, node: Node, http: HttpPort | undefined): string {
   const controllers = settings['controller.listener.names']
   const print = (endpoint: Endpoint): string => {
@@ -134,7 +134,7 @@ function readyLine(settings: Settings, node: Node, http: HttpPort | undefined): 
 function watchProcess(running: RunningNode): void {
   const onSignal = (signal: NodeJS.Signals): void => {
     running.telemetry.log('info', 'signal-received', { signal })
-    // A terminal that closes can send SIGHUP twice.
+    // A closing terminal can send SIGHUP twice.
     if (running.isStopping && signal === 'SIGHUP') return
     if (running.isStopping) process.exit(130)
     running.isStopping = true
@@ -164,7 +164,7 @@ function leave(running: RunningNode, event: string, cause: unknown): void {
   process.exit(failedStatus)
 }
 
-/** A node with a defect may fail even to tell its state. */
+/** After a bug, even `status` may throw. */
 function statusOf(node: Node | undefined): NodeStatus | string {
   try {
     return node?.status() ?? 'not started'

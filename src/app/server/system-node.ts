@@ -1,7 +1,4 @@
-/**
- * Starts a node on this host: makes a `Node` with the ports of this host from its settings. Logs go to
- * standard error.
- */
+/** Starts a `Node` on the real host, with the system implementations of the engine ports. Logs go to stderr. */
 import { destination, type DestinationStream } from 'pino'
 import { nodeId } from '../../base/id.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -13,7 +10,7 @@ import { type Ports } from '../../engine/ports/ports.ts'
 import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { type OpenedListener, systemPorts } from './system-ports.ts'
 
-/** The log of a node: JSON lines, or lines for people on a terminal. */
+/** The node's logger: JSON lines, or human-readable lines on a terminal. */
 export async function nodeTelemetry(settings: Settings): Promise<Telemetry> {
   return systemTelemetry({
     level: settings['log.level'],
@@ -22,7 +19,7 @@ export async function nodeTelemetry(settings: Settings): Promise<Telemetry> {
   })
 }
 
-/** Writes to stderr. When that fails, since its disk is full, the node goes on without a log. */
+/** Writes to stderr. If that fails, for example on a full disk, the node keeps running without a log. */
 function plainOutput(): DestinationStream {
   const output = destination({ fd: 2, sync: true })
   output.on('error', () => undefined)
@@ -48,7 +45,7 @@ function portsOf(
   }
 }
 
-/** A node that has started, with what its HTTP port needs to ask it. */
+/** A started node, with everything that its HTTP port needs. */
 export interface SystemNode {
   readonly node: Node
   readonly settings: Settings
@@ -61,9 +58,9 @@ export async function startSystemNode(
   settings: Settings,
   options: {
     readonly telemetry?: Telemetry
-    /** Ends a start that waits for room on a full disk. */
+    /** Cancels a startup that is waiting for free space on a full disk. */
     readonly signal?: AbortSignal
-    /** What gRPC health requires besides this node's own readiness. */
+    /** An extra condition for the gRPC health check, besides the node's own readiness. */
     readonly isOtherwiseReady?: () => boolean
     readonly onFailure: (cause: unknown) => void
   },

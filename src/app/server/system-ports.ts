@@ -1,4 +1,4 @@
-/** Makes the engine's ports on this host. This is the one place where they are chosen. */
+/** Creates the engine ports of a real node. This is the only place that selects their implementations. */
 import { settings, type Settings } from '../../core/config/settings.ts'
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { limitedCompressor } from '../../edge/compression/limited-compressor.ts'
@@ -26,17 +26,19 @@ import { type Telemetry } from '../../engine/ports/telemetry.ts'
 import { type ListenOptions } from '../../engine/ports/transport.ts'
 import { threadJudge } from '../../edge/system/schema-thread.ts'
 
-/** A listener that a node has opened, with its encryption. */
+/** An open listener and its TLS configuration. */
 export interface OpenedListener {
   readonly listen: ListenOptions
   readonly tls: EntranceTls | undefined
 }
 
-/** The build puts it as deep below `dist` as this file lies. */
+/** The bundle is at the same depth in `dist` as this file is in `src`, so the relative path works for both. */
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const schemaProgram = new URL(`../server/schema-thread.${extension}`, import.meta.url)
 
-/** Throws `CertificateProblem` when an encrypted listener cannot work. `opened` is told of each listener. */
+/**
+ * Throws `CertificateProblem` if a TLS listener is misconfigured. `onListening` is called for each listener that opens.
+ */
 export function systemPorts(
   own: Settings,
   telemetry: Telemetry,
@@ -45,8 +47,7 @@ export function systemPorts(
 ): Ports {
   useNativeCrc32c()
   const heldBytesMax = own['socket.memory.max.bytes']
-  // A topic may at any time allow larger messages than this node's own setting, so the bound of the setting's
-  // table counts.
+  // A topic may allow larger messages than this node's own setting at any time, so use the setting's upper limit.
   const messageBytesMax = settings['message.max.bytes'].max
   const clock = systemClock()
   const tls = openNodeTls(own, { clock, telemetry })

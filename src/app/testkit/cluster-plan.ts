@@ -1,7 +1,4 @@
-/**
- * Plans a test cluster from the options of `TestCluster.start`. Refuses options that make no sense with a
- * sentence.
- */
+/** Validates the options of `TestCluster.start` and turns them into the nodes and settings of a simulated cluster. */
 import { parseSettings } from '../../core/config/parse.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { type NodesShape } from '../../sim/cluster/cluster-shape.ts'
@@ -49,14 +46,14 @@ export interface ClusterPlan {
   readonly shape: NodesShape
 }
 
-/** Name of the listener on a port of this machine. */
+/** The name of the listener that uses a real port. */
 export const publicListener = 'PUBLIC'
 
 const brokerCountMax = 20
 const voterCountMax = 3
 const controllerCountMax = 5
 
-/** Small and fast settings, for a cluster that lives for a moment while a test waits. */
+/** Settings that make a short-lived cluster small and quick to start. */
 const always = {
   'group.consumer.session.timeout.ms': '6000',
   'group.initial.rebalance.delay.ms': '0',
@@ -72,8 +69,8 @@ const byClock = {
     'broker.session.timeout.ms': '5000',
     'group.consumer.heartbeat.interval.ms': '200',
   },
-  // Waiting costs nothing here, but whatever happens every second makes an hour of virtual time expensive: 3
-  // s of computing instead of 8.
+  // Waiting is free in virtual time, but periodic work is not. These longer intervals cut the CPU time of a virtual
+  // hour from 8 s to 3 s.
   virtual: {
     'group.consumer.heartbeat.interval.ms': '1000',
     'controller.quorum.fetch.max.wait.ms': '2000',
@@ -83,7 +80,7 @@ const byClock = {
   },
 }
 
-/** Settings that the testkit makes for each node itself. */
+/** Settings that the testkit sets for each node, and that cannot be overridden. */
 const taken = [
   'node.id',
   'process.roles',
@@ -97,7 +94,7 @@ const taken = [
   'metadata.log.dir',
 ]
 
-/** Throws `INVALID_ARGUMENT`. */
+/** Throws `INVALID_ARGUMENT` for invalid options. */
 export function planCluster(options: TestClusterOptions): ClusterPlan {
   const { brokers = 3, controllers = 0, seed, fullSpeed = false, ports } = options
   const { clock = seed === undefined ? 'real' : 'virtual' } = options
@@ -121,7 +118,7 @@ export function planCluster(options: TestClusterOptions): ClusterPlan {
       "ports need clock: 'real': external clients cannot use virtual time; use cluster.client() instead",
     )
   }
-  const given: unknown = ports // plain JavaScript may hand over anything
+  const given: unknown = ports // JavaScript callers may pass any value
   if (given !== undefined && given !== 'auto') {
     throw refused("ports must be 'auto': each broker listens on a free port")
   }
@@ -159,7 +156,7 @@ function checkedSettings(
   return values
 }
 
-/** The error for a call of the testkit that cannot work. */
+/** The error for an invalid testkit call. */
 export function refused(message: string): SluiceError {
   return new SluiceError('INVALID_ARGUMENT', message)
 }

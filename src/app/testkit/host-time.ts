@@ -1,6 +1,6 @@
 /**
- * A `Timeline` on the host's time: the nodes run as in any program, among the user's timers and promises.
- * Events happen in the order of their times, as ordered streams need it, each in a macrotask of its own.
+ * A `Timeline` on the real clock, so that nodes run among the test's own timers and promises. Events run in timestamp
+ * order, which ordered streams require, and each in a separate macrotask.
  */
 import { randomUUID } from 'node:crypto'
 import { Heap } from '../../base/heap.ts'
@@ -16,7 +16,7 @@ interface Event {
   work: (() => void) | undefined
 }
 
-/** The host's timers are no finer than this: an event that is due sooner happens at once, and the clock agrees. */
+/** The resolution of host timers. An event that is due sooner runs immediately, and the clock jumps to its time. */
 const finestMs = 1
 
 export class HostTime implements TestTime, Timeline {
@@ -27,7 +27,7 @@ export class HostTime implements TestTime, Timeline {
   readonly #startMs = host.nowMs()
   readonly #events = new Heap<Event>(isBefore)
   #sequence = 0
-  /** Time of the latest event, which may be slightly ahead of the host's. */
+  /** The time of the latest event, which may be slightly ahead of the host clock. */
   #reachedMs = 0
   #isNextDue = false
   #hasEnded = false
@@ -51,7 +51,7 @@ export class HostTime implements TestTime, Timeline {
   }
 
   trace(): void {
-    // On the host's time no run can be repeated, so the order of calls does not matter.
+    // Runs on the real clock are not reproducible, so there is nothing to trace.
   }
 
   cross(work: () => void): void {
@@ -72,7 +72,7 @@ export class HostTime implements TestTime, Timeline {
     host.clearTimeout(this.#alarm?.timer)
   }
 
-  /** Sets a timer for the next event. */
+  /** Sets a host timer for the next event. */
   #arm(): void {
     if (this.#isNextDue || this.#hasEnded) return
     while (this.#events.peek()?.work === undefined && this.#events.size > 0) this.#events.pop()

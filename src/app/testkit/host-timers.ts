@@ -1,4 +1,6 @@
-/** Node's timers, taken when the testkit is loaded: so the fake timers of a test runner do not stop clusters. */
+/**
+ * Node.js timers and clocks, captured when the testkit loads, so that a test runner's fake timers do not stop clusters.
+ */
 import { performance } from 'node:perf_hooks'
 
 export const host = {

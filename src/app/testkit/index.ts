@@ -1,4 +1,5 @@
-/** The package entry `./testkit`: a cluster for tests, and records for handlers. */
+/** The `sluice/testkit` entry point: an in-process cluster for tests, and records for testing handlers. */
+
 export { type TestClusterOptions } from './cluster-plan.ts'
 export { recordOf, type RecordToRead } from './record-of.ts'
 export { TestCluster } from './test-cluster.ts'

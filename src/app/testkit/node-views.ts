@@ -1,14 +1,14 @@
 /**
- * Looks at the nodes of a test cluster from outside, and says what is still missing for the state that a test
- * waits for.
+ * Inspects the nodes of a test cluster for the wait methods of `TestCluster`. Each function describes what is still
+ * missing, which becomes the message of the timeout error.
  */
 import { nodeId } from '../../base/id.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../core/metadata/image/image.ts'
 import { type ClusterNode } from '../../sim/sim-cluster.ts'
 
 /**
- * Why one of `nodes` does not serve yet, as far as any running node knows that is not paused; undefined when
- * all serve.
+ * Describes a broker in `nodes` that is not ready yet, or returns undefined if all are. A broker is ready once every
+ * running, unpaused node sees it as unfenced.
  */
 export function unreadyNode(
   all: readonly ClusterNode[],
@@ -18,7 +18,7 @@ export function unreadyNode(
     .filter(({ isWanted, machine }) => isWanted && machine.process()?.isPaused !== true)
     .map(imageOf)
   for (const { node, planned } of nodes) {
-    if (!planned.roles.includes('broker')) continue // the brokers serve only with their controllers
+    if (!planned.roles.includes('broker')) continue // a ready broker implies a working quorum
     const id = nodeId(planned.id)
     const isKnown = images.every((image) => image?.brokers.get(id)?.isFenced === false)
     if (node?.status().broker?.state === 'running' && isKnown) continue
@@ -27,7 +27,10 @@ export function unreadyNode(
   return undefined
 }
 
-/** Names a partition of a topic that has fewer replicas in sync than it should; undefined when none has. */
+/**
+ * Describes a partition of the topic with fewer than `replicaCount` in-sync replicas, or returns undefined if there is
+ * none.
+ */
 export function missingReplicas(
   all: readonly ClusterNode[],
   topic: string,
@@ -44,7 +47,7 @@ export function missingReplicas(
   return undefined
 }
 
-/** The id of the running broker that leads a partition, or why there is none. */
+/** The ID of the running broker that leads a partition, or a message that says why there is none. */
 export function leaderOf(
   all: readonly ClusterNode[],
   topic: string,

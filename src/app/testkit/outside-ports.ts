@@ -1,6 +1,6 @@
 /**
- * The ports of a client outside of a test cluster. Its code runs in the program, and the time of the cluster
- * passes while the program waits for it.
+ * The engine ports of a test cluster's client. Client code runs outside the simulator, and cluster time advances while
+ * the client waits for a timer, a request or its disk.
  */
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
 import { type ClientPorts } from '../../engine/client/cluster-view.ts'
@@ -15,7 +15,7 @@ import { simClock, SimProcess } from '../../sim/sim-process.ts'
 import { type Timeline } from '../../sim/timeline.ts'
 import { type TestTime } from './test-time.ts'
 
-/** Ports of a host that is on the cluster's network. */
+/** Creates the ports of a client host on the cluster's simulated network. */
 export function outsidePorts(
   name: string,
   around: {
@@ -47,7 +47,7 @@ export function outsidePorts(
   }
 }
 
-/** Timers that keep a program alive: the program waits for them, so time passes while one is set. */
+/** Timers that hold time: like timers that keep a process alive, they make time advance while they are pending. */
 function holdingAfter({ after }: Pick<Clock, 'after'>, time: TestTime): Clock['after'] {
   return (delayMs, work) => {
     const release = time.hold()
@@ -64,7 +64,7 @@ function holdingAfter({ after }: Pick<Clock, 'after'>, time: TestTime): Clock['a
   }
 }
 
-/** A timeline for a disk: time passes while the disk does anything. */
+/** A timeline for the client's disk, on which every pending operation holds time. */
 function holdingTimeline(time: TestTime): Timeline {
   const { timeline } = time
   return {
@@ -78,8 +78,8 @@ function holdingTimeline(time: TestTime): Timeline {
 }
 
 /**
- * Time passes while a request is under way, too. Fetches are left out: they go on in the background, and a
- * consumer that waits for records has a timer.
+ * A request in flight also holds time. Fetches do not, because they run in the background, and a consumer that waits
+ * for records has its own timer.
  */
 function holdingTransport(transport: Transport, time: TestTime): Transport {
   return {

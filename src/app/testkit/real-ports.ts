@@ -1,7 +1,6 @@
 /**
- * Ports of this machine for the brokers of a test cluster, where programs with clients of their own reach
- * them: gRPC and the Kafka protocol. Brokers go on talking to each other in memory. Loaded only when ports
- * are asked for.
+ * Opens real TCP listeners for the brokers of a test cluster, so that external gRPC and Kafka clients can connect.
+ * Inter-broker traffic stays in memory. Loaded only with `ports: 'auto'`.
  */
 import { settings } from '../../core/config/settings.ts'
 import { SocketListeners } from '../../edge/listener/listeners.ts'
@@ -17,18 +16,18 @@ import { type ClusterNode } from '../../sim/sim-cluster.ts'
 import { type SimProcess } from '../../sim/sim-process.ts'
 import { publicListener } from './cluster-plan.ts'
 
-/** The ports, which brokers keep when they are started again. */
+/** The TCP port of each broker, which it keeps across restarts. */
 export class RealPorts {
   readonly #ports = new Map<number, number>()
   #closing: Promise<unknown> = Promise.resolve()
 
-  /** Addresses for a client, in the order of the brokers. */
+  /** The bootstrap addresses, ordered by broker ID. */
   bootstrap(): string {
     const byBroker = [...this.#ports].toSorted(([one], [other]) => one - other)
     return byBroker.map(([, port]) => `127.0.0.1:${port}`).join(',')
   }
 
-  /** The ports of a node's next life, with the public listener on this machine. */
+  /** The engine ports of a node's next incarnation, with the public listener on a real socket. */
   of({ planned, settings: own }: ClusterNode, process: SimProcess, ports: Ports): Ports {
     const { clock, telemetry, compressor } = ports
     const transport = new GrpcTransport({ clock, telemetry })
@@ -68,13 +67,13 @@ export class RealPorts {
     }
   }
 
-  /** Resolves when the ports of dead brokers are free again. */
+  /** Resolves when the TCP ports of killed brokers are free again. */
   async closed(): Promise<void> {
     await this.#closing
   }
 }
 
-/** Connections to the source of a mirror, which end with the broker. */
+/** Connections to a mirror's source cluster, which are closed when the broker is killed. */
 function linesOf(process: SimProcess, { clock }: Ports): KafkaLines {
   const lines = kafkaLines(clock)
   return {

@@ -1,4 +1,4 @@
-/** Makes records for tests that call a handler themselves. */
+/** Builds consumed records for unit tests that call a handler directly. */
 import { present } from '../../base/assert.ts'
 import { epoch, offset, partitionIndex } from '../../base/id.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
@@ -10,8 +10,9 @@ import { refused } from './cluster-plan.ts'
 import { host } from './host-timers.ts'
 import { rehearse } from '../../base/serde.ts'
 
-/** A producer record with an offset and a partition. Both default to 0. */
+/** The input of `recordOf`: a producer record with an optional offset. Its partition defaults to 0. */
 export interface RecordToRead<K, V> extends ProducerRecord<K, V> {
+  /** The offset that the handler sees. Default: 0. */
   readonly offset?: number
 }
 
@@ -53,10 +54,10 @@ export function recordOf<K = Uint8Array, V = Uint8Array | undefined>(
   }
   const source = { topic: handle, partition: partitionIndex(partition), owner: nobody }
   const records = new BatchIterator(source, [{ stored, plain: undefined }], range)
-  return present(records.nextRecord(), 'the record that was written')
+  return present(records.nextRecord(), 'the encoded record')
 }
 
-/** Stands for the group's bookkeeping: no group commits these records. */
+/** A no-op offset tracker, because no group commits these records. */
 const nobody = {
   handedOver: (): void => undefined,
   batchHandedOver: (): void => undefined,

@@ -1,7 +1,6 @@
 /**
- * Runs a cluster in the process of a test: the code of real nodes, with disks and a network in memory. Its
- * clients are those of the SDK and run in the program; only their requests and answers cross into the
- * cluster.
+ * `TestCluster` runs real node code inside the test process, on in-memory disks and an in-memory network. Its clients
+ * are ordinary SDK clients that run outside the simulator; only their requests and responses cross into it.
  */
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { type ClientPorts } from '../../engine/client/cluster-view.ts'
@@ -21,11 +20,11 @@ import { type RealPorts } from './real-ports.ts'
 import { type TestTime } from './test-time.ts'
 import { VirtualTime } from './virtual-time.ts'
 
-/** Pause between two looks at the cluster while a test waits for a state, in the cluster's time. */
+/** The poll interval of the wait methods, in cluster time. */
 const lookMs = 5
-/** A start takes a moment, but not on a machine that has much else to do. */
+/** A start is normally quick, but can be slow on an overloaded host. */
 const startMsMax = 60_000
-/** When the cluster closes, clients have so long to send their records. */
+/** How long clients may take to flush their records when the cluster closes. */
 const closeMsMax = 1000
 
 /**
@@ -56,7 +55,7 @@ export class TestCluster {
     realPorts: RealPorts | undefined,
   ) {
     this.#realPorts = realPorts
-    // Real codecs work in threads, where virtual time cannot wait for them.
+    // Native codecs run on the thread pool, which virtual time cannot wait for.
     this.#compressor = clock === 'real' ? nativeCompressor() : simCompressor()
     const time = clock === 'real' ? new HostTime() : new VirtualTime(seed, fullSpeed)
     this.#time = time
@@ -223,16 +222,17 @@ export class TestCluster {
   }
 
   /**
-   * Polls `isSo` while cluster time advances, and resolves when it returns true. Rejects with
+   * Polls `condition` while cluster time advances, and resolves when it returns true. Rejects with
    * `TIMED_OUT` after `timeoutMs`. Default timeout: 15 seconds, or one minute of virtual time.
    */
   async waitUntil(
-    isSo: () => boolean | Promise<boolean>,
+    condition: () => boolean | Promise<boolean>,
     { timeoutMs }: { readonly timeoutMs?: number } = {},
   ): Promise<void> {
     this.#checkOpen()
     await this.#until(
-      async () => ((await isSo()) ? undefined : `the condition is still false: ${String(isSo)}`),
+      async () =>
+        (await condition()) ? undefined : `the condition is still false: ${String(condition)}`,
       timeoutMs ?? this.#time.patienceMs,
     )
   }
@@ -246,7 +246,7 @@ export class TestCluster {
   }
 
   /**
-   * For the tests of Sluice itself: the nodes with their network, and the ports of a new client.
+   * For Sluice's own tests: the simulated cluster, and a factory for client ports.
    *
    * @internal
    */
@@ -266,6 +266,7 @@ export class TestCluster {
     await this.#closing
   }
 
+  /** Calls `close`, for `await using`. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
   }
@@ -279,7 +280,7 @@ export class TestCluster {
     await this.#until(() => unreadyNode(this.#cluster.nodes, nodes), startMsMax)
   }
 
-  /** Calls `missing` again and again until it returns undefined. */
+  /** Polls `missing` until it returns undefined. On timeout, its last result becomes the error message. */
   async #until(
     missing: () => string | undefined | Promise<string | undefined>,
     timeoutMs: number,
@@ -296,7 +297,7 @@ export class TestCluster {
     }
   }
 
-  /** Runs `work` inside the cluster, and resolves outside of it. */
+  /** Runs `work` inside the simulator, and resolves outside it. */
   async #inside(work: () => Promise<void>): Promise<void> {
     const release = this.#time.hold()
     await new Promise<void>((resolve, reject) => {
@@ -333,7 +334,7 @@ export class TestCluster {
     throw refused(`there is no broker ${String(id)}: this cluster has ${ids}`)
   }
 
-  /** The process of a broker that runs. */
+  /** The broker's process. Throws if it is not running. */
   #running(id: number): SimProcess {
     const process = this.#node(id).machine.process()
     if (process === undefined) throw refused(`broker ${id} is not running: call start(${id}) first`)

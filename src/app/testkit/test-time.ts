@@ -1,20 +1,20 @@
-/** The time of a test cluster: the host's, or virtual time. */
+/** The clock of a test cluster. `HostTime` implements it with real time, and `VirtualTime` with simulated time. */
 import { type Timeline } from '../../sim/timeline.ts'
 
 export interface TestTime {
-  /** All events inside the cluster are on this timeline. */
+  /** Schedules all events inside the cluster. */
   readonly timeline: Timeline
   /** The wall clock of all nodes and clients. */
   readonly wallMs: () => number
-  /** How long a test waits by default, in the cluster's time. */
+  /** The default timeout of the wait methods, in cluster time. */
   readonly patienceMs: number
-  /** Runs a callback by which the cluster reaches the program. */
+  /** Runs a callback that leaves the simulator and enters test code. */
   readonly cross: (work: () => void) => void
   /**
-   * Somebody waits, until the result is called: virtual time passes only then, and the host's keeps the
-   * process alive only then.
+   * Marks that the test is waiting, until the returned function is called. Virtual time advances only while it is held,
+   * and real time keeps the process alive only while it is held.
    */
   readonly hold: () => () => void
-  /** Ends the timeline: no further event happens. */
+  /** Stops the timeline. No further events run. */
   readonly end: () => void
 }

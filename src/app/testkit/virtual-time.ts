@@ -1,7 +1,7 @@
 /**
- * Virtual time for a test. Whenever the cluster reaches the program, time in the cluster stands still until
- * the program has dealt with that. As long as the program waits only for the cluster, the same seed gives the
- * same run. Callbacks of the program run in macrotasks of their own, outside of the simulator's traps.
+ * Virtual time for a test cluster. Whenever the cluster calls into test code, time stops until that code has handled
+ * the call. As long as the test waits only for the cluster, the same seed gives the same run. Callbacks run in separate
+ * macrotasks, outside the simulator's traps for nondeterminism.
  */
 import { openSimHost } from '../../edge/system/sim-host.ts'
 import { wallStartMs } from '../../sim/sim-process.ts'
@@ -9,9 +9,9 @@ import { SimScheduler } from '../../sim/sim-scheduler.ts'
 import { host } from './host-timers.ts'
 import { type TestTime } from './test-time.ts'
 
-/** Virtual time between two looks at the host's clock. */
+/** Virtual time between two checks of the host clock. */
 const stretchMs = 1000
-/** Virtual time may be `headStartMs` ahead; from then on it passes this many times faster than the host's. */
+/** Virtual time may run `headStartMs` ahead. After that it is limited to this multiple of real time. */
 const haste = 10
 const headStartMs = 10_000
 
@@ -23,7 +23,7 @@ export class VirtualTime implements TestTime {
   #isPassing = false
   #hurryCount = 0
   #standStill: () => void = () => undefined
-  /** How far virtual time may go before it has to wait for the host's. */
+  /** How far virtual time may advance before it has to wait for the host clock. */
   #allowedMs = headStartMs
   #lookedAt = { hostMs: host.nowMs(), virtualMs: 0 }
 
@@ -60,7 +60,7 @@ export class VirtualTime implements TestTime {
     this.#holdCount = -Infinity
   }
 
-  /** Lets `ms` pass as fast as possible. */
+  /** Advances time by `ms` as fast as possible. */
   async advance(ms: number): Promise<void> {
     const release = this.hold()
     this.#hurryCount += 1
@@ -82,17 +82,14 @@ export class VirtualTime implements TestTime {
             this.#standStill = resolve
           }),
       )
-      // Callbacks that were scheduled before this are dealt with first.
+      // Let the callbacks that are already scheduled run first.
       await new Promise<void>(this.#host.immediate)
       await this.#slowDown()
     }
     this.#isPassing = false
   }
 
-  /**
-   * Slows virtual time down, so that a program which waits for something else does not find that hours have
-   * passed.
-   */
+  /** Throttles virtual time, so that hours do not pass while the test waits for something outside the cluster. */
   async #slowDown(): Promise<void> {
     const { hostMs, virtualMs } = this.#lookedAt
     this.#lookedAt = { hostMs: host.nowMs(), virtualMs: this.timeline.nowMs() }
