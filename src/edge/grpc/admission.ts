@@ -1,6 +1,7 @@
 /**
- * Decodes a gRPC request if it is within the item limit and the node's item budget admits it. Every method with lists in its
- * request decodes through here, after grpc-js has delivered the bytes.
+ * Admission control for gRPC requests: a request is decoded only if it is within the item limit and the node's item
+ * budget has capacity. Every method whose request contains lists is decoded here, after grpc-js has delivered the
+ * bytes.
  */
 import { type Outcome, refuse } from '../../core/api/error-code.ts'
 import { TooManyItemsError } from '../../core/api/request-limits.ts'
@@ -11,13 +12,16 @@ import type { CountItems } from './request-items.ts'
 export interface RequestDecoder<T> {
   readonly countItems: CountItems
   readonly readRequest: (bytes: Buffer) => T
-  /** Requests between nodes count in the budget, but are never throttled: client load must not stop replication. */
+  /**
+   * Inter-node requests count against the budget but are never throttled, because client load must not stop
+   * replication.
+   */
   readonly isInternal?: boolean
 }
 
 export interface AdmittedRequest<T> {
   readonly request: T
-  /** To be called once, when the request is no longer in memory. */
+  /** Call once, when the request is no longer in memory. */
   readonly release: () => void
 }
 

@@ -1,10 +1,12 @@
 /**
- * The connections of a caller, plain or encrypted. Those of clients keep no program alive: grpc-js holds the process for
- * as long as a stream is open, and a client's streams stay open until it is closed, so that a program that forgot to close
- * it would never end. The requests in flight have timers, which hold it (`connection.ts`).
+ * Creates the grpc-js credentials of an outgoing connection, plaintext or TLS.
  *
- * grpc-js 1.14 hands a new socket to the credentials of its channel and has no option for this. Should another version
- * not do so, programs have to close their clients, and encrypted connections fail with less clear sentences.
+ * They also unref the sockets of SDK clients. grpc-js keeps the process alive while a stream is open, and a client's
+ * streams stay open until it is closed, so a program that forgot to close its client would never exit. The timers of
+ * in-flight requests keep the process alive instead (`connection.ts`).
+ *
+ * grpc-js 1.14 has no option for this, but it passes each new socket to the channel's credentials. If another version
+ * does not, programs must close their clients, and TLS failures have less helpful messages.
  */
 import { type Socket } from 'node:net'
 import { type ChannelCredentials, credentials } from '@grpc/grpc-js'
@@ -14,15 +16,15 @@ interface Connector {
   connect: (socket: Socket) => Promise<unknown>
 }
 
-/** The part of credentials that has no public name. */
+/** The private API of grpc-js credentials that this file uses. */
 interface CredentialsInside {
   _createSecureConnector?: (...of: readonly unknown[]) => Connector
 }
 
 export interface CallerOptions {
-  /** Whether its sockets hold no process. */
+  /** If true, the connection does not keep the process alive. */
   readonly isQuiet: boolean
-  /** Absent: the connection is plain. */
+  /** Absent for a plaintext connection. */
   readonly tls?: HandshakeOptions | undefined
 }
 
@@ -51,5 +53,5 @@ export function callerCredentials({ isQuiet, tls }: CallerOptions): ChannelCrede
 
 function hush(socket: Socket): void {
   socket.unref()
-  socket.ref = () => socket // the HTTP/2 session calls it with its first stream
+  socket.ref = () => socket // The HTTP/2 session calls `ref` when it opens its first stream.
 }

@@ -1,9 +1,10 @@
 /**
- * The caller's side of one stream: Hello first, then requests in order, answers in any order. Owned by
- * a `Connection`, which hears once that the stream has ended.
+ * The client side of one bidirectional gRPC stream. It sends a Hello, then requests in order; responses may arrive in
+ * any order. The `Connection` that owns the stream is notified once when it ends.
  *
- * Invariants: every request is settled exactly once (answer, time-out, abort or end of the stream); the
- * bytes that the socket has not taken yet stay under a bound, over which requests are refused.
+ * Invariants:
+ * - Every request settles exactly once: by a response, a timeout, an abort or the end of the stream.
+ * - The bytes not yet written to the socket are limited. Beyond the limit, requests fail with `overloaded`.
  */
 import { type ClientDuplexStream, status, type StatusObject } from '@grpc/grpc-js'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
@@ -20,13 +21,13 @@ import type { Mapping } from './mapping/mapping.ts'
 import type { OutgoingFrames } from './outgoing-frames.ts'
 import { type CallTarget, faultOf, tooLongBytes } from './status.ts'
 
-/** The connection that owns a stream, which calls these functions. */
+/** Callbacks from a stream to the connection that owns it. */
 export interface StreamOwner {
-  /** Something arrived: the peer is alive. */
+  /** Called for every received frame, which shows that the peer is alive. */
   readonly heard: (answer: HelloAnswer | undefined) => void
-  /** The stream is over; `code` is the status it ended with, or undefined when the Hello was refused. */
+  /** Called when the stream ends. `code` is its gRPC status, or undefined if the peer rejected the Hello. */
   readonly ended: (fault: TransportFault, code: status | undefined) => void
-  /** A request ran into its time-out. */
+  /** Called when a request times out. */
   readonly timedOut: () => void
 }
 
@@ -46,7 +47,6 @@ export interface CallerStreamOptions<A extends ApiName> {
   readonly owner: StreamOwner
 }
 
-/** One stream of requests. */
 export class CallerStream<A extends ApiName> {
   readonly #options: CallerStreamOptions<A>
   readonly #waiting: Deadlines<SentRequest<Apis[A]['response']>>
@@ -63,7 +63,7 @@ export class CallerStream<A extends ApiName> {
     call.on('data', (answer: AnswerFrame<A>) => {
       this.#receive(answer)
     })
-    // The status says all; without a listener the error event would be thrown.
+    // The status event has the same information. Without a listener, the error event would throw.
     call.on('error', () => undefined)
     call.on('status', (ended: StatusObject) => {
       this.#end(ended)
@@ -71,7 +71,7 @@ export class CallerStream<A extends ApiName> {
     this.#write(options.hello)
   }
 
-  /** Sends a request and waits for its answer. */
+  /** Sends a request and waits for its response. */
   async request(
     request: Apis[A]['request'],
     options: RequestOptions,
@@ -103,7 +103,7 @@ export class CallerStream<A extends ApiName> {
     })
   }
 
-  /** Ends the stream from this side; everything in flight rejects with `fault`. */
+  /** Cancels the stream. All in-flight requests reject with `fault`. */
   close(fault: TransportFault): void {
     if (this.#fault !== undefined) return
     this.#fault = fault
@@ -129,7 +129,7 @@ export class CallerStream<A extends ApiName> {
     this.#unsentBytes += frame.length
     this.#options.call.write(frame, () => {
       this.#unsentBytes -= frame.length
-      // When the stream has ended, the socket may still hold a part of the frame.
+      // If the stream has ended, the socket may still reference part of the frame, so its slab cannot be reused.
       if (this.#fault === undefined) this.#options.frames.release(frame)
     })
   }

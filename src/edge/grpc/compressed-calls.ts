@@ -1,9 +1,10 @@
 /**
- * Limits the memory for gRPC messages that a client has compressed (`grpc-encoding`). grpc-js limits the size of each, but
- * decompresses all that have arrived at once, and 64 KiB can become 64 MiB. Here a listener decompresses one at a time, and the
- * result counts in the connection's share of memory until it is delivered.
+ * Limits the memory for gRPC messages that a client has compressed (`grpc-encoding`). grpc-js limits the size of each
+ * message, but decompresses all received messages concurrently, and 64 KiB can expand to 64 MiB. With this interceptor
+ * a listener decompresses one message at a time, and charges the result to the connection until it is delivered.
  *
- * grpc-js has no option for this, so the interceptor replaces a private method of the call. Uncompressed calls are untouched.
+ * grpc-js has no option for this, so the interceptor replaces a private method of the call. Uncompressed calls are not
+ * affected.
  */
 import { type ServerInterceptingCall, type ServerInterceptor, status } from '@grpc/grpc-js'
 import { Gate } from '../../engine/runtime/gate.ts'

@@ -1,10 +1,9 @@
 /**
- * One TCP connection to one endpoint: a grpc-js client of its own, with the streams and unary calls on
- * it. A connection that breaks is not mended: grpc-js would wait between its attempts, so the channel
- * makes a new one for its next request.
+ * One outgoing TCP connection: a dedicated grpc-js client with its streams and unary calls. A failed connection is
+ * never reused, because grpc-js would back off between reconnect attempts. The channel creates a new connection for its
+ * next request instead.
  *
- * Invariant: after the first fault of the connection nothing is sent, and everything in flight rejects
- * with that fault.
+ * Invariant: after the first connection fault nothing more is sent, and all in-flight requests reject with that fault.
  */
 import {
   type CallOptions,
@@ -49,30 +48,30 @@ export interface GrpcConnectionOptions {
   readonly clock: Clock
   readonly frames: OutgoingFrames
   readonly onAnswer?: ((bytes: number) => void) | undefined
-  /** Absent: the connection is plain. */
+  /** Absent for a plaintext connection. */
   readonly tls?: CallerTls | undefined
-  /** Logs in before the first request; absent: the caller is nobody. */
+  /** Authenticates before the first request. Absent if the client does not use SASL. */
   readonly login?: CallerLogin | undefined
-  /** Told once, when the connection is of no use any more. */
+  /** Called once, when the connection fails or is closed. */
   readonly broken: (fault: TransportFault) => void
 }
 
-/** A connection; it is made by its first request. */
+/** The TCP connection is established by the first request. */
 export class Connection {
   readonly #options: GrpcConnectionOptions
   readonly #client: Client
   readonly #target: CallTarget
   readonly #streams = new Map<ApiName, Pick<CallerStream<ApiName>, 'close'>>()
-  /** Operations for which the peer has no stream. */
+  /** APIs for which the peer has no streaming method. */
   readonly #lackedStreams = new Set<ApiName>()
   readonly #calls = new Set<ClientUnaryCall>()
   #hello: { readonly metadata: Metadata; readonly frame: WireMessage } | undefined
   #peer: HelloAnswer | undefined
   #hasHeard = false
-  /** Why no encrypted connection came about, in a sentence. */
+  /** The error message of a failed TLS handshake. */
   #distrust: string | undefined
   #fault: TransportFault | undefined
-  /** Absent where the caller does not log in. */
+  /** Absent if the client does not use SASL. */
   readonly #gate: LoginGate | undefined
 
   constructor(options: GrpcConnectionOptions) {
@@ -101,21 +100,21 @@ export class Connection {
       )
   }
 
-  /** The peer's answer to the latest Hello. */
+  /** Returns the peer's response to the latest Hello. */
   peer(): HelloAnswer | undefined {
     return this.#peer
   }
 
   /**
-   * Whether the server closed this connection while nothing was under way. grpc-js would make a new one under the next
-   * call, on which nobody has logged in.
+   * True if the server closed this authenticated connection while it was idle. On the next call grpc-js would silently
+   * open a new connection, which would be unauthenticated.
    */
   get isLeft(): boolean {
     if (this.#gate?.session === undefined) return false
     return this.#client.getChannel().getConnectivityState(false) === connectivityState.IDLE
   }
 
-  /** Sends a request over the api's stream, or as a call of its own; the first one after a login. */
+  /** Sends a request on the API's stream or as a unary call, and authenticates first if necessary. */
   async request<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
@@ -165,7 +164,7 @@ export class Connection {
     if (mapping.kind === 'stream') return this.#streamOf(api).request(request, options)
     if (mapping.streamMethod === undefined || this.#lackedStreams.has(api))
       return this.#unary(mapping, request, options)
-    const staying = keepAlive(this.#options.clock) // as for a call of its own
+    const staying = keepAlive(this.#options.clock) // Keeps the process alive, as a unary call does.
     try {
       const outcome = await this.#streamOf(api).request(request, options)
       if (!this.#lackedStreams.has(api)) return outcome
@@ -177,12 +176,12 @@ export class Connection {
   }
 
   #streamOf<A extends ApiName>(api: A): CallerStream<A> {
-    // Under each api the map holds the stream of that api; TypeScript has no type for such a map.
+    // The map holds the stream of each API under its name, which TypeScript cannot express.
     const stream = this.#streams.get(api) as CallerStream<A> | undefined
     return stream ?? this.#open(api, mappings[api])
   }
 
-  /** Ends the connection; everything in flight rejects with `fault`. */
+  /** Closes the connection. All in-flight requests reject with `fault`. */
   close(fault: TransportFault): void {
     if (this.#fault !== undefined) return
     this.#fault = fault
@@ -215,7 +214,8 @@ export class Connection {
     }
     const { connect: options, frames } = this.#options
     const target = this.#target
-    // The timers of a client's stream keep no program alive: a send does, or the wait for the next record.
+    // The timers of an SDK client's stream do not keep the process alive. A pending send or a wait for the next record
+    // does.
     const clock =
       options.role === 'client' ? backgroundOf(this.#options.clock) : this.#options.clock
     const hello = this.#introduction(mapping).frame
@@ -270,7 +270,7 @@ export class Connection {
     })
   }
 
-  /** Settles a unary call that ended with a status. */
+  /** Settles a unary call that ended with an error status. */
   #fail(
     mapping: Pick<Mapping<ApiName>, 'service' | 'method'>,
     error: ServiceError | null,
@@ -282,7 +282,7 @@ export class Connection {
   ): void {
     const target = this.#target
     const at = `${target.host}:${target.port}`
-    const ended = error ?? { code: status.INTERNAL, details: 'no answer' }
+    const ended = error ?? { code: status.INTERNAL, details: 'no response' }
     if (this.#fault !== undefined) {
       promise.reject(this.#fault)
     } else if (ended.code === status.UNIMPLEMENTED) {
@@ -299,7 +299,7 @@ export class Connection {
     }
   }
 
-  /** The Hello, made once; its bytes are the same whichever service it opens. */
+  /** Returns the Hello, which is encoded once because its bytes are the same for every service. */
   #introduction(mapping: Pick<Mapping<ApiName>, 'file'>): {
     readonly metadata: Metadata
     readonly frame: WireMessage
@@ -336,7 +336,10 @@ export class Connection {
     this.#peer = answer ?? this.#peer
   }
 
-  /** A peer that has never answered is tried on a new connection: the old one may lead nowhere. */
+  /**
+   * Closes the connection if the peer has never responded on it: it may be dead, so the next request should open a new
+   * one.
+   */
   #timedOut(): void {
     if (this.#hasHeard) return
     const { host, port } = this.#options.connect
@@ -347,8 +350,8 @@ export class Connection {
 const second = 1000
 
 /**
- * A connection of its own, no retries (they would hold every message), no look-ups beside the name, and
- * pings that find a peer that vanished without a word: between brokers within 5 s, for clients 25 s.
+ * The grpc-js options: a dedicated connection, no retries (they would buffer every message), and no DNS lookups other
+ * than the host name. Keepalive pings detect a dead peer within 5 s between brokers, and within 25 s for clients.
  */
 function clientOptions(role: ConnectOptions['role']): ChannelOptions {
   return {

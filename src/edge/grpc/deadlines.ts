@@ -1,17 +1,17 @@
 /**
- * Deadlines of the requests in flight on one stream. One timer for all of them, armed for the
- * earliest: with time-outs of half a minute and thousands of requests a second a timer of each would
- * cost more than the request. Both sides of the wire use it.
+ * Tracks the deadlines of the in-flight requests of one stream, on both the client and the server. A single timer is
+ * armed for the earliest deadline. With 30-second timeouts and thousands of requests per second, a timer per request
+ * would cost more than the request.
  */
 import { InFlight } from '../../base/in-flight.ts'
 import type { Clock, Timer } from '../../engine/ports/clock.ts'
 
-/** Something with a deadline on the monotonic clock. */
+/** `deadlineAtMs` is on the monotonic clock. */
 interface WithDeadline {
   readonly deadlineAtMs: number
 }
 
-/** The requests in flight by correlation id, each of which is handed out once when its time is over. */
+/** In-flight requests by correlation ID. An expired request is removed and passed to `expire` exactly once. */
 export class Deadlines<T extends WithDeadline> {
   readonly #clock: Clock
   readonly #expire: (id: number, item: T) => void
@@ -24,28 +24,26 @@ export class Deadlines<T extends WithDeadline> {
     this.#expire = expire
   }
 
-  /** How many are in flight. */
   get size(): number {
     return this.#items.size
   }
 
-  /** True when a request of this id is in flight. */
   has(id: number): boolean {
     return this.#items.has(id)
   }
 
-  /** Adds a request; its id must not be in flight. */
+  /** Adds a request. Its ID must not be in flight. */
   add(id: number, item: T): void {
     this.#items.put(id, item)
     if (item.deadlineAtMs < this.#timerAtMs) this.#arm(item.deadlineAtMs)
   }
 
-  /** Takes a request out, if it is still there. */
+  /** Removes and returns a request, if it is still in flight. */
   take(id: number): T | undefined {
     return this.#items.take(id)
   }
 
-  /** Takes all out and stops the timer. */
+  /** Removes and returns all requests, and stops the timer. */
   takeAll(): readonly T[] {
     const ids = Array.from(this.#items.entries(), ([id]) => id)
     const items = ids.flatMap((id) => this.#items.take(id) ?? [])

@@ -1,17 +1,17 @@
 /**
- * Makes the descriptors of our .proto files that the reflection service hands out. `proto-loader` has some,
- * made by protobufjs, but the readers of Go and buf refuse them: type names are relative, the entries of maps
- * are named after their field, and optional fields look like fields of a oneof. This file mends all three.
+ * Builds the file descriptors that the reflection service serves. `proto-loader` provides descriptors from protobufjs,
+ * but the Go and buf parsers reject them: type names are relative, map entries are named after their field, and
+ * optional fields look like oneof members. This file fixes all three.
  */
 import { type MessageTypeDefinition } from '@grpc/proto-loader'
 import { present } from '../../base/assert.ts'
 import { codecIn, pathOf, serviceFiles } from './proto.ts'
 import { loadWith } from './proto-files.ts'
 
-/** A file as reflection hands it out. */
+/** A .proto file as the reflection service serves it. */
 export interface DescribedFile {
   readonly name: string
-  /** Full names of everything that it defines. */
+  /** Fully qualified names of all symbols that the file defines. */
   readonly symbols: ReadonlySet<string>
   /** A serialized FileDescriptorProto. */
   readonly bytes: Buffer
@@ -42,7 +42,7 @@ interface FileDescriptor {
   readonly service: { readonly name: string; readonly method: { readonly name: string }[] }[]
 }
 
-/** The files that a server with all services has; made at each call. */
+/** Builds the descriptors of all services. The result is not cached. */
 export function describedFiles(): readonly DescribedFile[] {
   const codec = codecIn<object, FileDescriptor>(
     loadWith(['grpc/reflection/descriptors.proto'], { longs: Number, enums: String, arrays: true }),
@@ -67,7 +67,10 @@ export function describedFiles(): readonly DescribedFile[] {
   })
 }
 
-/** The serialized descriptor of files of one package, which the loader puts beside each message of it. */
+/**
+ * Returns the serialized descriptor of the files of one package. The loader attaches it to every message of the
+ * package.
+ */
 function descriptorOf(paths: readonly string[], message: string): Buffer {
   const definition = present(loadWith(paths, { keepCase: true })[message], message)
   // The type of `loadWith`'s result lacks this field.
@@ -75,13 +78,13 @@ function descriptorOf(paths: readonly string[], message: string): Buffer {
   return present(fileDescriptorProtos[0], 'a descriptor')
 }
 
-/** A copy of the reflection file for v1alpha, which differs from v1 in the name of its package only. */
+/** Copies the reflection descriptor for v1alpha, which differs from v1 only in its package name. */
 function olderNamed(file: FileDescriptor): FileDescriptor {
   const text = JSON.stringify(file).replaceAll(/reflection([._])v1/g, 'reflection$1v1alpha')
   return JSON.parse(text) as FileDescriptor
 }
 
-/** Maps each name that protobufjs uses for a type to the right one: only those of map entries differ. */
+/** Maps each type name that protobufjs uses to the correct name. They differ only for map entries. */
 function symbolsOf(file: FileDescriptor): Map<string, string> {
   const symbols = new Map<string, string>()
   const add = (scope: string, message: MessageDescriptor): void => {
@@ -116,7 +119,7 @@ function mend(
   for (const nested of message.nestedType) mend(nested, fullName, symbols)
 }
 
-/** Turns a relative name into `.package.Message.Name`: looks in the innermost scope first, as protoc does. */
+/** Resolves a relative name to `.package.Message.Name`, searching from the innermost scope outwards as protoc does. */
 function absolute(name: string, scope: string, symbols: ReadonlyMap<string, string>): string {
   if (name.startsWith('.')) return name
   const parts = scope.split('.')

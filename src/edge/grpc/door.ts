@@ -1,6 +1,6 @@
 /**
- * Serves gRPC on a listener: a grpc-js server with the services of the operations that the listener serves, the
- * plain door beside Log, health and reflection. It gets its connections from `edge/listener`.
+ * The gRPC server of a listener. It registers the services of the listener's APIs, plus Publish/Subscribe,
+ * authentication, health and reflection. It does not bind a port: `edge/listener` passes it accepted connections.
  */
 import type { Socket } from 'node:net'
 import {
@@ -40,11 +40,14 @@ import { announceBounds, http2ServersOf } from './window.ts'
 
 export interface GrpcDoorOptions extends Pick<SessionsOptions, 'holdings' | 'flowControl'> {
   readonly service: Service
-  /** Largest record batch that any topic may be set to accept; frames may be 64 KiB longer, at least 1 MiB + 64 KiB. */
+  /**
+   * Largest record batch that any topic can be configured to accept. The frame limit is this or 1 MiB, whichever is
+   * larger, plus 64 KiB.
+   */
   readonly messageBytesMax: number
-  /** The health service's answer; absent: the node serves as long as it listens. */
+  /** The status that the health service reports. If absent, the node counts as serving while it listens. */
   readonly isServing?: () => boolean
-  /** For Publish and Subscribe; absent: listeners do not serve them. */
+  /** If absent, listeners do not serve Publish and Subscribe. */
   readonly plainDoor?: PlainDoorOptions
 }
 
@@ -64,7 +67,7 @@ export class GrpcDoor {
   constructor(options: GrpcDoorOptions) {
     const { holdings, flowControl } = options
     const { listen, clock } = options.service
-    // Only records and the registrations of brokers are larger than an ordinary frame.
+    // Only produce requests and broker registrations can be larger than an ordinary frame.
     const otherBytesMax = listen.apis.includes('register-broker') ? registrationBytesMax : 0
     const messageBytesMax = listen.apis.includes('produce')
       ? options.messageBytesMax
@@ -99,27 +102,27 @@ export class GrpcDoor {
     this.#sessions = sessions
   }
 
-  /** Serves a connection from its first byte on. */
+  /** Serves a connection whose first bytes are still unread. */
   accept(socket: Socket): void {
     this.#injector.injectConnection(socket)
   }
 
-  /** Takes no more calls. */
+  /** Stops accepting new calls. */
   shutDown(): void {
     this.#server.tryShutdown(() => undefined)
   }
 
-  /** Ends all streams once their present requests are answered. */
+  /** Ends each stream once its in-flight requests have completed. */
   drain(): void {
     for (const stream of this.#streams) stream.drain()
   }
 
-  /** Ends all connections at once. */
+  /** Closes all connections immediately. */
   destroy(): void {
     this.#sessions.destroy()
   }
 
-  /** To be called when the last connection has ended. */
+  /** Call after the last connection has closed. */
   async close(): Promise<void> {
     await this.#plain?.close()
   }
@@ -146,13 +149,16 @@ function always(): boolean {
   return true
 }
 
-/** Names of the services of a listener that serves these operations. */
+/** Returns the names of the gRPC services of a listener that serves `apis`. */
 function namesOf(apis: readonly ApiName[]): ReadonlySet<string> {
   const ours = apis.map((api) => mappings[api].service)
   return new Set([...ours, loginService, healthService, ...reflectionServices])
 }
 
-/** The operations of every service that has one of `apis`: those not served are refused by name. */
+/**
+ * Returns all APIs of the services that contain one of `apis`. Registering them all lets the listener reject an
+ * unserved API with an error that names it.
+ */
 function apisOfServices(apis: readonly ApiName[]): readonly ApiName[] {
   const services = new Set(apis.map((api) => mappings[api].service))
   return apiNames.filter((api) => services.has(mappings[api].service))

@@ -1,52 +1,54 @@
 /**
- * Bounds how much peers may send before it is read. Node keeps whatever arrives on a stream that is not read,
- * and gives the connection's window back for it at once: only the windows of streams hold a peer back. So
- * they are small, HTTP/2's own 64 KiB, until a stream produces much: it needs a large window to be fast.
+ * Sizes the HTTP/2 receive windows of a node, which limit how much peers can send before it is read.
+ *
+ * Node buffers everything that arrives on a paused stream and replenishes the connection window immediately, so only
+ * stream windows apply backpressure. They start at the HTTP/2 default of 64 KiB. A stream with a high produce rate gets
+ * a larger window, which it needs for throughput.
  *
  * Invariants:
- * - Large windows together are no more than `bytesMax`, but none is smaller than HTTP/2's own: the more
- *   streams need them, the less has each, those that were there before too.
- * - A peer that stays within the windows of its busy streams is held back, and loses nothing. Peers that
- *   open many streams at once may bring more: while more than `bytesMax` is unread, or more than
- *   `connectionBytesMax` of one connection, the stream that brings it ends.
+ * - The large windows add up to at most `bytesMax`, but none is smaller than the default. As more streams need one, all
+ *   of them shrink, including the existing ones.
+ * - A peer that stays within the windows of its busy streams is slowed down but never loses a stream. A peer that opens
+ *   many streams at once can send more. Its stream is reset if more than `bytesMax` is unread in total, or more than
+ *   `connectionBytesMax` on its connection.
  */
 const mib = 1024 * 1024
 
-/** Window of a stream in HTTP/2, as long as nothing else is announced. */
+/** The initial stream window of HTTP/2. */
 export const ownWindowBytes = 65_535
 
 /**
- * Largest window: four frames of 1 MiB under way. With 1 MiB each frame waited until the one before it was
- * read, and a producer reached two thirds; with 64 KiB a quarter (loopback, frames of 64 KiB).
+ * The largest window, which allows four 1 MiB frames in flight. With a 1 MiB window each frame waited until the
+ * previous one was read, and a producer reached two thirds of the throughput. With 64 KiB it reached a quarter
+ * (loopback, 64 KiB frames).
  */
 export const windowBytesMax = 4 * mib
 
-/** Bounds of what a node has unread. */
+/** Limits on unread bytes, for the node and for one connection. */
 export interface FlowControlOptions {
   readonly bytesMax: number
   readonly connectionBytesMax: number
 }
 
-/** The flow control of one connection. */
+/** The flow control state of one connection. */
 export interface Inflow {
-  /** Tells the peer the window of its streams, and calls `heard` when it knows. */
+  /** Announces the stream window to the peer, and calls `onAcknowledged` when the peer has acknowledged it. */
   readonly announce: (windowBytes: number, heard: () => void) => void
-  /** The window that the peer may use until it has heard of a smaller one. */
+  /** The window that the peer may use. It shrinks only once the peer has acknowledged a smaller one. */
   windowBytes: number
-  /** Streams that need a large window. */
+  /** Number of streams that need a large window. */
   busyCount: number
   unreadBytes: number
 }
 
-/** The flow control of a new connection. */
 export function newInflow(announce: Inflow['announce']): Inflow {
   return { announce, windowBytes: ownWindowBytes, busyCount: 0, unreadBytes: 0 }
 }
 
-/** Data comes in pieces, and the last one may go beyond the window. */
+/** Data arrives in chunks, and the last chunk may exceed the window. */
 const slackBytes = 64 * 1024
 
-/** The flow control of the listeners of one node. */
+/** Shared by all listeners of a node. */
 export class FlowControl {
   readonly #options: FlowControlOptions
   readonly #wide = new Set<Inflow>()
@@ -58,7 +60,9 @@ export class FlowControl {
     this.#options = options
   }
 
-  /** A stream of the connection sends much: it has a large window until the returned function is called. */
+  /**
+   * Marks a stream of the connection as busy. The connection has large windows until the returned function is called.
+   */
   widen(inflow: Inflow): () => void {
     this.#busy(inflow, 1)
     return () => {
@@ -67,8 +71,8 @@ export class FlowControl {
   }
 
   /**
-   * Counts bytes that came and were not read, or with a negative number those read since; false when that is
-   * too much.
+   * Counts bytes that arrived and are unread, or bytes that were read if `bytes` is negative. Returns false if the
+   * connection is over its limit.
    */
   add(inflow: Inflow, bytes: number): boolean {
     inflow.unreadBytes += bytes
@@ -92,14 +96,14 @@ export class FlowControl {
     else if (!wasWide && !isShared) tell(inflow, this.#windowBytes)
   }
 
-  /** Announces to all what each has now; false when that is as before. */
+  /** Recomputes the window size and announces it to all busy connections. Returns false if the size stays the same. */
   #shareAnew(): boolean {
     const fairBytes = this.#options.bytesMax / Math.max(1, this.#busyCount)
     const windowBytes = Math.max(
       ownWindowBytes,
       Math.min(windowBytesMax, 2 ** Math.floor(Math.log2(fairBytes))),
     )
-    // Windows grow by a factor of 4 or to the largest one, not with every stream that ends.
+    // Windows grow only by a factor of 4 or to the maximum, so that they do not change whenever a stream ends.
     const isLittleMore = windowBytes < 4 * this.#windowBytes && windowBytes < windowBytesMax
     const isSame = windowBytes === this.#windowBytes
     if (isSame || (windowBytes > this.#windowBytes && isLittleMore)) return false

@@ -1,11 +1,11 @@
 /**
- * Reserves the room of frames that arrive in pieces: grpc-js gathers them up to the largest size that
- * the listener takes, on as many streams as a peer opens. This sits in front of it and reads the length
- * of each frame; while there is no room for one, its stream is not read on. What comes all the same is
- * counted, and ends the stream when it is too much (`flow-control.ts`).
+ * Reserves memory for gRPC frames that arrive in several chunks. On its own, grpc-js buffers a frame of up to the
+ * listener's size limit on every stream that a peer opens. The guard runs before grpc-js, reads the length prefix of
+ * each frame, and pauses the stream until that much memory is available. Bytes that arrive anyway are counted, and too
+ * many of them reset the stream (`flow-control.ts`).
  *
- * grpc-js pauses and resumes the stream for reasons of its own, so both are wrapped: it flows when
- * grpc-js wants it to and there is room.
+ * grpc-js also pauses and resumes the stream, so the guard wraps both methods. The stream flows only while grpc-js
+ * wants data and memory is available.
  */
 import { constants, type ServerHttp2Stream } from 'node:http2'
 import type { Clock } from '../../engine/ports/clock.ts'
@@ -16,15 +16,15 @@ const prefixBytes = 5
 
 export interface FrameGuardOptions {
   readonly share: ConnectionShare
-  /** Counts what came and was not read, fewer when negative; false when that is too much. */
+  /** Adds to the count of unread bytes, or subtracts if negative. Returns false if the limit is exceeded. */
   readonly countUnread: (bytes: number) => boolean
   readonly frameBytesMax: number
-  /** A longer frame of this caller ends the stream. */
+  /** A frame longer than this resets the stream. It is lower than `frameBytesMax` for an unauthenticated client. */
   readonly callerBytesMax: number
   readonly clock: Clock
 }
 
-/** Watches one stream of a connection until it closes. Call it before grpc-js has seen the stream. */
+/** Guards one stream until it closes. Call this before grpc-js sees the stream. */
 export function guardFrames(stream: ServerHttp2Stream, options: FrameGuardOptions): void {
   const guard = new FrameGuard(stream, options)
   stream.on('data', (chunk: Buffer) => {
@@ -63,7 +63,7 @@ class FrameGuard {
     this.#clock = options.clock
     this.#pause = stream.pause.bind(stream)
     this.#resume = stream.resume.bind(stream)
-    boundReadAhead(stream) // else Node lets 64 KiB more come than the window
+    boundReadAhead(stream) // Otherwise Node accepts 64 KiB more than the window.
     const push = stream.push.bind(stream)
     stream.push = (chunk: unknown, encoding?: BufferEncoding) => {
       const isWanted = push(chunk, encoding)
@@ -83,7 +83,7 @@ class FrameGuard {
     }
   }
 
-  /** A piece of what arrives; it is in grpc-js's hands already. */
+  /** Tracks the frame boundaries in a chunk, which is also delivered to grpc-js. */
   receive(chunk: Buffer): void {
     this.#lookAtUnread()
     for (let at = 0; at < chunk.length;) {
@@ -102,7 +102,7 @@ class FrameGuard {
     if (this.#takenBytes === 0 && !this.#stream.closed && !this.#take()) this.#hold()
   }
 
-  /** The stream is over. */
+  /** Releases the reservation and the unread count of a closed stream. */
   close(): void {
     this.#stopWaiting?.()
     this.#finish()
@@ -117,7 +117,7 @@ class FrameGuard {
     if (!this.#countUnread(moreBytes)) this.#end()
   }
 
-  /** Callers see RESOURCE_EXHAUSTED. */
+  /** The client sees RESOURCE_EXHAUSTED. */
   #end(): void {
     this.#stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM)
   }
@@ -126,7 +126,7 @@ class FrameGuard {
     this.#prefixCount += 1
     if (this.#prefixCount > 1) this.#length = this.#length * 256 + byte
     if (this.#prefixCount < prefixBytes) return
-    // grpc-js refuses what is too long, as soon as it has read this.
+    // grpc-js rejects an oversized frame as soon as it reads this prefix.
     this.#leftBytes = this.#length <= this.#frameBytesMax ? this.#length : 0
     if (this.#leftBytes > this.#callerBytesMax) this.#end()
     this.#prefixCount = 0
@@ -148,10 +148,10 @@ class FrameGuard {
   #hold(): void {
     this.#pause()
     this.#stopWaiting = this.#share.wait(() => {
-      // Nothing is reserved for a stream that is over; but what came must be read, or it does not close.
+      // A closed stream reserves nothing, but its buffered data must be read or it never emits `close`.
       if (!this.#stream.closed && !this.#take()) return false
       this.#stopWaiting = undefined
-      this.#movedAtMs = this.#clock.nowMs() // it could not come before
+      this.#movedAtMs = this.#clock.nowMs() // Time spent waiting for memory does not count as a stall.
       if (this.#isWanted) this.#resume()
       return true
     })

@@ -1,4 +1,4 @@
-/** The standard health service: whether the node, or one of its services, takes requests now. */
+/** The standard gRPC health service. It reports whether the node, or one of its services, is serving requests. */
 import {
   type sendUnaryData,
   type Server,
@@ -12,24 +12,23 @@ import type * as wire from './messages.ts'
 import type { Written } from './messages.ts'
 import { codecOf } from './proto.ts'
 
-/** Full name of the service. */
 export const healthService = 'grpc.health.v1.Health'
 
 const path = 'grpc/health/v1/health.proto'
 
-/** How often a watched state is looked at, in ms. */
+/** How often a Watch call polls the serving state. */
 const lookMs = 1000
 
 type HealthRequest = wire.HealthCheckRequest
 type ServingState = NonNullable<Written<wire.HealthCheckResponse>['status']>
 
-/** A stream that a closing listener ends. */
+/** A stream that the listener ends gracefully when it closes. */
 export interface Drainable {
   readonly drain: () => void
 }
 
 export interface HealthOptions {
-  /** Names of the services of the listener. */
+  /** Names of the listener's services. */
   readonly services: ReadonlySet<string>
   readonly isServing: () => boolean
   readonly clock: Clock
@@ -37,7 +36,7 @@ export interface HealthOptions {
   readonly streams: Set<Drainable>
 }
 
-/** Adds the service to a server. Its file is loaded with the first question. */
+/** Registers the health service. Its .proto file is loaded on the first request. */
 export function registerHealth(server: Server, options: HealthOptions): void {
   const check = (
     { request }: ServerUnaryCall<HealthRequest, Written<wire.HealthCheckResponse>>,

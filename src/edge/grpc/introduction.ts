@@ -1,4 +1,7 @@
-/** Whether a Hello is taken: the cluster must be the same, and there must be a version that both speak. */
+/**
+ * Validates the Hello that opens a stream or accompanies a unary call. The cluster IDs must match, and both sides must
+ * support a common protocol version.
+ */
 import { type Outcome, refuse } from '../../core/api/error-code.ts'
 import { type Hello, type HelloAnswer, protocolVersions } from '../../core/api/hello.ts'
 import { fitsKafkaString, stringBytesMax } from '../../core/api/request-limits.ts'
@@ -9,7 +12,7 @@ export interface AnsweringNode {
   readonly nodeId: NodeId
 }
 
-/** The answer to a Hello. */
+/** Returns the response to a valid Hello, with the highest common protocol version, or a rejection. */
 export function greet(hello: Hello, { clusterId, nodeId }: AnsweringNode): Outcome<HelloAnswer> {
   if (hello.clusterId !== undefined && hello.clusterId !== clusterId) {
     const sentence =

@@ -1,13 +1,13 @@
-/** Names of the metadata that introduce the two sides of a unary call to each other. */
+/** The gRPC metadata keys that carry the Hello exchange of a unary call, and the SASL session of any call. */
 
-/** The caller's serialized Hello. */
+/** The client's serialized Hello. */
 export const helloKey = 'sluice-hello-bin'
 
-/** The server's serialized HelloAnswer. */
+/** The server's serialized response to the Hello. */
 export const helloAnswerKey = 'sluice-hello-answer-bin'
 
-/** Why the server refused the Hello, as UTF-8 text. */
+/** The reason why the server rejected the Hello, in UTF-8. */
 export const helloRefusalKey = 'sluice-hello-refusal-bin'
 
-/** The session of a caller that has logged in on this connection. */
+/** The session ID of a client that has authenticated on this connection. */
 export const sessionKey = 'sluice-session'

@@ -1,11 +1,10 @@
 /**
- * Memory for large frames on their way to the socket. grpc-js allocates every message anew, and V8
- * collects the whole heap of a process that sends frames of 1 MiB once in 20 MB of them, which was a
- * third to a half of the CPU time of a producer. Here a frame is written into a slab, and the slab is used
- * again when the socket has its bytes.
+ * A pool of reusable buffers (slabs) for large outgoing frames. grpc-js allocates a new buffer for every message. With
+ * 1 MiB frames, V8 then ran a full collection every 20 MB, which took a third to a half of a producer's CPU time. Here
+ * a frame is written into a slab, and the slab is reused once the socket has taken its bytes.
  *
- * grpc-js 1.14 has no option for it, so this file reaches into the filters of a client, as `window.ts`
- * does into servers; a test fails when a new grpc-js breaks it.
+ * grpc-js 1.14 has no option for this, so this file patches a client's private filter stack, much as
+ * `http2-internals.ts` patches servers. A test fails if a new grpc-js version breaks it.
  */
 import type { ChannelOptions, Client } from '@grpc/grpc-js'
 import { present } from '../../base/assert.ts'
@@ -15,15 +14,15 @@ import { isTestedGrpc } from './tested-grpc.ts'
 const kib = 1024
 /** A frame of 1 MiB and its envelope. */
 const slabBytes = 1024 * kib + 64 * kib
-/** Smaller ones come from pages that the allocator has at hand. */
+/** Smaller frames are not pooled, because the allocator already has pages available for them. */
 const frameBytesMin = 64 * kib
 const freeCountMax = 6
 /**
- * Without it grpc-js calls a write done as soon as it has a message of up to 1 MiB in the buffer of its
- * retries, sent or not. Messages over this limit are done when the socket has them: only those use slabs.
+ * By default grpc-js reports a write of up to 1 MiB as complete once the message is in its retry buffer, sent or not. A
+ * message above this limit completes only when the socket has taken it, and only such messages use slabs.
  */
 export const honestWrites: ChannelOptions = { 'grpc.per_rpc_retry_buffer_size': 32 * kib }
-/** Length of the bytes that gRPC puts before a message: whether it is compressed, and its length. */
+/** Length of the gRPC message prefix: a compression flag and the message length. */
 const prefixBytes = 5
 
 interface Sent<M> {
@@ -31,7 +30,7 @@ interface Sent<M> {
   readonly flags?: number
 }
 
-/** The parts of a grpc-js client that have no public name; the first filter frames the messages. */
+/** Private API of the grpc-js client. Its first filter frames the messages. */
 interface FramingFilter {
   sendMessage: (sent: Promise<Sent<WireMessage>>) => Promise<Sent<Buffer | WireMessage>>
 }
@@ -45,10 +44,10 @@ interface ClientInside {
 /** The slabs of one transport. */
 export class OutgoingFrames {
   readonly #free: Buffer[] = []
-  /** A message that never gets to the socket takes its slab with it. */
+  /** Weak, so that the slab of a message that never reaches the socket is garbage collected with the message. */
   readonly #slabs = new WeakMap<WireMessage, Buffer>()
 
-  /** Makes a client that has sent nothing yet write its large messages into slabs. */
+  /** Makes a client write its large messages into slabs. Call this before the client sends anything. */
   install(client: Client): void {
     if (!isTestedGrpc) return
     const channel = client.getChannel() as unknown as ClientInside
@@ -58,7 +57,7 @@ export class OutgoingFrames {
     factory.createFilter = () => this.#replace(createFilter())
   }
 
-  /** The socket has all bytes of a message, or it was none of these. */
+  /** Returns a message's slab to the pool, if it has one. Call this only after the socket has taken all its bytes. */
   release(message: WireMessage): void {
     const slab = this.#slabs.get(message)
     if (slab === undefined) return

@@ -1,13 +1,13 @@
 /**
- * Loads the .proto files from the disk, as they were written, for reflection. They lie in `proto/` at the top
- * of the package, above `src/` as above `dist/`. Only nodes come here, never the SDK.
+ * Loads the original .proto files from disk for the reflection service. They are in `proto/` at the package root, next
+ * to `src/` and `dist/`. Only nodes use this file; the SDK never does.
  */
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { loadSync, type Options, type PackageDefinition } from '@grpc/proto-loader'
 
-/** Files under `proto/` loaded together, at each call. */
+/** Loads the given files under `proto/` together. The result is not cached. */
 export function loadWith(paths: readonly string[], options: Options): PackageDefinition {
   return loadSync([...paths], { ...options, includeDirs: [findFolder()] })
 }

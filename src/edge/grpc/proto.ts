@@ -1,24 +1,23 @@
 /**
- * The .proto files, opened by proto-loader when a service is first used: the CLI needs one of them, a
- * node all. They are in the code (`protos.ts`), so that a program that was bundled into one file runs.
+ * Provides the protobuf codecs. proto-loader parses a file when its service is first used, because the CLI needs only
+ * one of them. The definitions are embedded in `protos.ts`, so that a program bundled into a single file still works.
  */
 import { fromJSON, type Options, type PackageDefinition } from '@grpc/proto-loader'
 import { present } from '../../base/assert.ts'
 import { apiNames, operationOf, type ServiceName } from '../../core/api/operations.ts'
 import { protos } from './protos.ts'
 
-/** Options of the loader; the types in `messages.ts` are written for these. */
+/** The types in `messages.ts` are generated for these loader options. */
 const loadOptions: Options = { longs: Number, enums: String, defaults: true, oneofs: true }
 
-/** A file of ours that defines a service, named after it. */
+/** The name of a Sluice .proto file that defines a service: the service name in lower case. */
 export type ServiceFile = Lowercase<ServiceName>
 
-/** Every file of ours that defines a service. */
+/** All Sluice .proto files that define a service. */
 export const serviceFiles: readonly ServiceFile[] = [
   ...new Set(apiNames.map((api) => fileOf(operationOf(api).service))),
 ]
 
-/** The file of a service. */
 export function fileOf(service: ServiceName): ServiceFile {
   return service.toLowerCase() as ServiceFile
 }
@@ -31,7 +30,7 @@ export interface MessageCodec<In, Out> {
 
 const loaded = new Map<string, PackageDefinition>()
 
-/** The definitions in a file under `proto/`, which is loaded once. */
+/** Returns the definitions of a file under `proto/`. Each file is parsed once. */
 export function definitionsOf(path: string): PackageDefinition {
   let definitions = loaded.get(path)
   if (definitions === undefined) {
@@ -47,7 +46,7 @@ export function pathOf(file: ServiceFile): string {
   return `sluice/v1/${file}.proto`
 }
 
-/** The codec of a message of `sluice.v1`; the caller names the generated types that belong to it. */
+/** Returns the codec of a `sluice.v1` message. The caller supplies the matching generated types. */
 export function messageCodec<In extends object, Out>(
   file: ServiceFile,
   name: string,
@@ -55,7 +54,7 @@ export function messageCodec<In extends object, Out>(
   return codecOf<In, Out>(pathOf(file), `sluice.v1.${name}`)
 }
 
-/** The codec of a message by its file and full name. */
+/** Returns the codec of a message, given its file and fully qualified name. */
 export function codecOf<In extends object, Out>(
   path: string,
   fullName: string,
@@ -63,12 +62,12 @@ export function codecOf<In extends object, Out>(
   return codecIn<In, Out>(definitionsOf(path), fullName)
 }
 
-/** The codec of a message by its full name, of files loaded before. */
+/** Looks up the codec of a message in definitions that are already loaded. */
 export function codecIn<In extends object, Out>(
   definitions: PackageDefinition,
   fullName: string,
 ): MessageCodec<In, Out> {
   const definition = present(definitions[fullName], fullName)
-  // The loader types every message as object; the generated types say what it is.
+  // The loader types every message as `object`. The generated types are more precise.
   return definition as unknown as MessageCodec<In, Out>
 }

@@ -1,6 +1,6 @@
 /**
- * The standard reflection service, under both of its names: grpcurl, `buf curl` and others read our files
- * from the server.
+ * The standard gRPC reflection service, as both v1 and v1alpha. Tools such as grpcurl and `buf curl` use it to read the
+ * .proto definitions from the server.
  */
 import { type Server, type ServerDuplexStream, status } from '@grpc/grpc-js'
 import { smallRequest } from './codec/frame.ts'
@@ -11,7 +11,6 @@ import type { Written } from './messages.ts'
 import { codecOf } from './proto.ts'
 import { boundReadAhead } from './window.ts'
 
-/** Full names of the service. */
 export const reflectionServices = [
   'grpc.reflection.v1.ServerReflection',
   'grpc.reflection.v1alpha.ServerReflection',
@@ -22,7 +21,7 @@ const path = 'grpc/reflection/v1/reflection.proto'
 type ReflectionRequest = wire.ServerReflectionRequest
 type ReflectionCall = ServerDuplexStream<ReflectionRequest, Written<wire.ServerReflectionResponse>>
 
-/** Adds the service to a server. Nothing is loaded before the first question. */
+/** Registers the reflection service. The descriptors are loaded on the first request. */
 export function registerReflection(
   server: Server,
   options: { readonly services: ReadonlySet<string>; readonly streams: Set<Drainable> },
@@ -43,7 +42,7 @@ export function registerReflection(
         originalRequest: question,
         ...answerTo(question, files, options.services),
       })
-      // A short request has a long response: a client that reads none must not make them pile up.
+      // A short request has a long response, so responses must not pile up for a client that does not read them.
       if (!hasCapacity) call.pause()
     })
     call.on('drain', () => call.resume())

@@ -18,7 +18,7 @@ export type CountItems = (bytes: Uint8Array, requestCountMax: number) => number
 interface FieldRule {
   readonly type: 'varint32' | 'varint64' | 'fixed32' | 'fixed64' | 'message' | LengthType
   readonly isRepeated: boolean
-  /** A string that applies to the list elements in its message. */
+  /** True for a string, such as a group ID, that applies to every list element of its message. */
   readonly isName?: boolean
   /** The fields of a nested message. */
   readonly fields: MessageRule
@@ -27,7 +27,7 @@ interface FieldRule {
 /** How the length of a string or bytes field counts. */
 type LengthType = 'string' | 'payload' | 'records'
 
-/** By field number. */
+/** Indexed by field number. */
 type MessageRule = readonly (FieldRule | undefined)[]
 
 const scalarTypes: Readonly<Record<string, FieldRule['type']>> = {
@@ -84,7 +84,7 @@ function fieldRuleOf(key: string, field: WireField, types: WireTypes): FieldRule
   if (scalar === undefined)
     return { type: 'message', isRepeated, fields: messageRuleOf(type, types) }
   const ofRecords = scalar === 'string' ? recordFields[key] : undefined
-  // The text of a schema is no name of its references.
+  // The text of a schema does not apply to its references the way a name does.
   const isName = type === 'string' && !isRepeated && ofRecords === undefined && key !== 'text'
   return { type: ofRecords ?? scalar, isRepeated, isName, fields: [] }
 }
@@ -171,7 +171,7 @@ class RequestWalk {
       throw new MalformedBytesError('a number beyond 32 bits')
   }
 
-  /** A tag or a length. */
+  /** Reads a tag or a length. */
   #uint32(): number {
     let value = 0
     for (let shift = 0; shift < 35; shift += 7) {

@@ -1,16 +1,17 @@
 /**
- * Gives back the memory of a large answer as soon as the socket has its bytes. grpc-js allocates every answer anew and
- * leaves it to the garbage collector, so each one would come in fresh pages; memory that is freed at once serves the next.
+ * Frees the buffer of a large response as soon as the socket has taken its bytes. grpc-js allocates a buffer per
+ * response and leaves it to the garbage collector, so each response would touch fresh pages. A buffer that is freed
+ * immediately can be reused for the next response.
  */
 import type { ServerDuplexStream } from '@grpc/grpc-js'
 import type { WireMessage } from './codec/wire-bytes.ts'
 import { isTestedGrpc } from './tested-grpc.ts'
 import { http2StreamOf } from './window.ts'
 
-/** Smaller answers cost the collector little. */
+/** Smaller responses are cheap enough to leave to the garbage collector. */
 const answerBytesMin = 64 * 1024
 
-/** Writes an answer, and calls `taken` when the socket has it. */
+/** Writes a response, and calls `onWritten` when the socket has taken it. */
 export function writeAnswer(
   call: ServerDuplexStream<unknown, WireMessage>,
   answer: WireMessage,
@@ -27,7 +28,7 @@ export function writeAnswer(
     answer.copy(out, at)
   }
   call.write({ length, byteLength: length, copy }, () => {
-    // A stream that was destroyed calls its writes done while the socket may still hold a part of them.
+    // A destroyed stream reports its writes as complete while the socket may still reference part of them.
     if (own instanceof ArrayBuffer && !http2StreamOf(call).destroyed) own.transfer(0)
     taken()
   })

@@ -1,11 +1,12 @@
 /**
- * The server's side of one stream: checks the Hello, hands requests to the handler in order of arrival,
- * answers in any order.
+ * The server side of one bidirectional gRPC stream. It validates the Hello, passes requests to the handler in arrival
+ * order, and sends responses in any order.
  *
- * Invariants: at most one answer a request, none after Cancel; while too many requests, request bytes
- * or unsent answers are held by the stream or by its connection (`holdings.ts`), nothing is read from
- * the stream, so that the peer's window fills and holds the peer back. A peer that takes none of its
- * answers for a long time loses the stream, so that they are not held for good.
+ * Invariants:
+ * - A request gets at most one response, and none after a Cancel.
+ * - The stream is paused while it or its connection (`memory-pool.ts`) holds too many requests, request bytes or unsent
+ *   responses. The peer's HTTP/2 window then fills, which applies backpressure.
+ * - The stream is reset if the peer reads no response for a long time, so that responses are not held indefinitely.
  */
 import { type ServerDuplexStream } from '@grpc/grpc-js'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
@@ -41,7 +42,7 @@ interface RunningRequest {
   readonly life: RequestLife
   readonly deadlineAtMs: number
   readonly frameBytes: number
-  /** Bytes that its answer may have. */
+  /** The expected maximum size of the response. */
   readonly answerBytes: number
 }
 
@@ -50,22 +51,21 @@ export interface ServerStreamOptions<A extends ApiName> {
   readonly mapping: Mapping<A>
   readonly call: ServerDuplexStream<CallFrame, WireMessage>
   readonly service: GrpcService
-  /** Told once, when the stream is over. */
+  /** Called once, when the stream has ended. */
   readonly ended: () => void
 }
 
-/** One stream of requests. */
 export class ServerStream<A extends ApiName> {
   readonly #options: ServerStreamOptions<A>
   readonly #running: Deadlines<RunningRequest>
   readonly #share: ConnectionShare
   readonly #unwatch: () => void
-  /** Gives its large window back. */
+  /** Releases the stream's large flow control window. */
   #narrow: (() => void) | undefined
   #hello: Hello | undefined
   #requestBytes = 0
   #unsentBytes = 0
-  /** When the socket took an answer, or there was none to take. */
+  /** When the socket last took a response, or when a response was queued with none pending. */
   #takenAtMs = 0
   #stallTimer: Timer | undefined
   #isPaused = false
@@ -100,7 +100,7 @@ export class ServerStream<A extends ApiName> {
     })
   }
 
-  /** Ends the stream as soon as the requests in flight are answered; later ones are not taken. */
+  /** Ignores further requests, and ends the stream once the in-flight requests have completed. */
   drain(): void {
     this.#isDraining = true
     this.#endWhenIdle()
@@ -155,7 +155,7 @@ export class ServerStream<A extends ApiName> {
     const timeoutMs = call.timeoutMs === 0 ? defaultTimeoutMs : call.timeoutMs
     const deadlineAtMs = service.clock.nowMs() + timeoutMs
     const peer = stream.getPeer()
-    // Asked for each request: a login may count for a limited time.
+    // Checked for every request, because the SASL session may have expired.
     const identity = service.callers.identify(peer, stream.metadata)
     if (!identity.ok) {
       this.#turnAway(identity)
@@ -234,7 +234,9 @@ export class ServerStream<A extends ApiName> {
     })
   }
 
-  /** Looks after a while whether the peer has taken anything; one timer, armed again only when it is over. */
+  /**
+   * Resets the stream if the peer stops reading responses. There is one timer, which is re-armed only after it fires.
+   */
   #watchReader(delayMs: number): void {
     const { call, service } = this.#options
     this.#stallTimer ??= service.clock.after(delayMs, () => {
@@ -259,7 +261,7 @@ export class ServerStream<A extends ApiName> {
     else this.#options.call.resume()
   }
 
-  /** Says why and ends the stream: what the caller sends makes no sense here. */
+  /** Reports a stream-level error under correlation ID 0, and ends the stream. */
   #close(refusal: Outcome<never>): void {
     this.#answer(0, refusal)
     this.drain()
@@ -272,7 +274,7 @@ export class ServerStream<A extends ApiName> {
 
   #endWhenIdle(): void {
     if (!this.#isDraining || this.#isOver || this.#running.size > 0) return
-    this.#options.call.end() // `finish` comes when the peer has taken all answers
+    this.#options.call.end() // `finish` fires once the peer has read all responses.
   }
 
   #finish(): void {

@@ -1,13 +1,15 @@
-/** The parts of a listener that every gRPC call uses. */
+/**
+ * The per-listener state that every gRPC call uses, in addition to the state that is shared with the Kafka protocol.
+ */
 import type { Service } from '../listener/dispatch.ts'
 import type { ConnectionShare } from '../listener/holdings.ts'
 import type { ServerLogins } from './login/server-logins.ts'
 
 export interface GrpcService extends Service {
-  /** A stream of a caller needs a large window, until the returned function is called. */
+  /** Gives the peer's connection large flow control windows until the returned function is called. */
   readonly widen: (peer: string) => () => void
-  /** The share of a peer's connection. */
+  /** Returns the memory account of the peer's connection. */
   readonly shareOf: (peer: string) => ConnectionShare
-  /** Knows who calls. */
+  /** Resolves the principal of a call. */
   readonly callers: ServerLogins
 }

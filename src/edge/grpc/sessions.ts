@@ -1,6 +1,6 @@
 /**
- * The gRPC connections of a listener: raises their windows, and closes those that take
- * a port for something else (garbage, or silence) without harm to the rest.
+ * Tracks the HTTP/2 sessions (connections) of a gRPC listener. It sets up memory accounting and flow control for each
+ * session, guards its streams, and closes a session that does not complete the HTTP/2 handshake in time.
  */
 import {
   type Http2Server,
@@ -30,7 +30,7 @@ interface Connected {
   readonly session: ServerHttp2Session
   readonly share: ConnectionShare
   readonly inflow: Inflow
-  /** The owner of the certificate that the peer has shown. */
+  /** The principal of the peer's client certificate. */
   readonly principal: string | undefined
 }
 
@@ -43,20 +43,20 @@ export class Sessions {
     this.#options = options
   }
 
-  /** Looks after the sessions of a server. */
+  /** Starts tracking the sessions of a server. */
   watch(server: Http2Server): void {
     server.on('session', (session: ServerHttp2Session) => {
       this.#begin(session)
     })
-    // In front of grpc-js, which reads a stream as soon as it hears of it.
+    // This must run before grpc-js, which starts reading a stream as soon as it is notified of it.
     server.prependListener('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
       const peer = stream.session && peerOf(stream.session)
       const connected = peer === undefined ? undefined : this.#byPeer.get(peer)
       if (peer === undefined || connected === undefined) return
       const { clock, frameBytesMax, flowControl, strangers } = this.#options
-      strangers.renew(peer) // calls of the health service need no login
+      strangers.renew(peer) // Health checks do not require authentication.
       const countUnread = (bytes: number): boolean => flowControl.add(connected.inflow, bytes)
-      // A call may bring its login with it, and a long message of Publish.
+      // A call may carry its own credentials together with a large Publish message.
       const isStranger = strangers.has(peer) && headers.authorization === undefined
       const callerBytesMax = isStranger ? strangerFrameBytesMax : frameBytesMax
       const { share } = connected
@@ -64,7 +64,10 @@ export class Sessions {
     })
   }
 
-  /** The share of a peer's connection; one that has just ended counts nothing. */
+  /**
+   * Returns the memory account of a peer's connection. If the connection has just closed, returns a closed account that
+   * counts nothing.
+   */
   shareOf(peer: string): ConnectionShare {
     const known = this.#byPeer.get(peer)?.share
     if (known !== undefined) return known
@@ -73,12 +76,12 @@ export class Sessions {
     return ended
   }
 
-  /** The owner of the certificate with which a peer came; undefined without one. */
+  /** Returns the principal of the peer's client certificate, or undefined if it presented none. */
   principalOf(peer: string): string | undefined {
     return this.#byPeer.get(peer)?.principal
   }
 
-  /** Gives the connection of a peer large windows, until the returned function is called. */
+  /** Gives the peer's connection large flow control windows until the returned function is called. */
   widen(peer: string): () => void {
     const connected = this.#byPeer.get(peer)
     return connected === undefined
@@ -86,7 +89,7 @@ export class Sessions {
       : this.#options.flowControl.widen(connected.inflow)
   }
 
-  /** Ends every connection at once, with a word to the peer: it does not wait for an answer then. */
+  /** Closes every connection immediately. Each peer is notified, so it stops waiting for responses. */
   destroy(): void {
     for (const { session } of this.#byPeer.values()) session.destroy()
   }
@@ -94,7 +97,7 @@ export class Sessions {
   #begin(session: ServerHttp2Session): void {
     const { clock, holdings, strangers } = this.#options
     const peer = peerOf(session)
-    const share = holdings.open({ mustLogIn: strangers.has(peer) })
+    const share = holdings.open({ requiresSasl: strangers.has(peer) })
     const inflow = newInflow(windowAnnouncer(session))
     const principal = principalOf(session.socket)
     this.#byPeer.set(peer, { session, share, inflow, principal })

@@ -1,31 +1,32 @@
 /**
- * Gives back the memory of what was read from a socket as soon as grpc-js has copied the messages out of
- * it. Node makes a Buffer of every read, of up to 64 KiB, and leaves it to the garbage collector; V8 counts
- * those bytes, and collected the whole heap of a consumer once in 25 MB, which was a third of its CPU time.
+ * Frees socket read buffers as soon as grpc-js has copied the messages out of them. Node allocates a Buffer of up to 64
+ * KiB per read and leaves it to the garbage collector. V8 counts those bytes and ran a full collection every 25 MB,
+ * which took a third of a consumer's CPU time.
  *
- * A read may hold data of several streams, in HTTP/2 frames, and Node hands it out piece by piece. It is
- * given back only when this stream has had all of it:
- * - Its pieces reach from the start of the read to its end, with no more between them than the head of the
- *   next frame: nobody else has a piece with a byte in it.
- * - Every message with bytes in it is complete: until then grpc-js keeps the pieces.
- * - The turn is over in which Node's parser had it in hand.
- * Memory of which that cannot be proven is left to the garbage collector.
+ * One read can contain HTTP/2 frames of several streams, and Node delivers it in chunks. A read buffer is freed only
+ * when all of these hold:
+ * - This stream's chunks cover it from start to end, with gaps of only one frame header. No other stream then has a
+ *   byte in it.
+ * - Every message with bytes in it is complete. Until then grpc-js keeps the chunks.
+ * - The event loop turn in which Node's parser used it is over.
+ *
+ * Any other buffer is left to the garbage collector.
  */
 import { subscribe } from 'node:diagnostics_channel'
 import type { IncomingHttpHeaders } from 'node:http2'
 import type { Readable } from 'node:stream'
 import { isTestedGrpc } from './tested-grpc.ts'
 
-/** Length of the head that HTTP/2 puts before the data of a frame. */
+/** Length of an HTTP/2 frame header. */
 const frameHeadBytes = 9
-/** Length of the bytes that gRPC puts before a message: whether it is compressed, and its length. */
+/** Length of the gRPC message prefix: a compression flag and the message length. */
 const prefixBytes = 5
-/** Smaller reads cost the collector little, and their messages should not wait for anything. */
+/** Smaller reads are cheap to collect, and their messages should not be delayed. */
 const readBytesMin = 16 * 1024
 
 let isWatching = false
 
-/** Looks after all streams that grpc-js opens for this package from now on. May be called again. */
+/** Applies to every client stream that grpc-js opens for this package from now on. Idempotent. */
 export function returnReadsOfCallers(): void {
   if (isWatching || !isTestedGrpc) return
   isWatching = true
@@ -38,7 +39,7 @@ export function returnReadsOfCallers(): void {
   })
 }
 
-/** Looks after one stream. Call it before grpc-js has seen the stream. */
+/** Tracks one stream. Call this before grpc-js sees the stream. */
 export function returnReads(stream: Readable): void {
   const reads = new SpentReads()
   stream.on('data', (piece: Buffer) => {
@@ -46,20 +47,21 @@ export function returnReads(stream: Readable): void {
   })
 }
 
-/** The reads of one stream. */
 class SpentReads {
-  /** Whole reads with bytes of the message that is arriving. */
+  /** Fully received read buffers that contain bytes of the incomplete message. */
   readonly #held: ArrayBuffer[] = []
-  /** Reads of which nobody needs anything any more. */
+  /** Read buffers that are no longer needed. */
   readonly #spent: ArrayBuffer[] = []
   #read: ArrayBufferLike | undefined
-  /** Where the next piece of the read starts if nothing lies between; -1 when something did. */
+  /**
+   * Where the next chunk of this read must start if no other stream has data in between; -1 once another stream had.
+   */
   #nextAt = -1
   #prefixCount = 0
   #length = 0
   #leftBytes = 0
 
-  /** A piece that is handed to grpc-js in this turn. */
+  /** Tracks a chunk that grpc-js receives in this event loop turn. */
   receive(piece: Buffer): void {
     if (this.#endsMessage(piece)) this.#letGo()
     const read = piece.buffer
@@ -75,7 +77,7 @@ class SpentReads {
     if (this.#leftBytes === 0 && this.#prefixCount === 0) this.#letGo()
   }
 
-  /** Follows the messages; true when one of them ends in the piece. */
+  /** Tracks message boundaries. Returns true if a message ends in this chunk. */
   #endsMessage(piece: Buffer): boolean {
     let hasEnded = false
     for (let at = 0; at < piece.length;) {

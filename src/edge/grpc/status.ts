@@ -1,23 +1,23 @@
 /**
- * Turns the gRPC status with which a call ended into a fault of the transport. Answers of the service never
- * come as a status.
+ * Converts the gRPC status of a failed call to a `TransportFault`. Application errors are sent in the response message,
+ * never as a status.
  *
- * grpc-js ends a call with UNAVAILABLE whether it was sent or not, and tells the difference in `details` alone. Its version is
- * pinned, `connection.test.ts` holds each text against a real socket, and an unknown text counts as "may have been sent".
+ * grpc-js ends a call with UNAVAILABLE whether or not it was sent, and only `details` distinguishes the two. The
+ * grpc-js version is pinned, `connection.test.ts` checks each string against a real socket, and an unknown string
+ * counts as "may have been sent".
  */
 import { status, type StatusObject } from '@grpc/grpc-js'
 import type { Refusal } from '../../core/api/error-code.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 
-/** Where a call went, for messages. */
+/** The destination of a call, for error messages. */
 export interface CallTarget {
   readonly host: string
   readonly port: number
-  /** Why no encrypted connection came about, in a sentence; absent or undefined when that is not the trouble. */
+  /** Returns the error message of a failed TLS handshake. Absent, or returns undefined, if TLS was not the cause. */
   readonly distrust?: (fault: TransportFault) => string | undefined
 }
 
-/** The fault of a call that ended with this status. */
 export function faultOf(
   ended: Pick<StatusObject, 'code' | 'details'>,
   target: CallTarget,
@@ -55,17 +55,20 @@ function faultOfStatus(
   return new TransportFault('disconnected', `The connection to ${at} was lost: ${details}.`)
 }
 
-/** The status for a caller whose login is over: it gives the connection up, and logs in on another one. */
+/**
+ * The status for a client whose SASL session has expired. The client drops the connection and authenticates on a new
+ * one.
+ */
 export function overStatus({ message }: Refusal): Pick<StatusObject, 'code' | 'details'> {
   return { code: status.UNAVAILABLE, details: message }
 }
 
-/** True when the connection as a whole is of no use any more, not only the call. */
+/** Returns true if the status makes the entire connection unusable, not just the call. */
 export function breaksConnection(code: status): boolean {
   return code === status.UNAVAILABLE || code === status.FAILED_PRECONDITION
 }
 
-/** The length of a frame that was too long for the peer, when the status says so. */
+/** Returns the frame length if the status says that a frame exceeded the peer's size limit. */
 export function tooLongBytes(ended: Pick<StatusObject, 'code' | 'details'>): number | undefined {
   if (ended.code !== status.RESOURCE_EXHAUSTED) return undefined
   const match = /larger than max \((\d+) vs\.? (\d+)\)/.exec(ended.details)

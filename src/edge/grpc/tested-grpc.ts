@@ -1,15 +1,15 @@
 /**
- * Whether the installed grpc-js is the version whose use of memory is known. Reads and answers are given back early
- * (`spent-reads.ts`, `sent-answers.ts`) and frames are written into memory that is used again (`outgoing-frames.ts`). That is right
- * only as long as grpc-js copies and lets go when this version does. With any other it is left out, which costs speed.
+ * Checks that the installed grpc-js is the version whose buffer handling was verified. `read-buffers.ts` and
+ * `response-buffers.ts` free buffers early, and `frame-pool.ts` reuses them. That is safe only if grpc-js copies and
+ * releases buffers exactly when this version does. With any other version these optimizations are off, which costs
+ * throughput.
  */
 import manifest from '@grpc/grpc-js/package.json' with { type: 'json' }
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
 
-/** Look at these files, and run their tests, before you raise it. */
+/** Before you change this version, review the three files above and run their tests. */
 const testedVersion = '1.14.7'
 
-/** True for the version that they were written for. */
 export const isTestedGrpc: boolean = manifest.version === testedVersion
 
 let hasWarned = false

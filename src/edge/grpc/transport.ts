@@ -1,7 +1,6 @@
 /**
- * Calls other nodes over gRPC: the `Transport` port of brokers, controllers, the SDK and the CLI. A
- * channel makes a connection with its first request, and a new one with the first request after the
- * old one broke; how long to wait in between is the caller's business.
+ * Implements the `Transport` port over gRPC, for brokers, controllers, the SDK and the CLI. A channel connects on its
+ * first request, and reconnects on the first request after a failure. Backoff is the caller's responsibility.
  */
 import { createConnection } from 'node:net'
 import { RecentMap } from '../../base/recent-map.ts'
@@ -28,11 +27,14 @@ import { warnOfUntestedGrpc } from './tested-grpc.ts'
 export interface GrpcTransportOptions {
   readonly clock: Clock
   readonly telemetry: Telemetry
-  /** As whom to log in at a listener of this name, of a node; undefined, or absent: not at all. */
+  /** Returns the authenticator for the named listener of another node. If absent or undefined, SASL is not used. */
   readonly callerLogin?: (listener: string | undefined) => CallerLogin | undefined
-  /** How to call a listener of this name, of a node; undefined, or absent: without encryption. */
+  /**
+   * Returns the TLS options for the named listener of another node. If absent or undefined, the connection is
+   * plaintext.
+   */
   readonly callerTls?: (listener: string | undefined) => CallerTls | undefined
-  /** Hears the length of each answer that comes on a stream. */
+  /** Called with the size of each response received on a stream. */
   readonly onAnswer?: (bytes: number) => void
 }
 
@@ -42,7 +44,10 @@ const distrustPauseMs = 600_000
 export class GrpcTransport implements Transport {
   readonly #options: GrpcTransportOptions
   readonly #frames = new OutgoingFrames()
-  /** When the log told of a sentence about distrust, in ms: a node that is not trusted is called again and again. */
+  /**
+   * When each TLS error was last logged as a warning. An untrusted node is retried constantly, so warnings are rate
+   * limited.
+   */
   readonly #toldAtMs = new RecentMap<string, number>(100)
 
   constructor(options: GrpcTransportOptions) {
@@ -51,7 +56,7 @@ export class GrpcTransport implements Transport {
     returnReadsOfCallers()
   }
 
-  /** A channel to one endpoint; nothing is sent before its first request. */
+  /** Creates a channel to one endpoint. It does not connect until its first request. */
   connect(options: ConnectOptions): Channel {
     return new GrpcChannel(options, {
       ...this.#options,
@@ -68,7 +73,7 @@ export class GrpcTransport implements Transport {
     return 'warn'
   }
 
-  /** One TCP connect and close. */
+  /** Checks whether a port accepts connections, by opening and closing one TCP connection. */
   async probe(host: string, port: number, timeoutMs: number): Promise<ProbeResult> {
     return new Promise((resolve) => {
       const socket = createConnection({ host, port })
@@ -92,7 +97,7 @@ export class GrpcTransport implements Transport {
 
 interface ChannelSurroundings extends GrpcTransportOptions {
   readonly frames: OutgoingFrames
-  /** How important the log takes the end of a connection. */
+  /** Returns the log level for a connection that ended with this fault. */
   readonly levelOf: (fault: TransportFault) => LogLevel
 }
 

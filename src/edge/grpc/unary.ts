@@ -1,4 +1,6 @@
-/** The server's side of the calls that are not streams. The introduction travels in the metadata. */
+/**
+ * The server side of unary gRPC calls. Unlike on a stream, the Hello and its response travel in the call's metadata.
+ */
 import {
   Metadata,
   type sendUnaryData,
@@ -20,7 +22,7 @@ import { helloAnswerKey, helloKey, helloRefusalKey } from './metadata-keys.ts'
 import { RequestLife } from '../listener/request-life.ts'
 import { overStatus } from './status.ts'
 
-/** Serves one operation. */
+/** Creates the grpc-js handler for one API. */
 export function unaryHandler<A extends ApiName>(
   api: A,
   mapping: Mapping<A>,
@@ -103,10 +105,10 @@ function introduce(
   } catch (cause) {
     return refused(refuse('INVALID_REQUEST', `Not a Hello: ${malformedMessage(cause)}.`))
   }
-  const answer = greet(hello, service.listen)
-  if (!answer.ok) return refused(answer)
+  const result = greet(hello, service.listen)
+  if (!result.ok) return refused(result)
   const reply = new Metadata()
-  reply.set(helloAnswerKey, helloAnswerBytes(mapping.file, answer.value))
+  reply.set(helloAnswerKey, helloAnswerBytes(mapping.file, result.value))
   return { hello, metadata: reply }
 }
 
@@ -116,7 +118,7 @@ function refused(refusal: Refusal): Introduction {
   return { metadata, refusal }
 }
 
-/** Milliseconds left of a call's deadline, which grpc-js keeps on the wall clock. */
+/** Returns the milliseconds until a call's deadline, which grpc-js keeps as wall-clock time. */
 export function timeoutOf(deadline: Date | number): number {
   const atMs = deadline instanceof Date ? deadline.getTime() : deadline
   return Number.isFinite(atMs) ? Math.max(0, atMs - Date.now()) : defaultTimeoutMs

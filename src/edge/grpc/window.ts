@@ -1,7 +1,7 @@
 /**
- * Receive windows, for which grpc-js 1.14's server has no option, read-ahead, and the end of a stream that
- * its peer does not read: for these this file reaches into grpc-js and into Node. `flow-control.ts` decides
- * how large windows are. A test fails when a new grpc-js breaks it.
+ * Controls that grpc-js 1.14 does not expose: receive windows on the server, read-ahead, and resetting a stream whose
+ * peer does not read. This file uses private fields of grpc-js and Node, and a test fails if a new version breaks it.
+ * `flow-control.ts` decides the window sizes.
  */
 import {
   constants,
@@ -23,16 +23,19 @@ import { connectionStreamCountMax } from './limits.ts'
 
 type StreamingCall = ServerDuplexStream<unknown, unknown> | ServerWritableStream<unknown, unknown>
 
-/** The caller's option: announces the window and raises the session's own. */
+/** The client option that announces the stream window and raises the connection window. */
 export const callerWindow: ChannelOptions = { 'grpc-node.flow_control_window': windowBytesMax }
 
-/** The parts of grpc-js's server that have no public name. */
+/** The private fields of the grpc-js server that this file uses. */
 interface ServerInside {
   readonly commonServerOptions: { settings?: Settings }
   readonly http2Servers: ReadonlyMap<Http2Server, unknown>
 }
 
-/** Makes the sessions of a server that is not bound yet announce how many streams they take, and how long headers. */
+/**
+ * Makes the server's sessions announce their limits on concurrent streams and header size. Call this before the server
+ * is bound.
+ */
 export function announceBounds(server: Server): void {
   const options = present(inside(server).commonServerOptions, 'grpc-js: commonServerOptions')
   options.settings = {
@@ -48,17 +51,16 @@ export function http2ServersOf(server: Server): readonly Http2Server[] {
 }
 
 /**
- * Raises the window of a session that begins: Node gives it back for all that comes, so it holds nobody back
- * for long.
+ * Raises the connection window of a new session. Node replenishes that window for all data that arrives, so it provides
+ * no lasting backpressure anyway.
  */
 export function raiseWindow(session: ServerHttp2Session): void {
   session.setLocalWindowSize(windowBytesMax)
 }
 
 /**
- * Returns a function that tells the peer of a session how much it may send on each stream before it is read.
- * One SETTINGS is under way at a time, and the newest follows: Node ends the session of a peer that owes it
- * ten acknowledgements.
+ * Returns a function that announces the stream window to a session's peer. Only one SETTINGS frame is in flight at a
+ * time, followed by the latest value, because Node closes a session that has ten unacknowledged ones.
  */
 export function windowAnnouncer(
   session: ServerHttp2Session,
@@ -83,8 +85,8 @@ export function windowAnnouncer(
 }
 
 /**
- * Makes a stream that is paused hold one message at most: Node reads 16 ahead, of 1 MiB each. Its
- * stream's state has no public setter.
+ * Makes a paused stream buffer at most one message. By default Node reads ahead 16 messages, which can be 1 MiB each.
+ * There is no public setter for the high-water mark.
  */
 export function boundReadAhead(stream: Readable): void {
   const { _readableState: state } = stream as unknown as {
@@ -94,8 +96,8 @@ export function boundReadAhead(stream: Readable): void {
 }
 
 /**
- * Ends a stream at once, with RESOURCE_EXHAUSTED: a status would wait behind the answers that its peer does
- * not take.
+ * Resets a stream immediately, which the client sees as RESOURCE_EXHAUSTED. A gRPC status would be queued behind the
+ * responses that the peer is not reading.
  */
 export function breakOff(call: StreamingCall): void {
   http2StreamOf(call).close(constants.NGHTTP2_ENHANCE_YOUR_CALM)
@@ -110,6 +112,6 @@ export function http2StreamOf(call: StreamingCall): ServerHttp2Stream {
 }
 
 function inside(server: Server): ServerInside {
-  // grpc-js declares these fields private; they are checked where they are read.
+  // grpc-js declares these fields private. Each use checks that its field exists.
   return server as unknown as ServerInside
 }

@@ -1,6 +1,6 @@
 /**
- * Holds the frames of one connection, in order and undecoded, while the first of them waits for the node's item budget. The
- * connection is not read meanwhile, so the queue has at most the frames of one read from the socket.
+ * Queues the undecoded frames of one Kafka connection, in order, while the first of them waits for the node's item
+ * budget. The connection is paused meanwhile, so the queue holds at most the frames of one socket read.
  */
 import type { ConnectionShare } from '../listener/holdings.ts'
 import type { ItemBudget } from '../listener/item-budget.ts'
@@ -45,7 +45,7 @@ export class AdmissionQueue {
           return
         }
         this.#frames.shift()
-        share.add(-frame.length) // this also notifies the connection, which reads on after the last frame
+        share.add(-frame.length) // This also notifies the connection, which resumes reading after the last frame.
       }
     })
   }

@@ -1,12 +1,12 @@
 /**
- * Sends the answers of one connection in the order of its requests: an answer that is ready early waits for
- * those before it.
+ * Sends the responses of one Kafka connection in request order, as the protocol requires. A response that is ready
+ * early waits for the ones before it.
  */
 
-/** The parts of an answer, which follow each other; none for a request that expects no answer. */
+/** The consecutive buffers of a response. Empty for a request that expects no response. */
 type AnswerBytes = readonly Uint8Array[]
 
-/** Holds the answer to one request until those before it are sent. */
+/** Holds the response to one request until all earlier responses are sent. */
 interface AnswerSlot {
   answer: AnswerBytes | undefined
 }
@@ -19,12 +19,12 @@ export class Answers {
     this.#send = send
   }
 
-  /** Requests whose answer is not ready, or waits for an earlier one. */
+  /** Number of requests whose response is not ready or is waiting for an earlier one. */
   get count(): number {
     return this.#slots.length
   }
 
-  /** Notes that the next request has arrived. The returned function is to be called once, with its answer. */
+  /** Reserves a slot for the next request. Call the returned function exactly once, with the response. */
   expect(): (answer: AnswerBytes) => void {
     const slot: AnswerSlot = { answer: undefined }
     this.#slots.push(slot)

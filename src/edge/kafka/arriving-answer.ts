@@ -1,17 +1,17 @@
 /**
- * Puts together the answers of another cluster's broker: a length of four bytes, then that many bytes. The memory of an answer is
- * taken as soon as its length is known, so that a socket can read straight into it. `Frames` does not trust a length that far,
- * since anybody may send one; this peer is one that an operator has named.
+ * Assembles the responses that a mirror receives from a source broker: a 4-byte length followed by that many bytes. The
+ * buffer is allocated as soon as the length is known, so the socket can read directly into it. `FrameDecoder` cannot
+ * trust a length in this way because any client can send one, but this peer was configured by an operator.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 
-/** Above what a fetch asks for plus the largest batch that a topic may take. */
+/** Larger than the fetch size plus the largest batch that a topic can accept. */
 const answerBytesMax = 256 * 1024 * 1024
 
 export class ArrivingAnswer {
   readonly #length = Buffer.alloc(4)
   readonly #receive: (answer: Uint8Array) => void
-  /** `#length`, or the answer that follows it. */
+  /** The buffer being filled: either `#length` or the response that follows it. */
   #target = this.#length
   #filledBytes = 0
 
@@ -19,12 +19,15 @@ export class ArrivingAnswer {
     this.#receive = receive
   }
 
-  /** The memory in which the next bytes belong; never empty. */
+  /** Returns the buffer that the next bytes must be written to. It is never empty. */
   room(): Uint8Array {
     return this.#target.subarray(this.#filledBytes)
   }
 
-  /** Counts bytes that were written to the start of `room()`. Throws `MalformedBytesError` for a length that no answer can have. */
+  /**
+   * Records that `bytes` were written to the start of `freeSpace()`. Throws `MalformedBytesError` for an invalid
+   * response length.
+   */
   fill(bytes: number): void {
     const target = this.#target
     this.#filledBytes += bytes
@@ -41,7 +44,7 @@ export class ArrivingAnswer {
     this.#target = Buffer.allocUnsafeSlow(length)
   }
 
-  /** As `fill`, for bytes that have to be copied first. */
+  /** Like `fill`, but copies the bytes from a chunk first. */
   push(piece: Uint8Array): void {
     for (let at = 0; at < piece.length;) {
       const room = this.room()

@@ -1,7 +1,7 @@
 /**
- * One connection of a Kafka client. Its requests go to the node in the order in which they arrive, several at
- * a time, and answers leave in the same order. Memory for the connection counts in its share of the node's
- * memory. While that is used up, the connection is not read, so that TCP holds the client back.
+ * One connection of a Kafka client. Requests are dispatched in arrival order and run concurrently, and responses are
+ * sent in the same order. The connection's buffers count against the node's `MemoryPool`. While it is over its limit,
+ * the socket is paused, so TCP applies backpressure to the client.
  */
 import type { Socket } from 'node:net'
 import { MalformedBytesError } from '../../base/bytes.ts'
@@ -44,11 +44,10 @@ export interface KafkaConnectionOptions {
   readonly share: ConnectionShare
   readonly refusals: Refusals
   readonly frameBytesMax: number
-  /** The owner of the certificate with which the client came; undefined without one. */
+  /** The principal of the client certificate, or undefined if the client presented none. */
   readonly principal: string | undefined
 }
 
-/** A request that is being answered. */
 interface RequestInHand {
   readonly header: RequestHeader
   readonly api: ServedApi
@@ -66,15 +65,15 @@ export class KafkaConnection {
   readonly #sessions = new FetchSessions()
   readonly #shareSessions = new ShareSessions()
   readonly #lives = new Set<RequestLife>()
-  /** Absent where clients do not log in. */
+  /** Absent if the listener does not use SASL. */
   readonly #login: KafkaLogin | undefined
   readonly #stopWatching: () => void
-  /** When bytes last arrived or left, in ms. */
+  /** When bytes were last received or sent. */
   #movedAtMs: number
   #mutedUntilMs = 0
-  /** For how many ms the client has to pause after the next answer. */
+  /** The throttle time to report in the next response. */
   #pauseMs = 0
-  /** Gives back the memory of the frame that is arriving, or stops waiting for it. */
+  /** Releases the memory reserved for the partially received frame, or cancels the wait for that memory. */
   #letGoOfArriving: (() => void) | undefined
   #isOutOfRoom = false
   #isPaused = false
@@ -119,16 +118,16 @@ export class KafkaConnection {
     })
   }
 
-  /** Ends the connection when no bytes arrived or left for too long. */
+  /** Closes the connection if no bytes have been received or sent for too long. */
   look(nowMs: number): void {
     const isSending = this.#socket.writableLength > 0
-    // Nothing can move while the node works on a request or this side does not read.
+    // The client is not at fault while the node is handling a request or has paused the socket.
     if (!isSending && (this.#isPaused || this.#answers.count > 0)) return
     const isHalfway = isSending || this.#frames.arrivingBytes > 0
     if (nowMs - this.#movedAtMs > (isHalfway ? stallMsMax : idleMsMax)) this.#socket.destroy()
   }
 
-  /** Takes no more requests, and ends the connection when the present ones are answered. */
+  /** Stops reading requests, and closes the connection once the in-flight requests have completed. */
   drain(): void {
     this.#isEnding = true
     this.#socket.pause()
@@ -154,8 +153,7 @@ export class KafkaConnection {
   }
 
   /**
-   * Reserves memory for the whole frame that is arriving in pieces. Until there is enough, no more bytes are
-   * read.
+   * Reserves memory for the full length of a partially received frame. Reading pauses until the memory is available.
    */
   #reserve(bytes: number): void {
     const { share } = this.#options
@@ -184,14 +182,14 @@ export class KafkaConnection {
     })
   }
 
-  /** Ends the connection of a client that sends nonsense, as Kafka does. */
+  /** Closes the connection of a client that violates the protocol, as Kafka does. */
   #refuse(why: string): void {
     this.#isEnding = true
     this.#options.refusals.add(this.peer, why)
     this.#socket.destroy()
   }
 
-  /** Starts the request in a frame. False when it has to wait for the node's item budget. */
+  /** Starts the request in a frame. Returns false if it must wait for the node's item budget. */
   #admit(frame: Uint8Array): boolean {
     const { served, share, service } = this.#options
     if (this.#isEnding) return true
@@ -279,17 +277,17 @@ export class KafkaConnection {
     return this.#login === undefined ? this.#options.principal : this.#login.principal
   }
 
-  /** Answers a message of a login. After a refusal the connection ends, as in Kafka. */
+  /** Responds to a SASL request. The connection is closed after a failed authentication, as in Kafka. */
   #answerLogin(exchange: RequestInHand, answering: Promise<LoginAnswer>): void {
     const { service } = this.#options
     answering.then(
-      (answer) => {
-        if (answer === 'later') {
+      (reply) => {
+        if (reply === 'later') {
           this.#perform(exchange, { end: 'close' })
           return
         }
-        this.#respond(exchange, answer.response)
-        if (answer.isRefused) this.drain()
+        this.#respond(exchange, reply.response)
+        if (reply.isRefused) this.drain()
       },
       (cause: unknown) => {
         failureOf(service, cause, { api: 'SaslAuthenticate', peer: this.peer })
@@ -350,7 +348,7 @@ export class KafkaConnection {
     this.#pauseMs = Math.max(this.#pauseMs, ms)
   }
 
-  /** Reads nothing while the client has to pause, and returns for how many ms that is, for its answer (KIP-219). */
+  /** Mutes the connection for the pending throttle time, and returns that time for the response (KIP-219). */
   #mute(): number {
     const pauseMs = this.#pauseMs
     if (pauseMs === 0) return 0
@@ -362,7 +360,7 @@ export class KafkaConnection {
 
   #respond({ header, api, answer }: Omit<RequestInHand, 'life'>, response: object): void {
     const to = new WireWriter()
-    to.int32(0) // the length, which is set below
+    to.int32(0) // Placeholder for the length, which is set below.
     writeResponseHeader(to, header.correlationId, api.hasTagsInHeader)
     const throttleTimeMs = this.#mute()
     const told = throttleTimeMs === 0 ? response : { ...response, throttleTimeMs }
@@ -398,7 +396,7 @@ export class KafkaConnection {
   }
 
   #mustWait(): boolean {
-    // A frame whose room is reserved is read to its end: it may be larger than the connection's share.
+    // A frame with reserved memory is read to its end, because it may be larger than the connection's limit.
     const hasReserved = this.#letGoOfArriving !== undefined && !this.#isOutOfRoom
     return (
       this.#isOutOfRoom ||
@@ -416,7 +414,7 @@ export class KafkaConnection {
     this.#readOnAfterPause()
   }
 
-  /** Reads on when the client's pause is over. A timer may fire a little early, and is set again then. */
+  /** Resumes reading when the throttle time is over. A timer may fire slightly early, in which case it is set again. */
   #readOnAfterPause(): void {
     const { clock } = this.#options.service
     const leftMs = this.#mutedUntilMs - clock.nowMs()

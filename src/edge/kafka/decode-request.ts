@@ -21,13 +21,15 @@ export interface DecodedRequest extends RequestKind {
 
 export interface InvalidRequest {
   readonly type: 'invalid'
-  /** For the node's log. */
+  /** The reason, for the node's log. */
   readonly reason: string
-  /** Absent when the connection has to be closed. */
+  /** The error response. Absent if the connection must be closed instead. */
   readonly error?: RequestKind & { readonly response: object }
 }
 
-/** The result is `wait` for a request that has more than `availableCount` items, but may be within the limit. */
+/**
+ * Decodes a frame. Returns `wait` for a request that has more than `availableCount` items but may be within the limit.
+ */
 export function decodeRequest(
   frame: Uint8Array,
   served: ServedApis,
@@ -54,7 +56,7 @@ export function decodeRequest(
   }
 }
 
-/** Only some responses have an error code for the whole request. The others have one for each item. */
+/** Only some responses have a top-level error code. The others have one per item, so they cannot report this error. */
 function tooLarge(kind: RequestKind, message: string): InvalidRequest {
   const { schema, version } = kind.api
   const reason = `${schema.name}: ${message}`

@@ -1,6 +1,6 @@
 /**
- * Serves the Kafka protocol on a listener: takes over connections that begin with it, and ends those on which
- * nothing moves.
+ * Serves the Kafka protocol on a listener. It receives connections from `edge/listener`, and periodically closes those
+ * that are idle or stalled.
  */
 import type { Socket } from 'node:net'
 import { type TopicNames } from '../../core/api/topic-names.ts'
@@ -32,7 +32,7 @@ export class KafkaDoor {
     this.#refusals = new Refusals(options.service)
   }
 
-  /** Serves a connection from its first byte on. */
+  /** Serves a connection whose first bytes are still unread. */
   accept(socket: Socket): void {
     const { service, holdings } = this.#options
     const { withRecords, without } = requestBytesMax
@@ -42,7 +42,7 @@ export class KafkaDoor {
     const connection = new KafkaConnection(socket, {
       service,
       frameBytesMax,
-      share: holdings.open({ mustLogIn: service.listen.logins !== undefined }),
+      share: holdings.open({ requiresSasl: service.listen.logins !== undefined }),
       served: this.#served,
       refusals: this.#refusals,
       principal: principalOf(socket),
@@ -52,12 +52,12 @@ export class KafkaDoor {
     this.#look()
   }
 
-  /** Ends all connections once their present requests are answered. */
+  /** Closes each connection once its in-flight requests have completed. */
   drain(): void {
     for (const connection of this.#connections.values()) connection.drain()
   }
 
-  /** To be called when the last connection has ended. */
+  /** Call after the last connection has closed. */
   close(): void {
     this.#timer?.cancel()
   }

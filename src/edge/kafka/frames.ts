@@ -1,34 +1,34 @@
 /**
- * Cuts the bytes of a connection into frames: a length of four bytes, then that many bytes. A frame that
- * arrives within one piece is a view of that piece. Others are put together once all of their bytes are
- * there, so that memory depends on the bytes that arrived and not on the length that was claimed.
+ * Splits the bytes of a Kafka connection into frames: a 4-byte length followed by that many bytes. A frame that arrives
+ * within one chunk is a view into that chunk. Other frames are concatenated only when complete, so memory use depends
+ * on the bytes received and not on the declared length.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 
 const lengthBytes = 4
-/** Messages of a login may be that short. */
+/** A raw SASL token can be this short. */
 const frameBytesMin = 1
 
 export class Frames {
   readonly #bytesMax: () => number
   #parts: Uint8Array[] = []
   #partsBytes = 0
-  /** Length of the frame that is arriving; undefined until it is known. */
+  /** Length of the frame being received, or undefined until its length prefix is complete. */
   #length: number | undefined
 
-  /** `bytesMax` is called for each frame: a client may send longer ones once it is known. */
+  /** `bytesMax` is called for each frame, because a client may send larger frames once it has authenticated. */
   constructor(bytesMax: () => number) {
     this.#bytesMax = bytesMax
   }
 
-  /** Length of the frame of which a part has arrived; 0 between frames. */
+  /** The declared length of the partially received frame, or 0 between frames. */
   get arrivingBytes(): number {
     return this.#length ?? this.#partsBytes
   }
 
   /**
-   * Takes a piece and calls `receive` with each frame that is complete then. Throws `MalformedBytesError` for
-   * a length that no frame can have.
+   * Consumes a chunk and calls `receive` for each frame that it completes. Throws `MalformedBytesError` for an invalid
+   * length.
    */
   push(piece: Uint8Array, receive: (frame: Uint8Array) => void): void {
     let rest = piece
@@ -55,7 +55,7 @@ export class Frames {
     this.#partsBytes = 0
     if (parts.length === 1 && only !== undefined) return only
     const whole = Buffer.concat(parts)
-    parts.slice(0, -1).forEach(giveBack) // Node still uses the last piece
+    parts.slice(0, -1).forEach(giveBack) // Node is still using the last chunk.
     return whole
   }
 
@@ -68,14 +68,14 @@ export class Frames {
 }
 
 /**
- * Frees the memory of a piece that was copied, at once and not when V8 collects it. V8 counts these bytes and
- * would run a full collection once in 25 MB of them.
+ * Frees a copied chunk immediately instead of leaving it to V8, which counts these bytes and would run a full
+ * collection every 25 MB.
  */
 function giveBack({ buffer, byteLength }: Uint8Array): void {
   if (buffer instanceof ArrayBuffer && buffer.byteLength === byteLength) buffer.transfer(0)
 }
 
-/** A part as a plain `Uint8Array`, which costs half as much as that of a Buffer. */
+/** Returns a view as a plain `Uint8Array`, which costs half as much as a Buffer view. */
 function part(bytes: Uint8Array, from: number, to: number): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from)
 }

@@ -1,4 +1,7 @@
-/** Connections to brokers of another cluster, for mirrors: the port `KafkaLines` on sockets, plain or encrypted. */
+/**
+ * Outgoing Kafka protocol connections from a mirror to the brokers of its source cluster. This file implements the
+ * `KafkaLines` port with plaintext or TLS sockets, and fetches OAuth tokens for the source.
+ */
 import { connect, type Socket } from 'node:net'
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { type SourceLogin, type SourceTls } from '../../core/api/mirrors.ts'
@@ -39,7 +42,7 @@ class SocketLine implements KafkaLine {
     this.#target = target
     this.#clock = clock
     const { host, port, tls } = target
-    // A plain socket reads into the answer itself: no copy, and reads are not cut to 64 KiB.
+    // A plaintext socket reads directly into the response buffer, which avoids a copy and the 64 KiB limit per read.
     const onread = {
       buffer: () => this.#arriving.room(),
       callback: (bytes: number) => {
@@ -86,7 +89,7 @@ class SocketLine implements KafkaLine {
     if (this.#fault === undefined) socket?.write(frame)
   }
 
-  /** Undefined when the connection did not come about: the fault is noted then. */
+  /** Resolves with undefined if the connection failed. The fault has been recorded by then. */
   async #open(): Promise<Socket | undefined> {
     const { host, port, tls } = this.#target
     const raw = this.#raw
@@ -122,7 +125,7 @@ class SocketLine implements KafkaLine {
     return socket
   }
 
-  /** Takes a piece that was decrypted, or the number of bytes that the socket has put in place. */
+  /** Handles a decrypted chunk, or the number of bytes that a plaintext socket has read into the response buffer. */
   #take(arrived: Buffer | number): void {
     this.#heardAtMs = this.#clock.nowMs()
     try {

@@ -1,10 +1,11 @@
 /**
- * The login of one Kafka client: SaslHandshake names the mechanism, SaslAuthenticate brings its messages. After version 0
- * of SaslHandshake the messages come as bare frames: a length and the bytes, and so do the answers. Until the login
- * is done, a client may only ask for the versions of the APIs.
+ * The SASL state of one Kafka connection, like Kafka's `SaslServerAuthenticator`. SaslHandshake selects the mechanism,
+ * and SaslAuthenticate carries its messages. After SaslHandshake v0, both sides send raw tokens instead: a length and
+ * the bytes, without a header. Until it has authenticated, the only other request that a client may send is
+ * ApiVersions.
  *
- * Where logins count for a limited time, a client is told for how long, and logs in again in the same way before that
- * is over, as the same user (KIP-368). Its other requests are answered meanwhile.
+ * If sessions have a limited lifetime, the client receives it and reauthenticates as the same user before it expires
+ * (KIP-368). Its other requests are still served in the meantime.
  */
 import { type Outcome, refuse } from '../../core/api/error-code.ts'
 import { errorFields, errorNumber } from '../../core/wire/apis/step.ts'
@@ -17,10 +18,10 @@ import type { Login, Logins, LoginStep } from '../../engine/ports/logins.ts'
 import { loginMs } from '../listener/login-time.ts'
 import type { ListenOptions } from '../../engine/ports/transport.ts'
 
-/** The way to take a request: answer it with this, or carry it out as usual. */
+/** The result of a SASL request. */
 export type LoginAnswer =
   | { readonly response: object; readonly isRefused: boolean }
-  /** The node cannot check anybody yet: the connection ends, and the client comes back. */
+  /** The node cannot verify credentials yet. The connection is closed, and the client reconnects. */
   | 'later'
 
 export interface LoginOptions extends Required<Pick<ListenOptions, 'loginMsMax'>> {
@@ -28,13 +29,13 @@ export interface LoginOptions extends Required<Pick<ListenOptions, 'loginMsMax'>
   readonly clock: Clock
   /** The client's address and port. */
   readonly peer: string
-  /** Told when the client is known. */
+  /** Called when the client has authenticated. */
   readonly loggedIn: () => void
 }
 
 const noBytes = new Uint8Array(0)
 
-/** A login that is done. */
+/** The result of a successful authentication. */
 interface DoneLogin {
   readonly principal: string
   readonly mechanism: string
@@ -43,7 +44,7 @@ interface DoneLogin {
 
 export class KafkaLogin {
   readonly #options: LoginOptions
-  /** The login that is under way. */
+  /** The SASL exchange in progress. */
   #talk: { readonly mechanism: string; readonly login: Login } | undefined
   #session: DoneLogin | undefined
   #hasBareMessages = false
@@ -52,28 +53,31 @@ export class KafkaLogin {
     this.#options = options
   }
 
-  /** The user as whom the client has logged in; undefined before that. */
+  /** The authenticated principal, or undefined before the first authentication. */
   get principal(): string | undefined {
     return this.#session?.principal
   }
 
-  /** Whether the next frame is a message of the login and nothing else. */
+  /** True if the next frame is a raw SASL token without a request header. */
   get isBare(): boolean {
     return this.#hasBareMessages && this.#talk !== undefined
   }
 
-  /** Whether the login has counted for as long as it may; until the client logs in again. */
+  /** True if the session lifetime has passed and the client has not reauthenticated. */
   get isOver(): boolean {
     return this.#session !== undefined && this.#options.clock.nowMs() >= this.#session.endsAtMs
   }
 
-  /** The answer to a bare message; undefined when the connection ends without one, as it does after a refusal. */
+  /**
+   * Returns the response to a raw token. Returns undefined if authentication failed, in which case the connection is
+   * closed without a response.
+   */
   async answerBare(message: Uint8Array): Promise<Uint8Array | undefined> {
     const outcome = await this.#step(message)
     return outcome.ok ? outcome.value.bytes : undefined
   }
 
-  /** The answer to a request that belongs to a login; undefined for all others. */
+  /** Handles SaslHandshake and SaslAuthenticate. Returns undefined for all other requests. */
   answer(
     { apiKey, version }: Pick<RequestHeader, 'apiKey' | 'version'>,
     request: unknown,
@@ -87,7 +91,7 @@ export class KafkaLogin {
     return this.#goOn(request as Read<typeof saslAuthenticateApi.request>)
   }
 
-  /** Whether the client may ask for an API that is none of a login. */
+  /** Returns true if the client may use this non-SASL API now. */
   isOpen(apiKey: number): boolean {
     return this.#session !== undefined || apiKey === apiVersionsApi.key
   }

@@ -1,6 +1,5 @@
 /**
- * The Kafka APIs that a listener serves, with their versions. ApiVersions tells clients of them, and other
- * requests are refused.
+ * The Kafka APIs and versions that a listener serves. ApiVersions advertises them, and all other requests are rejected.
  */
 import { type ApiName } from '../../core/api/apis.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
@@ -11,7 +10,7 @@ import { apiVersionsApi } from '../../core/wire/schemas/cluster.ts'
 import { type KafkaApi, type ServedVersions } from '../../core/wire/apis/step.ts'
 import { kafkaApis } from '../../core/wire/apis/table.ts'
 
-/** An API in the version of one request. */
+/** An API at the version of one request. */
 export interface ServedApi extends Pick<KafkaApi, 'schema' | 'plan'> {
   readonly version: number
   /** Flexible responses have tagged fields in their header. */
@@ -30,7 +29,7 @@ const rowsByKey = new Map<number, VersionRow>(
   ]),
 )
 
-/** Whether the header of a request has tagged fields. For an API that is not served it does not matter. */
+/** Returns true if the request header has tagged fields. The result is irrelevant for an API that is not served. */
 export function isFlexibleRequest(apiKey: number, version: number): boolean {
   const row = rowsByKey.get(apiKey)
   return row !== undefined && isFlexible(row.schema, version)
@@ -54,8 +53,8 @@ export class ServedApis {
   }
 
   /**
-   * The API of a request, or why it is not served. ApiVersions in a version that is too new is answered in
-   * the oldest one.
+   * Returns the API of a request, or the reason why it is not served. An ApiVersions request with an unsupported
+   * version gets a version 0 response (KIP-511).
    */
   find({ apiKey, version }: RequestHeader): ServedApi | string {
     const row = this.#rows.get(apiKey)

@@ -1,6 +1,6 @@
 /**
- * Opens one address for gRPC and for Kafka clients: a connection that begins with `PRI ` speaks HTTP/2 and
- * goes to gRPC, a Kafka request begins with its length. Says in a sentence why an address cannot be opened.
+ * Binds one address for both gRPC and Kafka clients, and routes each connection by its first bytes. A connection that
+ * starts with `PRI ` is HTTP/2 and goes to gRPC. A Kafka request starts with its length instead.
  */
 import { lookup } from 'node:dns/promises'
 import { createServer, isIP, type Server, type Socket } from 'node:net'
@@ -12,42 +12,47 @@ import { backlogCountMax, connectionCountMax, handshakeMsMax } from './limits.ts
 import { openFileCountMax } from './open-files.ts'
 import type { Strangers } from './strangers.ts'
 
-/** The parts of a listener that take its connections. */
+/** The parts of a listener that receive its connections. */
 export interface Takers {
   readonly grpc: Accept
-  /** Absent: the listener serves no Kafka clients. */
+  /** Absent if the listener does not serve Kafka clients. */
   readonly kafka: Accept | undefined
-  /** Absent: connections are plain. */
+  /** Absent for a plaintext listener. */
   readonly tls: EntranceTls | undefined
-  /** Told of a caller that is refused, with a phrase that says why. */
+  /** Called with the reason when a connection is rejected. */
   readonly refused: (peer: string, why: string) => void
   readonly strangers: Strangers
-  /** How long a new connection from an address comes too early, in ms; 0: it is taken. */
+  /**
+   * Returns how long a new connection from this address is throttled by its `connection_creation_rate` quota, or 0 to
+   * accept it.
+   */
   readonly earlyMs: (address: string) => number
 }
 
-/** Takes over a connection of which nothing has been read. */
+/** Takes ownership of a connection whose first bytes are still unread. */
 export type Accept = (socket: Socket) => void
 
-/** An open address. */
 export interface BoundPort {
   readonly port: number
-  /** Takes no more connections, and resolves when those that are there have ended. */
+  /** Stops accepting connections, and resolves when the existing ones have closed. */
   readonly close: () => Promise<void>
-  /** Ends every connection at once but those of gRPC, which its sessions end. */
+  /** Closes every connection immediately, except gRPC connections, which the gRPC server closes. */
   readonly destroy: () => void
 }
 
-/** Longest time for which a connection beyond a quota is kept before it is closed, in ms. */
+/** The longest time that a throttled connection is held before it is closed. */
 const earlyMsMax = 1000
-/** `PRI `, as a length: 1.3 GB, which no request has. */
+/** `PRI `. As a Kafka request length this would be 1.3 GB, so the two cannot be confused. */
 const http2Start = 0x50524920
-/** The beginning of a TLS handshake, as a length without its last two bytes: 370 MB, which no request has either. */
+/**
+ * The first two bytes of a TLS handshake. As the start of a Kafka request length they would mean 370 MB, which is also
+ * invalid.
+ */
 const handshakeStart = 0x1603
 
 /**
- * Opens the address. A name is looked up here, and its first address taken: with all of them a port in use on 127.0.0.1
- * would go unnoticed beside a free one on ::1.
+ * Binds the endpoint. A host name is resolved here, and only its first address is used. If all addresses were tried, a
+ * port in use on 127.0.0.1 would go unnoticed whenever it is free on ::1.
  */
 export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPort> {
   const host = await addressOf(endpoint.host)
@@ -71,7 +76,7 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
     })
     const tooEarlyMs = earlyMs(socket.remoteAddress ?? '')
     if (tooEarlyMs > 0) {
-      // Closed at once, it would come back at once.
+      // Hold the connection before closing it. Otherwise the client would reconnect immediately.
       socket.on('error', () => undefined)
       strangers.add(peer, end, Math.min(tooEarlyMs, earlyMsMax))
       refused(peer, 'its address opens connections faster than its quota connection_creation_rate')
@@ -117,7 +122,7 @@ function limitConnections(server: Server, refused: Takers['refused']): void {
   })
 }
 
-/** gRPC names its protocol in the handshake; Kafka clients name none. */
+/** Routes TLS connections by ALPN: gRPC clients negotiate `h2`, and Kafka clients negotiate nothing. */
 function entranceOf({ grpc, kafka, refused }: Takers, tls: EntranceTls): TlsEntrance {
   const taken = (socket: TLSSocket): void => {
     if (socket.alpnProtocol === 'h2') grpc(socket)
@@ -143,9 +148,9 @@ function recognise(socket: Socket, { grpc, kafka, refused }: Takers): void {
   })
 }
 
-/** Waits for the first four bytes, and puts them back. */
+/** Waits for the first four bytes of a connection without consuming them. */
 export function lookAtHead(socket: Socket, seen: (head: Buffer) => void): void {
-  socket.on('error', () => undefined) // a connection that breaks is closed, and its owner hears that
+  socket.on('error', () => undefined) // A failed socket also emits `close`, which its owner handles.
   const late = (): void => {
     socket.destroy()
   }
@@ -162,7 +167,7 @@ export function lookAtHead(socket: Socket, seen: (head: Buffer) => void): void {
 }
 
 async function addressOf(host: string): Promise<string> {
-  if (host === '') return '0.0.0.0' // `PLAINTEXT://:9092` is Kafka's way to say every address
+  if (host === '') return '0.0.0.0' // In Kafka, `PLAINTEXT://:9092` means all interfaces.
   if (isIP(host) !== 0) return host
   try {
     return (await lookup(host)).address

@@ -1,4 +1,7 @@
-/** Hands a request to the node's handler and turns whatever comes of it into an outcome. */
+/**
+ * Passes a request to the node's handler, and converts any exception into an error outcome. The gRPC and Kafka servers
+ * both use it.
+ */
 import type { ApiName, Apis } from '../../core/api/apis.ts'
 import { type Outcome, type Refusal, refuse } from '../../core/api/error-code.ts'
 import { Defect } from '../../base/assert.ts'
@@ -9,7 +12,7 @@ import type { ItemBudget } from './item-budget.ts'
 import type { RequestLife } from './request-life.ts'
 import type { Strangers } from './strangers.ts'
 
-/** The parts that every call of a listener uses, whichever door it comes through. */
+/** The per-listener state that every request uses, whichever protocol it arrived on. */
 export interface Service {
   readonly listen: ListenOptions
   readonly clock: Clock
@@ -18,7 +21,7 @@ export interface Service {
   readonly itemBudget: ItemBudget
 }
 
-/** The refusal of an operation that this listener does not serve, or undefined. */
+/** Returns a rejection if this listener does not serve the API, and undefined otherwise. */
 export function notServed(service: Service, api: ApiName): Outcome<never> | undefined {
   const { endpoint, apis } = service.listen
   if (apis.includes(api)) return undefined
@@ -27,8 +30,8 @@ export function notServed(service: Service, api: ApiName): Outcome<never> | unde
 }
 
 /**
- * Calls the handler at once, and `answer` with its outcome. A fault of the handler is answered with
- * UNKNOWN_SERVER_ERROR and logged; a defect ends the process, as everywhere.
+ * Calls the handler synchronously, and `respond` with its outcome. An exception is logged and returned as
+ * UNKNOWN_SERVER_ERROR. A `Defect` also terminates the process.
  */
 export function dispatch<A extends ApiName>(
   service: Pick<Service, 'listen' | 'telemetry'>,
@@ -42,8 +45,8 @@ export function dispatch<A extends ApiName>(
 }
 
 /**
- * The refusal after a fault of this node, which is logged. A defect is thrown again outside of any promise,
- * where nobody catches it.
+ * Logs an exception of this node and converts it to a rejection. A `Defect` is also rethrown outside any promise, where
+ * nothing can catch it.
  */
 export function failureOf(
   { listen, telemetry }: Pick<Service, 'listen' | 'telemetry'>,

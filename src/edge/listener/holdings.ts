@@ -1,51 +1,52 @@
 /**
- * Counts the bytes that connections make a node hold in memory: frames that are still arriving, requests in
- * the handler's hands, answers that the socket has not taken. Each connection has a share. One that would go
- * over a bound is not read until others have let go, so that its window holds the peer back; nothing is
- * refused, and nobody else waits for it.
+ * Accounts for the memory that connections make a node hold: partially received frames, requests being handled, and
+ * responses not yet written to the socket. It is the counterpart of Kafka's `MemoryPool`, but only counts bytes and
+ * allocates nothing. A connection that would exceed a limit is paused until memory is released, which applies
+ * backpressure to its peer alone.
  *
  * Invariants:
- * - A connection holds at most `connectionBytesMax`, or one frame if that is larger, when it is read.
- * - All together hold at most `bytesMax`: two thirds of it go to whoever comes, one third is kept so
- *   that every connection may always have its fair share, and a few that let nothing go cannot shut out
- *   the rest. (Above some 700 connections with 128 MiB the least fair share is more than that.)
- * - Answers cannot be held back: while all hold too much, connections above their fair share are not read.
- * - Callers that have not logged in have no fair share, and lessen that of nobody. Each may hold a short login; once they
- *   hold a sixteenth of `bytesMax` together, longer frames of theirs wait.
- * - The whole length of an unfinished frame is reserved, so that two frames never wait for each other.
+ * - A connection is read only while it holds at most `connectionBytesMax`, or a single larger frame.
+ * - All connections together hold at most `bytesMax`. Two thirds are first come, first served. One third is reserved so
+ *   that every connection can always get its fair share, and a few that never release memory cannot starve the rest.
+ *   (With 128 MiB and more than about 700 connections, the minimum fair shares add up to more than that third.)
+ * - Responses cannot be delayed. While the total is over the limit, connections above their fair share are paused.
+ * - An unauthenticated connection does not count towards the number of fair shares. It can always hold a short SASL
+ *   message. Longer frames wait once all unauthenticated connections together hold a sixteenth of `bytesMax`.
+ * - The full length of a partially received frame is reserved up front, so two frames never deadlock.
  */
 import type { Clock, Timer } from '../../engine/ports/clock.ts'
 
-/** A frame that has begun to arrive, as its share sees it. */
+/** A partially received frame, which the pool watches for stalls. */
 export interface ArrivingFrame {
-  /** When it last grew, or could not because this side did not read; in ms. */
+  /**
+   * Returns when the frame last made progress. Time during which this side was not reading does not count as a stall.
+   */
   readonly movedAtMs: () => number
-  /** Ends its stream. */
+  /** Closes the frame's stream or connection. */
   readonly end: () => void
 }
 
-/** Bounds of the holdings of a node. */
 export interface HoldingsOptions {
   readonly clock: Clock
   readonly bytesMax: number
   readonly connectionBytesMax: number
-  /** How long a frame may rest half-arrived while others wait for room, in ms. */
+  /** How long a partially received frame may stall while other connections wait for memory. */
   readonly stallMsMax: number
 }
 
 const fairBytesMin = 64 * 1024
-/** A login by password, or by an access token of a usual length. */
+/** Enough for a password exchange or an access token of typical length. */
 const shortLoginBytes = 16 * 1024
 const strangersPart = 1 / 16
 
-/** The holdings of one node. */
+/** Shared by all listeners of a node. */
 export class Holdings {
   readonly #options: HoldingsOptions
   readonly #waiting = new Set<() => boolean>()
   readonly #arriving = new Set<ArrivingFrame>()
   #shareCount = 0
   #bytes = 0
-  /** The part of `#bytes` that callers hold who have not logged in. */
+  /** The part of `#bytes` that unauthenticated connections hold. */
   #strangerBytes = 0
   #timer: Timer | undefined
 
@@ -53,19 +54,22 @@ export class Holdings {
     this.#options = options
   }
 
-  /** The most that all may hold together. */
+  /** The limit for all connections together. */
   get bytesMax(): number {
     return this.#options.bytesMax
   }
 
-  /** Bytes held by all. */
+  /** The bytes that all connections hold. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** A connection begins. Where its caller has to log in, it is a stranger's until `ConnectionShare.admit`. */
-  open({ mustLogIn = false } = {}): ConnectionShare {
-    let isStranger = mustLogIn
+  /**
+   * Opens the account of a new connection. With `requiresSasl`, it counts as unauthenticated until
+   * `ConnectionMemory.markAuthenticated`.
+   */
+  open({ requiresSasl = false } = {}): ConnectionShare {
+    let isStranger = requiresSasl
     if (!isStranger) this.#shareCount += 1
     return new ConnectionShare(this.#options.connectionBytesMax, {
       add: (bytes) => {
@@ -100,7 +104,8 @@ export class Holdings {
 
   #hasRoom(held: number, bytes: number): boolean {
     const freeBytes = 2 * this.#keptBytes()
-    // A frame for which there can never be so much room may use what is kept for others, if it is the only one.
+    // A frame that can never fit in the unreserved part may also use the reserved part, as long as the total stays
+    // within the limit.
     if (bytes > freeBytes) return this.#bytes + bytes <= this.bytesMax
     return this.#bytes + bytes <= freeBytes || held + bytes <= this.#fairBytes()
   }
@@ -109,7 +114,7 @@ export class Holdings {
     return Math.max(fairBytesMin, this.#keptBytes() / Math.max(1, this.#shareCount))
   }
 
-  /** The part of all memory that is kept for fair shares. */
+  /** The part of the pool that is reserved for fair shares. */
   #keptBytes(): number {
     return this.#options.bytesMax / 3
   }
@@ -124,7 +129,7 @@ export class Holdings {
     for (const retry of this.#waiting) if (retry()) this.#waiting.delete(retry)
   }
 
-  /** While somebody waits for room, ends the streams whose frames have not grown for `stallMsMax`. */
+  /** While any connection waits for memory, closes the streams whose frames have made no progress for `stallMsMax`. */
   #watch(): void {
     const { clock, stallMsMax } = this.#options
     this.#timer ??= clock.after(stallMsMax / 2, () => {
@@ -137,7 +142,7 @@ export class Holdings {
   }
 }
 
-/** The functions of `Holdings` that a share uses. */
+/** The operations of `MemoryPool` that one connection's account uses. */
 interface Whole {
   readonly add: (bytes: number) => void
   readonly hasRoom: (held: number, bytes: number) => boolean
@@ -148,7 +153,7 @@ interface Whole {
   readonly close: () => void
 }
 
-/** The bytes that one connection holds. */
+/** The memory account of one connection. */
 export class ConnectionShare {
   /** Items of the connection's requests in flight; `ItemBudget` counts them. */
   itemCount = 0
@@ -156,7 +161,7 @@ export class ConnectionShare {
   readonly #whole: Whole
   readonly #watchers = new Set<() => void>()
   #bytes = 0
-  /** The part of them that handlers work with. */
+  /** The part of `#bytes` that request handlers are still using. */
   #handedBytes = 0
   #expectedBytes = 0
   #stopWaiting: (() => void) | undefined
@@ -168,19 +173,19 @@ export class ConnectionShare {
     this.#whole = whole
   }
 
-  /** Aborted when the connection is gone. It is made when somebody looks at it. */
+  /** Aborted when the connection closes. The signal is created on first access. */
   get gone(): AbortSignal {
     this.#gone ??= new AbortController()
     if (this.#isClosed) this.#gone.abort()
     return this.#gone.signal
   }
 
-  /** The caller has logged in. */
+  /** Removes the limits for unauthenticated connections. */
   admit(): void {
     if (!this.#isClosed) this.#whole.admit(this.#bytes)
   }
 
-  /** Whether the connection's streams must not be read now; `watch` tells when that may be over. */
+  /** Returns true if the connection's streams must be paused. `watch` notifies when that may have changed. */
   isFull(): boolean {
     if (this.#bytes + this.#expectedBytes >= this.#bytesMax) return true
     if (this.#whole.hasRoom(this.#bytes, 0)) return false
@@ -193,7 +198,7 @@ export class ConnectionShare {
     return true
   }
 
-  /** Holds bytes that are here already, or lets go of them when negative. */
+  /** Counts bytes that are already in memory, regardless of the limits. A negative value releases bytes. */
   add(bytes: number): void {
     if (this.#isClosed) return
     this.#bytes += bytes
@@ -202,8 +207,8 @@ export class ConnectionShare {
   }
 
   /**
-   * Holds bytes that a handler works with until the returned function is called: cancelling the request, or
-   * leaving, does not give them back.
+   * Counts the bytes of a request until its handler calls the returned function. Cancelling the request or closing the
+   * connection does not release them.
    */
   hand(bytes: number): () => void {
     if (this.#isClosed) return () => undefined
@@ -216,48 +221,53 @@ export class ConnectionShare {
     }
   }
 
-  /** The bytes that every connection may hold at the same time: the more connections, the less. */
+  /** The bytes that every connection can hold at the same time. The value shrinks as connections are added. */
   fairBytes(): number {
     return this.#whole.fairBytes()
   }
 
-  /** Answers of up to so many bytes will come, or came when negative. */
+  /** Counts the maximum size of an expected response. Pass the negated value once the response exists. */
   expect(bytes: number): void {
     this.#expectedBytes += bytes
     if (bytes < 0) this.#tell()
   }
 
-  /** Whether so many bytes more may be held now. */
+  /** Returns true if the connection may hold this many more bytes now. */
   hasRoomFor(bytes: number): boolean {
     if (this.#isClosed) return false
     if (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax) return false
     return this.#whole.hasRoom(this.#bytes, bytes)
   }
 
-  /** Reserves the room of a frame, if there is any; `add` it negative to let go. */
+  /**
+   * Reserves memory for a frame, or returns false if there is not enough. Release it by passing the negated size to
+   * `add`.
+   */
   take(bytes: number): boolean {
     if (!this.hasRoomFor(bytes)) return false
     this.add(bytes)
     return true
   }
 
-  /** Calls `retry` whenever somebody lets go, until it is true or the returned function is called. */
+  /**
+   * Calls `retry` whenever any connection releases memory, until it returns true or the returned function is called.
+   */
   wait(retry: () => boolean): () => void {
     return this.#whole.wait(retry)
   }
 
-  /** A frame has begun to arrive; the returned function says that it is over. */
+  /** Watches a partially received frame for stalls until the returned function is called. */
   arrive(frame: ArrivingFrame): () => void {
     return this.#whole.arrive(frame)
   }
 
-  /** Calls `look` whenever this connection lets go of something, until the returned function is called. */
+  /** Calls `watcher` whenever this connection may have capacity again, until the returned function is called. */
   watch(look: () => void): () => void {
     this.#watchers.add(look)
     return () => this.#watchers.delete(look)
   }
 
-  /** The connection is over, and holds nothing but what handlers still work with. */
+  /** Releases all memory of a closed connection, except the bytes that handlers are still using. */
   close(): void {
     if (this.#isClosed) return
     this.add(this.#handedBytes - this.#bytes)

@@ -1,10 +1,10 @@
 /**
- * Limits the heap that decoded requests take together, counted in items (`core/api/request-limits.ts`). `holdings.ts` does the same
- * for their bytes on the wire.
+ * Limits the heap that all decoded requests use together, counted in items (`core/api/request-limits.ts`).
+ * `memory-pool.ts` does the same for their encoded bytes.
  *
- * A request is admitted while the budget is not used up, so the total exceeds the budget by one request at most. Beyond that, each
- * connection may have `connectionItemCount` items in flight, so that large requests never block small ones. That allowance
- * drops to `connectionItemCountMin` when many connections use it at once.
+ * A request is admitted while the budget is not exhausted, so the total exceeds the budget by at most one request.
+ * Beyond that, each connection may have `connectionItemCount` items in flight, so that large requests never block small
+ * ones. That allowance drops to `connectionItemCountMin` when many connections use it at once.
  */
 import type { ItemLimits } from '../../core/config/memory-plan.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
@@ -52,13 +52,13 @@ export class ItemBudget {
       if (this.#waiting.size > 0 && this.#count < this.#countMax) this.#notify()
     }
     if (count <= connectionItemCount) return release
-    // After a timer, so that the event loop serves heartbeats and health checks between large requests.
+    // Release after a timer, so that the event loop serves heartbeats and health checks between large requests.
     return () => {
       this.#clock.after(1, release)
     }
   }
 
-  /** As `take`, for a request that waits its turn. Its caller limits how many wait. */
+  /** Like `take`, but waits until the budget has capacity. The caller must limit how many requests wait. */
   async takeWhenAvailable(count: number): Promise<() => void> {
     const connection = { itemCount: 0 }
     if (this.#count < this.#countMax) return this.take(connection, count)
@@ -75,7 +75,7 @@ export class ItemBudget {
     return () => this.#waiting.delete(retry)
   }
 
-  /** In order of arrival, and only as many as fit. */
+  /** Wakes waiters in arrival order, and only while the budget has capacity. */
   #notify(): void {
     for (const retry of this.#waiting) {
       if (this.#count >= this.#countMax) return

@@ -1,17 +1,17 @@
-/** Bounds of the connections of a listener, whichever protocol they speak. */
+/** Limits on the connections of a listener that apply to both gRPC and the Kafka protocol. */
 
 /**
- * Frames arriving, requests, unsent answers and answers expected, per connection; over it none of its streams
- * is read.
+ * Memory per connection for partial frames, requests, unsent responses and expected responses. At the limit all its
+ * streams are paused.
  */
 export const connectionBytesMax = 32 * 1024 * 1024
 
-/** How long a frame may rest half-arrived while others wait for room, in ms; then its stream ends. */
+/** A stream is closed if its partially received frame stalls for this long while other connections wait for memory. */
 export const frameStallMsMax = 10_000
 
 /**
- * Connections per listener, in a process that may have so many files open. A quarter of these stays for the disks: a log
- * directory that cannot open a file goes offline.
+ * Returns the connection limit of a listener, given the process's open file limit. A quarter of the file descriptors is
+ * left for storage, because a log directory that cannot open a file goes offline.
  */
 export function connectionCountMax(openFileCountMax: number | undefined): number {
   return openFileCountMax === undefined
@@ -19,23 +19,25 @@ export function connectionCountMax(openFileCountMax: number | undefined): number
     : Math.min(100_000, Math.floor(openFileCountMax * 0.75))
 }
 
-/** Connections that the system holds until the node takes them. A caller beyond them tries again after a second and more. */
+/** The TCP accept backlog. A client that does not fit retries after a second or more. */
 export const backlogCountMax = 4096
 
-/** A connection that has not said which protocol it speaks after so many ms is closed. */
+/** A connection that has not identified its protocol within this time is closed. */
 export const handshakeMsMax = 10_000
 
-/** Connections per listener whose callers are not known yet (`strangers.ts`). */
+/** Pending connections per listener (`pending-connections.ts`). */
 export const strangerCountMax = 1000
 
-/** A caller that has not logged in after so many ms loses its connection. */
+/** A connection that has not authenticated within this time is closed. */
 export const strangerMsMax = 30_000
 
-/** Longest frame of a caller that has not logged in; Kafka's `sasl.server.max.receive.size`. */
+/** Largest frame of an unauthenticated client (Kafka's `sasl.server.max.receive.size`). */
 export const strangerFrameBytesMax = 512 * 1024
 
 /** Items that a connection may have in flight when the node's item budget is used up (`item-budget.ts`). */
 export const connectionItemCount = 1000
 
-/** The same, when the small requests of all connections together have as many items as the largest request. */
+/**
+ * The reduced allowance once the small requests of all connections together have as many items as the largest request.
+ */
 export const connectionItemCountMin = 20

@@ -1,6 +1,6 @@
 /**
- * Opens the addresses of a node: the port `Listeners`. Each has a door for gRPC and, where topics are served, one
- * for Kafka clients. The memory that their connections hold is counted for all listeners together.
+ * Implements the `Listeners` port on real sockets. Each listener has a gRPC server and, if it serves topics, a Kafka
+ * protocol server. All listeners of a node share one memory pool.
  */
 import { type Socket } from 'node:net'
 import { present } from '../../base/assert.ts'
@@ -28,11 +28,16 @@ export interface SocketListenersOptions extends Pick<
 > {
   readonly clock: Clock
   readonly telemetry: Telemetry
-  /** Most bytes that the connections of all listeners make this process hold, beyond a fair share of each. */
+  /**
+   * Limit on the memory that the connections of all listeners hold in this process, apart from the fair share of each.
+   */
   readonly heldBytesMax: number
-  /** For the broker listeners together, and again for the controller listeners. Default: `requestItemCountMax`, for one request and in flight. */
+  /**
+   * Applies to the broker listeners together, and separately to the controller listeners. Default:
+   * `requestItemCountMax`, both per request and in flight.
+   */
   readonly itemLimits?: ItemLimits
-  /** How to take connections on an encrypted listener of this name. */
+  /** Returns the TLS options of the named listener. */
   readonly entranceTls?: (listener: string) => EntranceTls | undefined
 }
 
@@ -76,7 +81,7 @@ interface ListenerParts {
   readonly clock: Clock
   readonly port: BoundPort
   readonly grpc: GrpcDoor
-  /** Absent: the listener serves no Kafka clients. */
+  /** Absent if the listener does not serve Kafka clients. */
   readonly kafka: KafkaDoor | undefined
 }
 
@@ -102,7 +107,7 @@ class SocketListener implements Listener {
       refusals.add(peer, why)
     })
     const service = { listen, clock, telemetry, strangers, itemBudget }
-    // Where nobody logs in, a caller is known as soon as it speaks.
+    // Without SASL, a connection stops being pending as soon as it is passed to a protocol server.
     const begin = (socket: Socket): void => {
       if (listen.logins === undefined) strangers.remove(peerOf(socket))
     }

@@ -1,7 +1,7 @@
-/** Finds out how many files and sockets this process may have open. */
+/** Reads the process's limit on open files and sockets (`ulimit -n`). */
 import { readFileSync } from 'node:fs'
 
-/** Undefined where the system does not tell: only Linux does. */
+/** Returns undefined on systems other than Linux. */
 export function openFileCountMax(): number | undefined {
   try {
     const [, count] =

@@ -1,6 +1,7 @@
 /**
- * Logs clients that send nonsense. A program that speaks another protocol comes back at once, again and again: the log names its
- * address the first time, and then once in `pauseMs` with the number of refusals since.
+ * Logs rejected clients with a rate limit. A program that speaks the wrong protocol reconnects immediately and
+ * repeatedly, so each address is logged the first time, and then once per `logIntervalMs` with the number of rejections
+ * since.
  */
 import { RecentMap } from '../../base/recent-map.ts'
 import type { Service } from './dispatch.ts'
@@ -21,7 +22,7 @@ export class Refusals {
     this.#service = service
   }
 
-  /** Tells of a client that was refused; `peer` is its address and port. */
+  /** Records a rejected client. `peer` is its address and port. */
   add(peer: string, why: string): void {
     const address = peer.slice(0, peer.lastIndexOf(':'))
     const { clock, telemetry } = this.#service

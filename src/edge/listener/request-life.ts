@@ -1,30 +1,30 @@
 /**
- * The context of one request on the server's side, and its end. The abort signal is made only when the
- * handler looks at it: an AbortController a request costs as much as reading a small request does.
+ * The server-side context of one request: the caller's identity, the deadline and cancellation. The abort signal is
+ * created on first access, because an AbortController costs as much as decoding a small request.
  */
 import { type BrokerHello, type Hello } from '../../core/api/hello.ts'
 import { anonymous, type RequestContext } from '../../core/api/request-context.ts'
 
-/** The facts that all requests of one caller share. */
+/** The information that all requests of one caller share. */
 export interface CallerFacts {
   readonly listener: string
   readonly peer: string
   /** Default: `anonymous`. */
   readonly principal?: string | undefined
-  /** Absent for a call that did not introduce itself. */
+  /** Absent for a call that sent no Hello. */
   readonly hello: Pick<Hello, 'clientId' | 'broker'> | undefined
-  /** The connection's holdings, which end with it. */
+  /** The connection's memory account, whose signal aborts when the connection closes. */
   readonly share?: { readonly gone: AbortSignal }
   readonly pause?: (ms: number) => void
 }
 
-/** The context that a handler gets; `abort` tells it that nobody waits any more. */
+/** The context that a handler receives. */
 export class RequestLife implements RequestContext {
   readonly principal: string
   readonly listener: string
   readonly clientId: string
   readonly peer: string
-  /** Moves on when one answer takes several operations. */
+  /** Reset for each operation when one Kafka request needs several. */
   deadlineAtMs: number
   declare readonly broker?: BrokerHello
   declare readonly pause?: (ms: number) => void
@@ -52,12 +52,12 @@ export class RequestLife implements RequestContext {
     return this.#controller.signal
   }
 
-  /** Aborted when the connection is gone, however long after the answer. */
+  /** Aborted when the connection closes, even long after the response was sent. */
   get connection(): AbortSignal | undefined {
     return this.#share?.gone
   }
 
-  /** Nobody waits for the answer any more. */
+  /** Signals to the handler that the caller is no longer waiting for the response. */
   abort(): void {
     this.#isAborted = true
     this.#controller?.abort()

@@ -1,7 +1,8 @@
 /**
- * The connections of a listener whose callers are not known yet: they have not logged in or, where nobody does, not sent their first bytes.
- * Each has a deadline. There is room for so many; beyond that a new one takes the place of the oldest from the address that has the most
- * of them. So idle connections keep nobody out, however many there are, and whoever opens them loses them first.
+ * Tracks the pending connections of a listener: those that have not authenticated or, without SASL, have not sent their
+ * first bytes. Each has a deadline, and their number is limited. At the limit, a new connection evicts the oldest one
+ * of the address that has the most. Idle connections therefore cannot lock out other clients, and the address that
+ * opens them is evicted first.
  */
 import type { Clock, Timer } from '../../engine/ports/clock.ts'
 import { strangerCountMax, strangerMsMax } from './limits.ts'
@@ -14,19 +15,19 @@ interface Stranger {
 export class Strangers {
   readonly #clock: Clock
   readonly #crowdedOut: (peer: string) => void
-  /** By address, then by port: the oldest first. */
+  /** Keyed by address, then by port, oldest first. */
   readonly #byAddress = new Map<string, Map<string, Stranger>>()
   #count = 0
 
-  /** `crowdedOut` is told of a peer that lost its place to a new one. */
+  /** `onEvicted` is called for each peer that is evicted by a new connection. */
   constructor(clock: Clock, crowdedOut: (peer: string) => void) {
     this.#clock = clock
     this.#crowdedOut = crowdedOut
   }
 
-  /** A connection begins; `end` ends it. `peer` is its address and port. */
+  /** Registers a new connection. `peer` is its address and port, and `end` closes it. */
   add(peer: string, end: () => void, msMax = strangerMsMax): void {
-    this.remove(peer) // the port of a connection whose end has not been noticed
+    this.remove(peer) // The port may be reused from a connection whose close has not been noticed yet.
     const { address, port } = placeOf(peer)
     const others = this.#byAddress.get(address) ?? new Map<string, Stranger>()
     this.#byAddress.set(address, others)
@@ -40,7 +41,7 @@ export class Strangers {
     return this.#byAddress.get(address)?.has(port) === true
   }
 
-  /** The caller says something that needs no login: its time begins anew. */
+  /** Restarts the deadline of a client that makes calls which need no authentication. */
   renew(peer: string): void {
     const { address, port } = placeOf(peer)
     const stranger = this.#byAddress.get(address)?.get(port)
@@ -49,7 +50,7 @@ export class Strangers {
     stranger.timer = this.#clock.after(strangerMsMax, stranger.end)
   }
 
-  /** The caller is known now, or gone. */
+  /** Stops tracking a connection that is no longer pending or has closed. */
   remove(peer: string): void {
     const { address, port } = placeOf(peer)
     const others = this.#byAddress.get(address)

@@ -1,4 +1,6 @@
-/** `FetchRequest` and `FetchResponse` by hand: record bytes pass through without a copy of their own. */
+/**
+ * Hand-written protobuf codec for `FetchRequest` and `FetchResponse`, which avoids an extra copy of the record bytes.
+ */
 import type {
   FetchRequest,
   FetchResponse,
@@ -47,7 +49,7 @@ export function fetchRequestMessage(request: FetchRequest): WireMessage {
   })
 }
 
-/** The request read. It asks for no more than one answer may have on this listener. */
+/** Decodes a request, and caps its `bytesMax` at the listener's response limit. */
 export function readFetchRequest(bytes: Buffer): FetchRequest {
   const reader = new ProtobufReader(bytes)
   const partitions: PartitionFetch[] = []
@@ -67,12 +69,12 @@ export function readFetchRequest(bytes: Buffer): FetchRequest {
   return { waitMsMax, bytesMin, bytesMax: Math.min(bytesMax, fetchBytesMax), isolation, partitions }
 }
 
-/** The response as a message; its records are read when the message is written to the wire. */
+/** Encodes a response lazily: the records are copied only when the message is written. */
 export function fetchResponseMessage(response: FetchResponse): WireMessage {
   return fetchedMessage(response.partitions, ownFields)
 }
 
-/** The response read; the records of a partition are one view of `bytes`, or none. */
+/** Decodes a response. The records of each partition are one view into `bytes`, or an empty list. */
 export function readFetchResponse(bytes: Buffer): FetchResponse {
   return { partitions: readFetchedList(bytes, readOne) }
 }
@@ -100,7 +102,7 @@ function questionSize(entry: PartitionFetch): number {
   )
 }
 
-// Undefined leaves the field out.
+// Returns undefined to omit the field.
 function suspicion({ isSuspect }: PartitionFetch): number | undefined {
   return isSuspect === true ? 1 : undefined
 }

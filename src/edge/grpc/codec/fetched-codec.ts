@@ -1,6 +1,6 @@
 /**
- * Shared by the answers to clients' and to followers' fetches: a list of partitions, each with its id, an
- * error and its records. The fields that only one kind has stand in between.
+ * The codec that consumer and follower fetch responses share: a list of partitions, each with a topic ID, an index, an
+ * error and records. Each response type adds its own fields through `SpecificFields`.
  */
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
@@ -18,7 +18,7 @@ import {
   type ProtobufWriter,
 } from './wire-bytes.ts'
 
-/** The fields of a fetched partition that both kinds have. */
+/** The partition fields that both response types have. */
 export interface Fetched {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
@@ -26,14 +26,16 @@ export interface Fetched {
   readonly records: readonly Uint8Array[]
 }
 
-/** The fields of one kind: numbers 4 to 6, and `writeLast` from 8 on. */
+/** The fields of one response type. `write` writes fields 4 to 6, and `writeLast` writes fields 8 and above. */
 export interface OwnFields<F> {
   readonly size: (fetched: F) => number
   readonly write: (writer: ProtobufWriter, fetched: F) => void
   readonly writeLast?: (writer: ProtobufWriter, fetched: F) => void
 }
 
-/** The response as a message; its records are read when the message is written to the wire, and let go then. */
+/**
+ * Encodes a response lazily: the records are copied when the message is written, and their buffers are released then.
+ */
 export function fetchedMessage<F extends Fetched>(
   partitions: readonly F[],
   own: OwnFields<F>,
@@ -65,7 +67,7 @@ export function fetchedMessage<F extends Fetched>(
   })
 }
 
-/** The partitions of a response, each read by `readOne`. */
+/** Decodes the partitions of a response, each with `readEntry`. */
 export function readFetchedList<F>(bytes: Buffer, readOne: (reader: ProtobufReader) => F): F[] {
   const reader = new ProtobufReader(bytes)
   const partitions: F[] = []
@@ -77,8 +79,8 @@ export function readFetchedList<F>(bytes: Buffer, readOne: (reader: ProtobufRead
 }
 
 /**
- * The shared fields of one partition; its records are one view of the frame, or none. `readOwn` is
- * called at every other field, and says false when it is none of its own.
+ * Decodes the shared fields of one partition. Its records are one view into the frame, or an empty list. `readSpecific`
+ * is called for every other field, and returns false if it does not know the field.
  */
 export function readFetched(
   reader: ProtobufReader,

@@ -1,6 +1,6 @@
 /**
- * The envelopes: frames of a stream, and the outcome of a unary call. All streams use the same field
- * numbers, all unary answers as well, so that one reader serves every operation.
+ * Encodes and decodes the envelopes around requests and responses: stream frames, and the results of unary calls. All
+ * streams use the same field numbers, and so do all unary results, so one decoder serves every API.
  */
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
@@ -19,44 +19,43 @@ import {
   ProtobufReader,
 } from './wire-bytes.ts'
 
-/** The content of a caller's frame. A request is decoded later, when it is admitted. `malformed` has the reason. */
+/** The body of a client frame. A request stays encoded until it is admitted. `malformed` carries the decoding error. */
 type CallBody =
   | { readonly type: 'hello'; readonly hello: Hello }
   | { readonly type: 'request'; readonly bytes: Buffer }
   | { readonly type: 'cancel' }
   | { readonly type: 'malformed'; readonly message: string }
 
-/** A frame of the caller, read. */
+/** A decoded client frame. */
 export interface CallFrame {
   readonly correlationId: number
   readonly timeoutMs: number
   readonly body: CallBody
-  /** Length of the frame, which its views keep in memory. */
+  /** Length of the frame, all of which stays in memory while any view into it exists. */
   readonly frameBytes: number
 }
 
-/** The content of a server's frame. */
+/** The body of a server frame. */
 export type AnswerBody<A extends ApiName> =
   | { readonly type: 'hello'; readonly hello: HelloAnswer }
   | { readonly type: 'outcome'; readonly outcome: Outcome<Apis[A]['response']> }
 
-/** A frame of the server, read. */
+/** A decoded server frame. */
 export interface AnswerFrame<A extends ApiName> {
   readonly correlationId: number
   readonly body: AnswerBody<A>
 }
 
 const field = { correlationId: 1, timeoutMs: 2, hello: 3, content: 4, ending: 5 } as const
-/** A frame has three fields; the rest is for those of newer versions. */
+/** A frame has three fields. The rest of the limit is for fields of newer versions. */
 const frameFieldCountMax = 64
 const nothing: WireMessage = Buffer.alloc(0)
 
-/** A frame that opens a stream. */
+/** Encodes the frame that opens a stream. */
 export function helloFrame(file: ServiceFile, hello: Hello): WireMessage {
   return frame({ correlationId: 0, field: field.hello, body: helloBytes(file, hello) })
 }
 
-/** A frame with a request. */
 export function requestFrame<A extends ApiName>(
   mapping: Mapping<A>,
   call: {
@@ -70,12 +69,12 @@ export function requestFrame<A extends ApiName>(
   return frame({ correlationId, timeoutMs: Math.ceil(timeoutMs), field: field.content, body })
 }
 
-/** A frame that gives up a request. */
+/** Encodes a frame that cancels an in-flight request. */
 export function cancelFrame(correlationId: number): WireMessage {
   return frame({ correlationId, field: field.ending, body: nothing })
 }
 
-/** Reads a frame of the caller; throws `MalformedBytesError` only when the frame itself is broken. */
+/** Decodes a client frame. Throws `MalformedBytesError` only if the envelope itself is invalid. */
 export function readCall(file: ServiceFile, bytes: Buffer): CallFrame {
   const reader = new ProtobufReader(bytes)
   let correlationId = 0
@@ -97,12 +96,12 @@ export function readCall(file: ServiceFile, bytes: Buffer): CallFrame {
   return { correlationId, timeoutMs, body: readBody(file, bodyField, body), frameBytes }
 }
 
-/** A frame that accepts a Hello. */
+/** Encodes the frame that accepts a Hello. */
 export function helloAnswerFrame(file: ServiceFile, answer: HelloAnswer): WireMessage {
   return frame({ correlationId: 0, field: field.hello, body: helloAnswerBytes(file, answer) })
 }
 
-/** A frame that answers a request. */
+/** Encodes the response to a request, or its rejection. */
 export function answerFrame<A extends ApiName>(
   mapping: Mapping<A>,
   correlationId: number,
@@ -113,7 +112,7 @@ export function answerFrame<A extends ApiName>(
     : frame({ correlationId, field: field.ending, body: refusalMessage(outcome) })
 }
 
-/** Reads a frame of the server. */
+/** Decodes a server frame. */
 export function readAnswer<A extends ApiName>(mapping: Mapping<A>, bytes: Buffer): AnswerFrame<A> {
   const reader = new ProtobufReader(bytes)
   let correlationId = 0
@@ -133,7 +132,7 @@ export function readAnswer<A extends ApiName>(mapping: Mapping<A>, bytes: Buffer
   return { correlationId, body }
 }
 
-/** The answer of a unary call: a message with the response as field 1 or the refusal as field 2. */
+/** Encodes the result of a unary call: the response as field 1, or the rejection as field 2. */
 export function outcomeMessage<A extends ApiName>(
   mapping: Mapping<A>,
   outcome: Outcome<Apis[A]['response']>,
@@ -144,7 +143,7 @@ export function outcomeMessage<A extends ApiName>(
   })
 }
 
-/** Reads the answer of a unary call. */
+/** Decodes the result of a unary call. */
 export function readOutcome<A extends ApiName>(
   mapping: Mapping<A>,
   bytes: Buffer,
@@ -160,7 +159,7 @@ export function readOutcome<A extends ApiName>(
   return outcome
 }
 
-/** A Hello alone, for the metadata of a unary call. */
+/** Encodes a Hello without an envelope, as the metadata of a unary call carries it. */
 export function helloBytes(file: ServiceFile, value: Hello): Buffer {
   return shapeCodec(hello, file, 'Hello').write(value)
 }
@@ -169,7 +168,7 @@ export function readHello(file: ServiceFile, bytes: Buffer): Hello {
   return shapeCodec(hello, file, 'Hello').read(smallRequest(bytes))
 }
 
-/** The answer to a Hello alone, for the metadata of a unary call. */
+/** Encodes a Hello response without an envelope, as the metadata of a unary call carries it. */
 export function helloAnswerBytes(file: ServiceFile, answer: HelloAnswer): Buffer {
   return shapeCodec(helloAnswer, file, 'HelloAnswer').write(answer)
 }
@@ -206,16 +205,19 @@ function readBody(file: ServiceFile, bodyField: number, body: Buffer | undefined
   }
 }
 
-/** The bytes of a message that is too short to need a count of its items. Throws `MalformedBytesError` for a longer one. */
+/**
+ * Returns `bytes` if the message is small enough to decode without counting its items. Throws `MalformedBytesError`
+ * otherwise.
+ */
 export function smallRequest(bytes: Buffer): Buffer {
   if (bytes.length <= smallRequestBytesMax) return bytes
   throw new MalformedBytesError(`${bytes.length} bytes, and the limit is ${smallRequestBytesMax}`)
 }
 
-/** The message of a decoder's error about bytes from outside; any other error is thrown on. */
+/** Returns the message of an error that invalid input caused in a decoder. Rethrows any other error. */
 export function malformedMessage(cause: unknown): string {
   if (cause instanceof MalformedBytesError) return cause.message
-  // protobufjs complains with RangeError (index out of range) and plain Error (invalid wire type).
+  // protobufjs throws RangeError (index out of range) and plain Error (invalid wire type).
   if (cause instanceof RangeError) return cause.message
   if (cause instanceof Error && cause.name === 'Error') return cause.message
   throw cause

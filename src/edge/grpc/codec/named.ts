@@ -1,6 +1,6 @@
 /**
- * Checks ids and numbers of messages that are read by hand: what does not fit is `MalformedBytesError`, which is
- * answered with INVALID_REQUEST. Everything behind this file trusts them.
+ * Validates IDs and numbers for the hand-written decoders and converts them to their branded types, which all later
+ * code trusts. An invalid value throws `MalformedBytesError`, and the client gets INVALID_REQUEST.
  */
 import {
   type BrokerEpoch,

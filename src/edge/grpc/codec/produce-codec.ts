@@ -1,4 +1,7 @@
-/** `ProduceRequest` and `ProduceResponse` by hand: record bytes pass through without a copy of their own. */
+/**
+ * Hand-written protobuf codec for `ProduceRequest` and `ProduceResponse`, which avoids an extra copy of the record
+ * bytes.
+ */
 import type {
   Acks,
   PartitionProduce,
@@ -23,7 +26,7 @@ import {
 const acksNumbers: Readonly<Record<Acks, number>> = { all: 0, 0: 1, 1: 2 }
 const acksOf: readonly Acks[] = ['all', 0, 1]
 
-/** The request as a message; its records are read when the message is written to the wire. */
+/** Encodes a request lazily: the records are copied only when the message is written. */
 export function produceRequestMessage(request: ProduceRequest): WireMessage {
   const acks = acksNumbers[request.acks]
   const { transactionalId, addsPartitions = false } = request
@@ -43,12 +46,12 @@ export function produceRequestMessage(request: ProduceRequest): WireMessage {
   })
 }
 
-/** The request read; its records are views of `bytes`. */
+/** Decodes a request. Its records are views into `bytes`. */
 export function readProduceRequest(bytes: Buffer): ProduceRequest {
   const reader = new ProtobufReader(bytes)
   const partitions: PartitionProduce[] = []
   let acks: Acks | undefined = 'all'
-  let transactionalId = '' // as the field says: none
+  let transactionalId = '' // The protobuf default, which means no transaction.
   let addsPartitions = false
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 8) acks = acksOf[reader.int()]

@@ -1,6 +1,6 @@
 /**
- * `sluice.v1.Refusal` by hand, as it is part of the hot messages, and the numbers of the error codes.
- * A test holds the numbers against the enum in the .proto.
+ * Hand-written codec for `sluice.v1.Refusal`, the error message that produce and fetch responses embed, and the wire
+ * numbers of the error codes. A test checks the numbers against the enum in the .proto file.
  */
 import {
   type ErrorCode,
@@ -20,7 +20,10 @@ import {
 } from './wire-bytes.ts'
 import { schemaErrorNumbers } from '../../../core/api/schema-errors.ts'
 
-/** Number of each code on the wire: Kafka's where Kafka has the code, from 1000 on ours. */
+/**
+ * The wire number of each error code: Kafka's number where Kafka has the code, and 1000 or above for Sluice's own
+ * codes.
+ */
 export const errorNumbers: Readonly<Record<ErrorCode, number>> = {
   ...kafkaNumbers,
   ...schemaErrorNumbers,
@@ -35,12 +38,12 @@ export const errorNumbers: Readonly<Record<ErrorCode, number>> = {
 const codes = new Map<number, ErrorCode>()
 for (const code of Object.keys(errorNumbers) as ErrorCode[]) codes.set(errorNumbers[code], code)
 
-/** A code by its number; one of a newer build is read as UNKNOWN_SERVER_ERROR. */
+/** An unknown number, such as one from a newer version, decodes as UNKNOWN_SERVER_ERROR. */
 function errorCodeOf(number: number): ErrorCode {
   return codes.get(number) ?? 'UNKNOWN_SERVER_ERROR'
 }
 
-/** A refusal, or the error of one item, as a message. */
+/** Encodes the error of a request or of one item. */
 export function refusalMessage(error: ItemError): WireMessage {
   const text = Buffer.from(error.message)
   const code = present(errorNumbers[error.code], error.code)
@@ -53,7 +56,6 @@ export function refusalMessage(error: ItemError): WireMessage {
   })
 }
 
-/** Reads a refusal. */
 export function readRefusal(reader: ProtobufReader): Refusal {
   let code = 0
   let message = ''
@@ -65,7 +67,6 @@ export function readRefusal(reader: ProtobufReader): Refusal {
   return refuse(errorCodeOf(code), message)
 }
 
-/** The error of one item, read. */
 export function readItemError(reader: ProtobufReader): ItemError {
   const { code, message } = readRefusal(reader)
   return { code, message }

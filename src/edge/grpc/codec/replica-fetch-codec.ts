@@ -1,4 +1,7 @@
-/** `ReplicaFetchRequest` and `ReplicaFetchResponse` by hand: record bytes pass through without a copy of their own. */
+/**
+ * Hand-written protobuf codec for `ReplicaFetchRequest` and `ReplicaFetchResponse`, which avoids an extra copy of the
+ * record bytes.
+ */
 import type {
   ReplicaFetched,
   ReplicaFetchRequest,
@@ -108,12 +111,12 @@ export function readReplicaFetchRequest(bytes: Buffer): ReplicaFetchRequest {
   }
 }
 
-/** The response as a message; its records are read when the message is written to the wire. */
+/** Encodes a response lazily: the records are copied only when the message is written. */
 export function replicaFetchResponseMessage(response: ReplicaFetchResponse): WireMessage {
   return fetchedMessage(response.partitions, ownFields)
 }
 
-/** The response read; the records of a partition are one view of `bytes`, or none. */
+/** Decodes a response. The records of each partition are one view into `bytes`, or an empty list. */
 export function readReplicaFetchResponse(bytes: Buffer): ReplicaFetchResponse {
   return { partitions: readFetchedList(bytes, readOne) }
 }

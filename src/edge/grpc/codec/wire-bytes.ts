@@ -1,31 +1,31 @@
 /**
- * Protocol-buffer bytes by hand, for the messages that carry records. A message is sized first and
- * then written straight into the frame that grpc-js allocates, so that record bytes are copied once;
- * reading gives views of the received frame. Fields with their default value are left out.
+ * A minimal protobuf reader and writer for the messages that carry records. A message is sized first and then written
+ * directly into the frame that grpc-js allocates, so record bytes are copied once. The reader returns views into the
+ * received frame. The writer omits fields that have their default value.
  *
- * Only what our messages need: numbers from 0 to 2^53 − 1, texts, bytes and messages, and field
- * numbers up to 15, whose tags take one byte.
+ * It supports only what those messages need: integers from 0 to 2^53 − 1, strings, bytes, nested messages, and field
+ * numbers up to 15, whose tags fit in one byte.
  */
 import { assert } from '../../../base/assert.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
 
 /**
- * All that grpc-js 1.14 asks of a serialized message (`length` on the client, `byteLength`
- * on the server, and `copy`). A Buffer is one.
+ * The only members that grpc-js 1.14 uses on a serialized message: `length` on the client, `byteLength` on the server,
+ * and `copy`. A Buffer satisfies this interface.
  */
 export interface WireMessage {
   readonly length: number
   readonly byteLength: number
-  /** Writes all bytes into `out` from `at` on. The record bytes must not have changed until then. */
+  /** Writes the message into `out` at position `at`. The record bytes must not change before this call. */
   readonly copy: (out: Buffer, at: number) => void
 }
 
-/** For grpc-js's types, which want a Buffer where a `WireMessage` does. */
+/** Casts a message for the grpc-js typings, which require a Buffer although a `WireMessage` is enough. */
 export function asBuffer(message: WireMessage): Buffer {
   return message as Buffer
 }
 
-/** A message whose bytes are written by a function when they are asked for. */
+/** A message of known size that is serialized only when `copy` is called. */
 export class SizedMessage implements WireMessage {
   readonly length: number
   readonly byteLength: number
@@ -40,11 +40,10 @@ export class SizedMessage implements WireMessage {
   copy(out: Buffer, at: number): void {
     const writer = new ProtobufWriter(out, at)
     this.#write(writer)
-    assert(writer.at === at + this.length, 'a message of another size than it was measured')
+    assert(writer.at === at + this.length, 'the encoded message differs from its computed size')
   }
 }
 
-/** How many bytes a varint takes. */
 function varintSize(value: number): number {
   if (value < 128) return 1
   if (value < 16_384) return 2
@@ -59,34 +58,33 @@ function varintSize(value: number): number {
   return size
 }
 
-/** Size of a number's field; nothing for 0. */
+/** Encoded size of an integer field. Zero is omitted. */
 export function intSize(value: number): number {
   return value === 0 ? 0 : 1 + varintSize(value)
 }
 
-/** Size of an optional number's field; nothing when absent. */
+/** Encoded size of an optional integer field. An absent value is omitted. */
 export function optionalIntSize(value: number | undefined): number {
   return value === undefined ? 0 : 1 + varintSize(value)
 }
 
-/** Size of a field of bytes or ASCII text of this length; nothing when empty. */
+/** Encoded size of a bytes or ASCII field of this length. An empty value is omitted. */
 export function bytesSize(length: number): number {
   return length === 0 ? 0 : 1 + varintSize(length) + length
 }
 
-/** How many bytes the slices have together. */
 export function sizeOfSlices(slices: readonly Uint8Array[]): number {
   let size = 0
   for (const slice of slices) size += slice.length
   return size
 }
 
-/** Size of the field of a message of this length, which may be empty. */
+/** Encoded size of a message field of this length. An empty message is still written. */
 export function messageSize(length: number): number {
   return 1 + varintSize(length) + length
 }
 
-/** Writes fields into a buffer that is known to have room. */
+/** Writes fields into a buffer that the caller has sized. */
 export class ProtobufWriter {
   readonly #out: Buffer
   #at: number
@@ -101,48 +99,48 @@ export class ProtobufWriter {
     return this.#at
   }
 
-  /** A number's field; nothing for 0. */
+  /** Writes an integer field, unless it is 0. */
   int(field: number, value: number): void {
     if (value === 0) return
     this.#out[this.#at++] = field << 3
     this.#varint(value)
   }
 
-  /** An optional number's field; nothing when absent. */
+  /** Writes an optional integer field, unless it is absent. */
   optionalInt(field: number, value: number | undefined): void {
     if (value === undefined) return
     this.#out[this.#at++] = field << 3
     this.#varint(value)
   }
 
-  /** The field of a text of ASCII characters; nothing when empty. */
+  /** Writes an ASCII string field, unless it is empty. */
   ascii(field: number, text: string): void {
     if (text.length === 0) return
     this.head(field, text.length)
     this.#at += this.#out.write(text, this.#at, 'latin1')
   }
 
-  /** The head of a field of bytes or of a message, which the caller writes next. */
+  /** Writes the tag and length of a length-delimited field. The caller writes the content next. */
   head(field: number, length: number): void {
     this.#out[this.#at++] = (field << 3) | 2
     this.#varint(length)
   }
 
-  /** A field of bytes; nothing when empty. */
+  /** Writes a bytes field, unless it is empty. */
   bytes(field: number, bytes: Uint8Array): void {
     if (bytes.length === 0) return
     this.head(field, bytes.length)
     this.#raw(bytes)
   }
 
-  /** A field of bytes given as slices, of this length together; nothing when empty. */
+  /** Writes one bytes field from slices whose total size is `length`, unless it is empty. */
   slices(field: number, length: number, slices: readonly Uint8Array[]): void {
     if (length === 0) return
     this.head(field, length)
     for (const slice of slices) this.#raw(slice)
   }
 
-  /** A field with a message; its head is written as well. */
+  /** Writes a nested message, including its tag and length. */
   message(field: number, message: WireMessage): void {
     this.head(field, message.length)
     message.copy(this.#out, this.#at)
@@ -155,7 +153,7 @@ export class ProtobufWriter {
   }
 
   #varint(value: number): void {
-    assert(value >= 0, 'a negative number in a message')
+    assert(value >= 0, 'cannot encode a negative number')
     let rest = value
     while (rest > 0x7fffffff) {
       this.#out[this.#at++] = (rest % 128) | 128
@@ -169,7 +167,10 @@ export class ProtobufWriter {
   }
 }
 
-/** Walks over the fields of a message from outside; throws `MalformedBytesError` and reads nothing beyond the end. */
+/**
+ * Reads the fields of an untrusted message. It never reads past the end, and throws `MalformedBytesError` for invalid
+ * input.
+ */
 export class ProtobufReader {
   readonly #bytes: Buffer
   readonly #end: number
@@ -181,12 +182,12 @@ export class ProtobufReader {
     this.#end = end
   }
 
-  /** The next tag (field number × 8 + wire type), 0 at the end of the message. */
+  /** Reads the next tag (field number × 8 + wire type). Returns 0 at the end of the message. */
   tag(): number {
     return this.#at >= this.#end ? 0 : this.int()
   }
 
-  /** A number from 0 to 2^53 − 1. */
+  /** Reads an integer from 0 to 2^53 − 1. */
   int(): number {
     let value = 0
     let scale = 1
@@ -205,37 +206,37 @@ export class ProtobufReader {
     throw new MalformedBytesError('a number that does not end')
   }
 
-  /** The bytes of a field, as a view. */
+  /** Reads a bytes field as a view, without copying it. */
   bytes(): Buffer {
     const from = this.#take()
     return this.#bytes.subarray(from, this.#at)
   }
 
-  /** The bytes of a field as a list of one view, or of none when they are empty. */
+  /** Reads a bytes field as a list of one view, or as an empty list if the field is empty. */
   slices(): readonly Uint8Array[] {
     const bytes = this.bytes()
     return bytes.length === 0 ? [] : [bytes]
   }
 
-  /** The text of a field whose characters are all ASCII; others come out wrong but harmless. */
+  /** Reads an ASCII string. Other characters are decoded incorrectly, but harmlessly. */
   ascii(): string {
     const from = this.#take()
     return this.#bytes.toString('latin1', from, this.#at)
   }
 
-  /** The text of a field; what is not UTF-8 is replaced. */
+  /** Reads a UTF-8 string. Invalid sequences become replacement characters. */
   text(): string {
     const from = this.#take()
     return this.#bytes.toString('utf8', from, this.#at)
   }
 
-  /** A reader over the message of a field. */
+  /** Returns a reader for a nested message. */
   message(): ProtobufReader {
     const from = this.#take()
     return new ProtobufReader(this.#bytes, from, this.#at)
   }
 
-  /** Passes over the field of an unknown tag. */
+  /** Skips the field of an unknown tag. */
   skip(tag: number): void {
     const type = tag & 7
     if (tag < 8) throw new MalformedBytesError('a field without number')
@@ -245,7 +246,7 @@ export class ProtobufReader {
     else throw new MalformedBytesError(`a field of wire type ${type}`)
   }
 
-  /** Passes over a varint of any value. */
+  /** Skips a varint of any value. */
   #skipVarint(): void {
     for (let count = 0; count < 10; count++) {
       if (this.#at >= this.#end) break

@@ -1,6 +1,6 @@
 /**
- * Logs a caller in on a connection, by SCRAM: the password is not sent, and the server has to prove that it
- * knows the user, too.
+ * The client side of SASL authentication over gRPC, and its SCRAM implementation. SCRAM never sends the password, and
+ * the server must prove that it also knows the user's credential.
  */
 import { type Outcome, refuse } from '../../../core/api/error-code.ts'
 import type { NodeLogin } from '../../../core/security/node-login.ts'
@@ -14,18 +14,21 @@ import type { LoginAnswer, LoginMessage } from './login-messages.ts'
 import { toBase64 } from '../../../base/base64.ts'
 import { systemPasswords } from '../../system/system-passwords.ts'
 
-/** One message to the server, and its answer. */
+/** Sends one SASL message to the server and returns its response. */
 export type Exchange = (message: LoginMessage) => Promise<LoginAnswer>
 
-/** A login that is done. */
+/** The result of a successful authentication. */
 export type CallerSession = Pick<
   Extract<LoginAnswer, { ok: true }>['value'],
   'session' | 'lifetimeMs'
 >
 
-/** A way to log in. */
+/** A SASL mechanism together with the client's credentials. */
 export interface CallerLogin {
-  /** Logs in on one connection, or prolongs a session there. The session goes with every call on the connection. */
+  /**
+   * Authenticates on one connection, or renews `session` there. Every later call on the connection carries the session
+   * ID.
+   */
   readonly logIn: (exchange: Exchange, session?: string) => Promise<Outcome<CallerSession>>
 }
 
@@ -33,7 +36,10 @@ const nonceBytes = 24
 
 export class PasswordLogin implements CallerLogin {
   readonly #login: NodeLogin
-  /** Salted passwords by how they are salted: nodes have a salt each, and hashing takes milliseconds. */
+  /**
+   * Caches salted passwords by mechanism, iteration count and salt. Each node has its own salt, and hashing takes
+   * milliseconds.
+   */
   readonly #salted = new Map<string, Promise<Uint8Array>>()
 
   constructor(login: NodeLogin) {
@@ -42,7 +48,7 @@ export class PasswordLogin implements CallerLogin {
 
   async logIn(exchange: Exchange, session = ''): Promise<Outcome<CallerSession>> {
     let outcome = await this.#logInBy(scramMechanisms[0], exchange, session)
-    // A user may have a password for the other mechanism only.
+    // The user may have a credential for the other SCRAM mechanism only.
     if (!outcome.ok && outcome.code === 'SASL_AUTHENTICATION_FAILED')
       outcome = await this.#logInBy(scramMechanisms[1], exchange, session)
     return outcome
@@ -83,7 +89,7 @@ export class PasswordLogin implements CallerLogin {
     const key = `${mechanism} ${salting.iterations} ${toBase64(salting.salt)}`
     const known = this.#salted.get(key)
     if (known !== undefined) return known
-    // One salt a user and node. More come only when passwords change often.
+    // There is one salt per user and node, so the cache grows only if passwords change often.
     if (this.#salted.size > 1000) this.#salted.clear()
     const salted = systemPasswords.salted(mechanism, this.#login.password, salting)
     this.#salted.set(key, salted)

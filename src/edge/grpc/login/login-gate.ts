@@ -1,19 +1,22 @@
 /**
- * Holds the first requests of a connection until its login is done, and then lets them go in their order. After
- * a login that failed, the next request tries again. Where a login counts for a limited time, the first request after
- * most of it logs in anew, and those behind it wait too.
+ * Queues the requests of a connection until it has authenticated, then sends them in order. After a failed
+ * authentication, the next request tries again. If the session has a limited lifetime, the first request after most of
+ * it has passed reauthenticates, and later requests wait for that too.
  */
 import type { Outcome, Refusal } from '../../../core/api/error-code.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import type { CallerSession } from './caller-login.ts'
 
-/** Sends a request, or ends it with what became of the login. */
+/** Sends a queued request, or fails it with the authentication error. */
 type HeldRequest = (ending: Refusal | { readonly fault: Error } | undefined) => void
 
-/** Logs in within a time, or prolongs the session named. */
+/** Authenticates within the timeout, or renews the given session. */
 type LogIn = (timeoutMs: number, session: string | undefined) => Promise<Outcome<CallerSession>>
 
-/** The part of a login's time after which a caller logs in anew; the rest is for requests on their way. */
+/**
+ * The client reauthenticates after this fraction of the session lifetime. The remainder is a margin for in-flight
+ * requests.
+ */
 const usedShare = 0.8
 
 export class LoginGate {
@@ -28,17 +31,17 @@ export class LoginGate {
     this.#logIn = logIn
   }
 
-  /** Whether requests may go without a login before them. */
+  /** True if requests can be sent without authenticating first. */
   get isOpen(): boolean {
     return this.#session !== undefined && this.#clock.nowMs() < this.#renewAtMs
   }
 
-  /** Names the login on this connection; undefined until it is done. */
+  /** The session ID on this connection, or undefined before the first successful authentication. */
   get session(): string | undefined {
     return this.#session
   }
 
-  /** Sends a request once the caller is logged in; resolves with the refusal if it cannot. */
+  /** Sends a request once the client has authenticated. Resolves with the rejection if authentication fails. */
   async pass<T>(send: () => Promise<Outcome<T>>, timeoutMs: number): Promise<Outcome<T>> {
     return new Promise((resolve, reject) => {
       this.#held.push((ending) => {

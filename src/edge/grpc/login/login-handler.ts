@@ -1,4 +1,4 @@
-/** Serves the service Login on a listener. */
+/** Registers the `sluice.v1.Login` service, whose Authenticate method carries the SASL exchange of a gRPC client. */
 import { type sendUnaryData, type Server, type ServerUnaryCall } from '@grpc/grpc-js'
 import { failureOf } from '../../listener/dispatch.ts'
 import type { GrpcService } from '../service.ts'

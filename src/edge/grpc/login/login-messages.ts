@@ -1,4 +1,4 @@
-/** The messages of the service Login, as bytes. */
+/** Encodes and decodes the messages of the `sluice.v1.Login` service, for both the client and the server. */
 import { type Outcome, refuse } from '../../../core/api/error-code.ts'
 import { smallRequest } from '../codec/frame.ts'
 import { errorIn, errorOut } from '../mapping/errors.ts'
@@ -8,10 +8,9 @@ import { codecOf, type MessageCodec } from '../proto.ts'
 
 const file = 'sluice/v1/login.proto'
 
-/** Full name of the service. */
 export const loginService = 'sluice.v1.Login'
 
-/** The path of its one method. */
+/** The path of the service's only method. */
 export const authenticatePath = `/${loginService}/Authenticate`
 
 function requestCodec(): MessageCodec<Written<wire.AuthenticateRequest>, wire.AuthenticateRequest> {
@@ -22,18 +21,18 @@ function answerCodec(): MessageCodec<Written<wire.AuthenticateAnswer>, wire.Auth
   return codecOf(file, 'sluice.v1.AuthenticateAnswer')
 }
 
-/** A message of the caller. */
+/** One client message of a SASL exchange. */
 export interface LoginMessage {
   readonly mechanism: string
-  /** The session that the answer before named; '' in the first message, or the session to prolong. */
+  /** The session ID from the previous response. In the first message it is '', or the ID of the session to renew. */
   readonly session: string
   readonly authBytes: Uint8Array
 }
 
-/** The answer of the server, or why the caller is not logged in. */
+/** The server's SASL response, or the reason why authentication failed. */
 export type LoginAnswer = Outcome<
   Pick<LoginMessage, 'session' | 'authBytes'> & {
-    /** With the last answer, after how many ms the session ends; 0: with its connection. */
+    /** The session lifetime, set in the final response. 0 means that the session lasts as long as the connection. */
     readonly lifetimeMs: number
   }
 >

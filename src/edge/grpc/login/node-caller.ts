@@ -1,4 +1,6 @@
-/** The login of a node at the listeners of others that ask for one. */
+/**
+ * Selects the SASL credentials (`sasl.jaas.config`) that a node uses when it connects to the listeners of other nodes.
+ */
 import { findListener } from '../../../base/listener-name.ts'
 import { hasLogin, protocolOf } from '../../../core/config/security-protocol.ts'
 import { type Settings } from '../../../core/config/settings.ts'
@@ -6,8 +8,8 @@ import { readNodeLogin } from '../../../core/security/node-login.ts'
 import { type CallerLogin, PasswordLogin } from './caller-login.ts'
 
 /**
- * By the name of a listener. Without a name, or with one that the settings do not have, it is the first listener of
- * controllers, as for encryption (`edge/tls/node-tls.ts`).
+ * Returns a lookup by listener name, which yields undefined for a listener without SASL. A missing or unknown name
+ * means the first controller listener, as it does for TLS (`edge/tls/node-tls.ts`).
  */
 export function nodeCallerLogin(
   settings: Settings,

@@ -1,9 +1,10 @@
 /**
- * The logins of callers on one listener. A session belongs to the connection on which it began: its name is of
- * no use to somebody who reads it on the way, and callers who share a connection through a proxy keep apart.
+ * The server side of SASL authentication for one gRPC listener. A session is bound to the connection on which it was
+ * created, so an intercepted session ID is useless. Clients that share a connection through a proxy have separate
+ * sessions.
  *
- * Where logins count for a limited time (`loginMsMax`), the caller prolongs its session by another login under the same
- * name, and its streams go on.
+ * If sessions have a limited lifetime (`loginMsMax`), the client renews its session by reauthenticating under the same
+ * ID, and its streams stay open.
  */
 import type { Metadata } from '@grpc/grpc-js'
 import { type Outcome, refuse, type Refusal } from '../../../core/api/error-code.ts'
@@ -15,58 +16,59 @@ import { loginMs } from '../../listener/login-time.ts'
 import type { LoginAnswer, LoginMessage } from './login-messages.ts'
 import { sessionKey } from '../metadata-keys.ts'
 
-/** The caller who logs in. */
+/** The identity of an accepted client. */
 export interface Identity {
   readonly ok: true
-  /** Undefined where nobody logs in. */
+  /** Undefined if the listener does not use SASL and the client has no certificate. */
   readonly principal: string | undefined
 }
 
 /**
- * A caller without a valid login. `isOver` says that it once had one: the call ends with a status, on which clients connect
- * and log in anew. A refusal would reach the user.
+ * The rejection of a client without a valid session. `isOver` means that its session has expired or is unknown. The
+ * call then ends with a gRPC status that makes clients reconnect and reauthenticate, whereas a rejection would reach
+ * the application.
  */
 export interface Stranger extends Refusal {
   readonly isOver?: true
 }
 
 interface LoginSession {
-  /** The login that is under way. */
+  /** The SASL exchange in progress. */
   login: Login | undefined
-  /** The mechanism of the last login. */
+  /** The mechanism of the latest authentication. */
   mechanism: string
   principal: string | undefined
   endsAtMs: number
 }
 
-/** A proxy may bring many callers over one connection. */
+/** A proxy may multiplex many clients over one connection. */
 const sessionCountMax = 100
 const sessionBytes = 18
 
 export interface ServerLoginsOptions {
   readonly clock: Clock
-  /** For how long a login by a mechanism counts, in ms; 0: as long as its connection lasts. */
+  /** Returns the maximum session lifetime for a mechanism. 0 means that sessions last as long as their connection. */
   readonly loginMsMax: (mechanism: string) => number
-  /** Absent: nobody has to log in. */
+  /** Absent if the listener does not use SASL. */
   readonly logins: Logins | undefined
-  /** The owner of the certificate with which a peer came; undefined without one. */
+  /** Returns the principal of the peer's client certificate, or undefined if it presented none. */
   readonly ownerOf: (peer: string) => string | undefined
-  /** An object that is the same for one connection, and for no other. */
+  /** Returns an object whose identity is unique to the peer's connection. */
   readonly connectionOf: (peer: string) => object
-  /** Told when a peer has logged in. */
+  /** Called when a peer has authenticated. */
   readonly loggedIn: (peer: string) => void
 }
 
 export class ServerLogins {
   readonly #options: ServerLoginsOptions
-  /** By connection; its sessions end with it. */
+  /** Sessions by connection. The map is weak, so sessions disappear with their connection. */
   readonly #connections = new WeakMap<object, Map<string, LoginSession>>()
 
   constructor(options: ServerLoginsOptions) {
     this.#options = options
   }
 
-  /** The principal of a call by the session in its metadata. */
+  /** Resolves the principal of a call from the session ID in its metadata. */
   identify(peer: string, metadata: Metadata): Identity | Stranger {
     const { logins, ownerOf, connectionOf, clock } = this.#options
     if (logins === undefined) return { ok: true, principal: ownerOf(peer) }
@@ -76,13 +78,14 @@ export class ServerLogins {
     const isValid = session !== undefined && clock.nowMs() < session.endsAtMs
     if (isValid && session.principal !== undefined)
       return { ok: true, principal: session.principal }
-    // Also for a caller whose idle connection was closed: it comes back over another one, and knows nothing of it.
+    // This also covers a client whose idle connection was closed: grpc-js reconnects silently, and the client sends its
+    // old session ID.
     return sessionOver()
   }
 
   /**
-   * The same for a call that may have its name and password with it (`authorization: Basic …`) where PLAIN is
-   * allowed, or an access token (`Bearer …`) where OAUTHBEARER is. Calls `then` at once, unless one of them has to be checked.
+   * Like `identify`, but also accepts credentials in the call's `authorization` header: `Basic` if PLAIN is enabled,
+   * and `Bearer` if OAUTHBEARER is. Invokes `callback` synchronously unless such credentials must be verified.
    */
   identifyOnce(
     peer: string,
@@ -111,7 +114,7 @@ export class ServerLogins {
     )
   }
 
-  /** Answers one message of a login. */
+  /** Handles one message of a SASL exchange. */
   async authenticate(peer: string, message: LoginMessage): Promise<LoginAnswer | Stranger> {
     const { logins, connectionOf } = this.#options
     if (logins === undefined) {
@@ -179,7 +182,7 @@ function newSession(): LoginSession {
   return { login: undefined, mechanism: '', principal: undefined, endsAtMs: Infinity }
 }
 
-/** The login that an `authorization` header stands for. */
+/** Converts an `authorization` header to the equivalent SASL mechanism and message. */
 function proofIn(
   header: string,
 ): { readonly mechanism: string; readonly message: Uint8Array } | undefined {

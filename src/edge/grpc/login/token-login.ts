@@ -1,4 +1,6 @@
-/** Logs a caller in on a connection by an access token, which the program gets from whoever issues them. */
+/**
+ * The client side of SASL/OAUTHBEARER over gRPC. The application obtains the access tokens from its identity provider.
+ */
 import { type Outcome, refuse } from '../../../core/api/error-code.ts'
 import { bearerMessage } from '../../../core/security/bearer.ts'
 import type { CallerLogin, CallerSession, Exchange } from './caller-login.ts'
@@ -6,7 +8,7 @@ import type { CallerLogin, CallerSession, Exchange } from './caller-login.ts'
 export class TokenLogin implements CallerLogin {
   readonly #token: () => Promise<string>
 
-  /** `token` is called for every login, so that it can give a new one before the old one ends. */
+  /** `token` is called for every authentication, so it can return a new token before the old one expires. */
   constructor(token: () => Promise<string>) {
     this.#token = token
   }

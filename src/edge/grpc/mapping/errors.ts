@@ -1,16 +1,15 @@
-/** Errors: core/api ⇄ generated message types. */
+/** Converts errors between `core/api` and the generated protobuf types. */
 import { type ErrorCode, type ItemError, outcomeOf } from '../../../core/api/error-code.ts'
 import { errorNumbers } from '../codec/refusal-codec.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 
-/** An error as a message. */
 export function errorOut(error: ItemError): Written<wire.Refusal> {
   const outcome = outcomeOf(error.code) === 'refused' ? 'OUTCOME_REFUSED' : 'OUTCOME_UNKNOWN'
   return { code: error.code, outcome, message: error.message }
 }
 
-/** An error read. The code of a newer build, or none, is UNKNOWN_SERVER_ERROR. */
+/** A missing code, or an unknown one from a newer version, becomes UNKNOWN_SERVER_ERROR. */
 export function errorIn({ code, message }: wire.Refusal): ItemError {
   const known: ErrorCode =
     code !== 'NO_ERROR' && code in errorNumbers ? code : 'UNKNOWN_SERVER_ERROR'

@@ -1,4 +1,7 @@
-/** The fields that a message of the .proto files says in another way, by message and name of the field in `core/api`. */
+/**
+ * Custom translations for the fields that the .proto files represent differently from `core/api`. The table is keyed by
+ * the message name and the field's name in `core/api`.
+ */
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { type NodeId } from '../../../base/id.ts'
 import type { DeletionBound } from '../../../core/api/delete-records.ts'
@@ -19,14 +22,14 @@ import {
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 
-/** A field both ways: out of the value into the message, and out of the message into the value. */
+/** Translates one field in both directions between a `core/api` value and a protobuf message. */
 export interface FieldTranslation {
   readonly write: (value: unknown, message: Record<string, unknown>) => void
   /** Returns undefined for an absent field. */
   readonly read: (message: Record<string, unknown>) => unknown
 }
 
-/** A field with another name there. */
+/** A field that only has a different name in the .proto file. */
 export interface Renamed {
   readonly name: string
 }
@@ -43,7 +46,7 @@ function field<T, M>(
   }
 }
 
-/** A field of the producer's identity, which is a message of its own there. */
+/** Translates the producer ID or epoch, which the .proto file nests in an `identity` message. */
 function ofIdentity(
   key: keyof ProducerIdentity,
   read: (value: number) => number,
@@ -65,9 +68,9 @@ const positions = {
   'max-timestamp': 'OFFSET_POSITION_MAX_TIMESTAMP',
 } as const
 
-/** Stands in a commit for: forget what was committed. */
+/** In an offset commit, this value deletes the committed offset. */
 const noOffset = -1
-/** Stands in a deletion for the high watermark. */
+/** In a DeleteRecords request, this value means the high watermark. */
 const allCommitted = -1
 
 const scopes = { all: 'TOPIC_SCOPE_ALL', none: 'TOPIC_SCOPE_NONE' } as const
@@ -130,7 +133,7 @@ export const exceptions: Readonly<Record<string, FieldTranslation | Renamed>> = 
     (replicas) => (replicas === undefined ? { cancels: true } : { replicas }),
     ({ cancels, replicas }) => (cancels ? undefined : replicas.map(readNodeId)),
   ),
-  // A newer broker may have others.
+  // Drops status types that only a newer broker knows.
   'StreamsGroupHeartbeatResponse.statuses': field<
     readonly StreamsStatus[],
     wire.StreamsGroupHeartbeatResponse

@@ -1,4 +1,7 @@
-/** The mapping of an operation between `core/api` and its bytes, and how one follows from its shapes. */
+/**
+ * Defines `Mapping`, which ties a `core/api` operation to its gRPC method and codecs, and derives the default mapping
+ * from the operation's shapes.
+ */
 import { type ApiName, type Apis, apis } from '../../../core/api/apis.ts'
 import { operationOf } from '../../../core/api/operations.ts'
 import { type Kind } from '../../../core/api/shape.ts'
@@ -7,7 +10,7 @@ import { fileOf, type ServiceFile } from '../proto.ts'
 import { type CountItems, itemCounterOf } from '../request-items.ts'
 import { shapeCodec } from './shape-codec.ts'
 
-/** Request and response of an operation as bytes; readers throw `MalformedBytesError`. */
+/** The method and codecs of one operation. The readers throw `MalformedBytesError`. */
 export interface Mapping<A extends ApiName> extends ServiceMethod {
   readonly requestMessage: (request: Apis[A]['request']) => WireMessage
   readonly readRequest: (bytes: Buffer) => Apis[A]['request']
@@ -18,26 +21,26 @@ export interface Mapping<A extends ApiName> extends ServiceMethod {
 /** The gRPC method that serves an operation. */
 export interface ServiceMethod extends Method {
   readonly file: ServiceFile
-  /** Full name of the service. */
+  /** Fully qualified name of the service. */
   readonly service: string
   /** Checks an encoded request against the item limit. */
   readonly countItems: CountItems
-  /** Only nodes call the method. */
+  /** True if only nodes call the method. */
   readonly isInternal: boolean
 }
 
 interface Method {
   /** Name of the method in its service. */
   readonly method: string
-  /** Whether requests share one stream, or are calls of their own. */
+  /** Whether requests share one stream or are separate unary calls. */
   readonly kind: 'stream' | 'unary'
-  /** A stream for the same requests as a unary method. Callers prefer it; nodes of earlier versions lack it. */
+  /** A streaming equivalent of a unary method. Clients prefer it, but nodes of earlier versions do not have it. */
   readonly streamMethod?: string
 }
 
 /**
- * The method of an operation: in the service of its row, unary, and named after it (`CreateTopics` for
- * `create-topics`), unless `differs` says otherwise.
+ * Returns the gRPC method of an operation. Unless `overrides` says otherwise, the method is unary, belongs to the
+ * service that `core/api` lists, and is named after the operation (`CreateTopics` for `create-topics`).
  */
 export function serviceMethod(api: ApiName, differs: Partial<Method> = {}): ServiceMethod {
   const { service } = operationOf(api)
@@ -53,7 +56,7 @@ export function serviceMethod(api: ApiName, differs: Partial<Method> = {}): Serv
   }
 }
 
-/** The mapping that follows from the shapes of the operation and from its messages, which are loaded when first used. */
+/** Derives a mapping from the operation's shapes and its protobuf messages, which are loaded on first use. */
 export function mapShapes<A extends ApiName>(api: A, differs: Partial<Method> = {}): Mapping<A> {
   const method = serviceMethod(api, differs)
   const { request, response } = apis[api]

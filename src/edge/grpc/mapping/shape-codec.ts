@@ -1,4 +1,4 @@
-/** Writes and reads the message of a shape, through proto-loader's codec. */
+/** Encodes and decodes a `core/api` shape by combining its translation with proto-loader's codec. */
 import { type Kind } from '../../../core/api/shape.ts'
 import { messageCodec, type ServiceFile } from '../proto.ts'
 import { translationOf } from './translation.ts'
@@ -12,7 +12,7 @@ export interface ShapeCodec<T> {
 
 const made = new Map<string, unknown>()
 
-/** The codec of a shape, whose message is in the file of a service. It is made once. */
+/** Returns the cached codec for a shape whose message is `name` in the service's file. */
 export function shapeCodec<T>(kind: Kind<T>, file: ServiceFile, name: string): ShapeCodec<T> {
   const key = `${file}/${name}`
   const known = made.get(key) as ShapeCodec<T> | undefined

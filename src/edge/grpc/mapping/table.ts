@@ -1,4 +1,7 @@
-/** The mapping of every operation. */
+/**
+ * The table of the gRPC mappings of all operations. An operation without a custom entry gets the mapping derived from
+ * its shapes.
+ */
 import { type ApiName } from '../../../core/api/apis.ts'
 import { apiNames } from '../../../core/api/operations.ts'
 import {
@@ -23,7 +26,10 @@ import { type Mapping, mapShapes, serviceMethod } from './mapping.ts'
 
 type Mappings = { readonly [A in ApiName]: Mapping<A> }
 
-/** Messages with records, by hand, and operations whose methods have other names or share a stream. */
+/**
+ * Operations that have a hand-written codec because they carry records, or that use a stream or a different method
+ * name.
+ */
 const own: Partial<Mappings> = {
   produce: {
     ...serviceMethod('produce', { kind: 'stream' }),
@@ -60,7 +66,6 @@ const own: Partial<Mappings> = {
   metadata: mapShapes('metadata', { method: 'DescribeMetadata' }),
 }
 
-/** By operation: its service and method, and its messages. */
 export const mappings = Object.fromEntries(
   apiNames.map((api) => [api, own[api] ?? mapShapes(api)]),
 ) as unknown as Mappings

@@ -1,13 +1,14 @@
 /**
- * Makes the two functions that carry a message of `core/api` to and from its message of the .proto files. Both sides
- * are described already, by shapes there and by the .proto here, and fields have the same names. So the kind of a field
- * says what its value is, and the .proto how that is written:
+ * Builds the functions that translate a `core/api` value to and from its protobuf message. The shape and the .proto
+ * file use the same field names. A field's kind determines its value, and the .proto file determines its encoding:
  *
- * - a list that may be absent has `all` beside it (absent: all), stands in a message of its own, or is absent when empty;
- * - a word is an enum's value (`GROUP_TYPE_CLASSIC` for `classic`) or a text;
- * - `true` or absent is a bool.
+ * - An optional list has a sibling `all` flag (set when the list is absent), is wrapped in a message, or is absent when
+ *   empty.
+ * - A `word` is a string or an enum value (`GROUP_TYPE_CLASSIC` for `classic`).
+ * - A field that is either `true` or absent is a bool.
  *
- * `exceptions.ts` translates the fields that differ in another way. A shape that does not fit its message is a defect, found by the tests.
+ * `field-overrides.ts` translates the fields that differ in other ways. A shape that does not match its message is a
+ * bug, which the tests detect.
  */
 import { assert, present } from '../../../base/assert.ts'
 import { concatBytes, MalformedBytesError } from '../../../base/bytes.ts'
@@ -21,15 +22,15 @@ import type { WireField, WireTypes } from './wire-types.ts'
 type Way = (value: unknown) => unknown
 type Plain = Record<string, unknown>
 
-/** Carries a value into the object that a codec writes, and back. */
+/** Converts a value to the object that the protobuf codec encodes (`out`), and back (`in`). */
 export interface Translation {
   readonly out: Way
   readonly in: Way
 }
 
-/** The translation of a shape to and from the message of this name. */
+/** Builds the translation between a shape and the message with this name. */
 export function translationOf(kind: Kind, name: string, types: WireTypes): Translation {
-  assert(kind.is === 'shape', `${name} is no shape`)
+  assert(kind.is === 'shape', `${name} is not a shape`)
   return shapeTranslation(kind.fields, name, types)
 }
 
@@ -43,7 +44,7 @@ function shapeTranslation(fields: Fields, name: string, types: WireTypes): Trans
     const { isSame = false, ...field } = fieldTranslation(kind, { name, key: renamed, types })
     return { key, ...field, isSame: isSame && renamed === key }
   })
-  // A codec takes any object that has the fields.
+  // If no field needs conversion, the value is encoded directly: the codec accepts any object that has the fields.
   const isSame =
     sent.length === Object.keys(fields).length &&
     translations.every((each) => 'isSame' in each && each.isSame)
@@ -102,7 +103,7 @@ function fieldTranslation(
 
 const scalars: ReadonlySet<string> = new Set(['text', 'number', 'id', 'word', 'real'])
 
-/** Heartbeats have little else than these: so they are read without any further question. */
+/** A fast path without the presence checks of other fields. Heartbeats consist almost entirely of scalars. */
 function scalarTranslation(
   key: string,
   { out, in: read }: Translation,
@@ -122,7 +123,7 @@ function scalarTranslation(
   }
 }
 
-/** A list or a dictionary in a message that is there so that it can be absent. */
+/** Translates a list or dictionary that is wrapped in a message so that it can be absent. */
 function boxedTranslation(
   kind: Kind,
   place: {
@@ -147,20 +148,23 @@ function boxedTranslation(
   }
 }
 
-/** Only messages and `optional` fields can be absent there. Elsewhere no item, or `false`, says that nothing is there. */
+/**
+ * In protobuf only messages and `optional` fields can be absent. For other optional fields, an empty list or `false`
+ * means absent.
+ */
 function isAbsent(part: unknown, isOptional: boolean): boolean {
   if (part === undefined || part === null) return true
   return isOptional && (part === false || (Array.isArray(part) && part.length === 0))
 }
 
-/** The one field of a message that is there only so that a list can be absent. */
+/** Returns the only field of a wrapper message, which exists so that a list can be absent. */
 function boxOf(
   field: WireField,
   types: WireTypes,
 ): { readonly key: string; readonly field: WireField } {
   const fields = Object.entries(present(types[field.type], field.type).fields ?? {})
   const [only] = fields
-  assert(fields.length === 1 && only !== undefined, `${field.type} holds more than a list`)
+  assert(fields.length === 1 && only !== undefined, `the wrapper message ${field.type} must have exactly one field`)
   return { key: only[0], field: only[1] }
 }
 
@@ -208,11 +212,11 @@ function valueTranslation(kind: Kind, field: WireField, types: WireTypes): Trans
     case 'dictionary':
       return { out: same, in: same }
     default:
-      throw new Error(`${field.type}: an exception has to say how ${kind.is} is written`)
+      throw new Error(`${field.type}: a field of kind ${kind.is} needs a field override`)
   }
 }
 
-/** Lists in lists stand in messages of their own. */
+/** Protobuf has no nested lists, so each inner list is wrapped in a message. */
 function itemTranslation(kind: Kind, field: WireField, types: WireTypes): Translation {
   if (kind.is !== 'list') return valueTranslation(kind, field, types)
   const box = boxOf(field, types)

@@ -1,4 +1,4 @@
-/** The messages and enums of a .proto file, as far as translations need them. */
+/** Describes the messages and enums of a .proto file, in as much detail as translations and item counting need. */
 import { present } from '../../../base/assert.ts'
 import { pathOf, type ServiceFile } from '../proto.ts'
 import { protos } from '../protos.ts'
@@ -7,23 +7,23 @@ export interface WireField {
   readonly id: number
   readonly type: string
   readonly rule?: 'repeated'
-  /** Only a map has one. */
+  /** Present only for a map field. */
   readonly keyType?: string
 }
 
 export interface WireType {
-  /** A message has fields, an enum has none. */
+  /** Present only for a message. */
   readonly fields?: Readonly<Record<string, WireField>>
-  /** An enum has values, a message has none. */
+  /** Present only for an enum. */
   readonly values?: Readonly<Record<string, number>>
 }
 
-/** By name; those of the files that it imports are among them. */
+/** Types by name, including those of imported files. */
 export type WireTypes = Readonly<Record<string, WireType>>
 
 const parsed = new Map<string, WireTypes>()
 
-/** The types that a service uses. */
+/** Returns the types that a service uses. */
 export function wireTypesOf(file: ServiceFile): WireTypes {
   const known = parsed.get(file)
   if (known !== undefined) return known

@@ -1,7 +1,7 @@
 /**
- * The plain door: Publish and Subscribe, for people with grpcurl and for programs in any language that
- * want single records and no batches. It translates to the operations of core/api and goes through the
- * node's own handler, or to the broker that leads; whatever is refused there is refused here.
+ * The Publish/Subscribe API, for grpcurl users and for programs in any language that want individual records instead of
+ * record batches. Calls are translated to `core/api` operations and sent to this node's handler or to the partition
+ * leader, so the same validation and authorization apply.
  */
 import {
   type sendUnaryData,
@@ -34,7 +34,7 @@ import { breakOff } from '../window.ts'
 import { publish } from './publish.ts'
 import { subscribe } from './subscribe.ts'
 
-/** The parts that the door uses besides those of its listener. */
+/** The dependencies of the API, in addition to those of its listener. */
 export interface PlainDoorOptions {
   readonly openLeaders: OpenPartitionLeaders
   readonly compressor: Compressor
@@ -47,12 +47,12 @@ type PublishCallback = sendUnaryData<Written<wire.PublishAnswer>>
 const publishDecoder = decoderOf<wire.PublishRequest>('PublishRequest')
 const subscribeDecoder = decoderOf<wire.SubscribeRequest>('SubscribeRequest')
 
-/** The open door of one listener. */
+/** The Publish/Subscribe API of one listener. */
 export interface PlainDoor {
   readonly close: () => Promise<void>
 }
 
-/** Adds Publish and Subscribe to a server. */
+/** Registers Publish and Subscribe on a server. */
 export function openPlainDoor(
   server: Server,
   options: PlainDoorOptions & { readonly service: GrpcService; readonly streams: Set<Drainable> },
@@ -142,7 +142,10 @@ function servePublish(
   })
 }
 
-/** Writes to the caller as fast as it reads, and ends with the call, or when that takes nothing for a minute. */
+/**
+ * Writes records to a Subscribe call with backpressure. It stops when the call ends, and resets the stream if the
+ * client reads nothing for a minute.
+ */
 class CallSink {
   readonly #call: SubscribeCall
   readonly #clock: Clock
@@ -182,7 +185,7 @@ class CallSink {
     })
   }
 
-  /** Ends the call when its caller's login has counted for as long as it may. */
+  /** Ends the call when its authentication reaches the maximum session lifetime. */
   endAfter(loginMsMax: number): void {
     this.#loginTimer = this.#clock.after(loginMsMax, () => {
       const sentence =
@@ -192,7 +195,7 @@ class CallSink {
     })
   }
 
-  /** Stops reading; `end` follows. */
+  /** Stops the subscription's readers. `end` is called once they have stopped. */
   drain(): void {
     this.#loginTimer?.cancel()
     this.#streams.delete(this)
@@ -235,14 +238,14 @@ function decoderOf<T>(name: string): RequestDecoder<T> {
   }
 }
 
-function publishOut(answer: Written<wire.PublishAnswer>): Buffer {
+function publishOut(result: Written<wire.PublishAnswer>): Buffer {
   return messageCodec<Written<wire.PublishAnswer>, unknown>('log', 'PublishAnswer').serialize(
-    answer,
+    result,
   )
 }
 
-function subscribeOut(answer: Written<wire.SubscribeAnswer>): Buffer {
+function subscribeOut(result: Written<wire.SubscribeAnswer>): Buffer {
   return messageCodec<Written<wire.SubscribeAnswer>, unknown>('log', 'SubscribeAnswer').serialize(
-    answer,
+    result,
   )
 }

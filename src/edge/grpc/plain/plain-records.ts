@@ -1,4 +1,4 @@
-/** Records as people write them ⇄ records in batches. */
+/** Converts between the `PlainRecord` messages of the Publish/Subscribe API and the records of a batch. */
 import type { RecordView } from '../../../core/record/batch-reader.ts'
 import type {
   RecordToEncode as BatchRecord,
@@ -8,7 +8,7 @@ import { MalformedBytesError, textOf } from '../../../base/bytes.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 
-/** A record to be written; without a time it gets `nowMs`. */
+/** Converts a published record. A record without a timestamp gets `nowMs`. */
 export function recordIn(message: wire.PlainRecord, nowMs: number): BatchRecord {
   const key = bytesIn(message.keyBytes, message.keyText)
   const value = bytesIn(message.valueBytes, message.valueText)
@@ -20,7 +20,7 @@ export function recordIn(message: wire.PlainRecord, nowMs: number): BatchRecord 
   }
 }
 
-/** A record that was read; with `asText`, what is UTF-8 comes as text. */
+/** Converts a fetched record. With `asText`, keys and values that are valid UTF-8 are returned as strings. */
 export function recordOut(record: RecordView, asText: boolean): Written<wire.PlainRecord> {
   const key = fieldOut(record.key(), asText)
   const value = fieldOut(record.value(), asText)

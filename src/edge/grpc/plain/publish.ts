@@ -1,4 +1,6 @@
-/** Publish: single records become one batch a partition, each produced at its leader. */
+/**
+ * Implements Publish: groups the records into one batch per partition, and produces each batch to its partition leader.
+ */
 import { type Outcome, refuse } from '../../../core/api/error-code.ts'
 import type { Acks } from '../../../core/api/produce.ts'
 import type { RequestContext } from '../../../core/api/request-context.ts'
@@ -24,7 +26,7 @@ interface PartitionRecords {
   readonly indexes: number[]
 }
 
-/** Appends the records and says where each is. */
+/** Produces the records, and returns the partition and offset of each. */
 export async function publish(
   leaders: PartitionLeaders,
   request: wire.PublishRequest,
@@ -61,8 +63,8 @@ export async function publish(
 }
 
 /**
- * Spreads records over partitions: by key as Kafka does; those without a key go to one partition chosen at
- * random.
+ * Assigns records to partitions. Unless the request names a partition, keyed records are hashed as in Kafka, and all
+ * records without a key go to one random partition.
  */
 function groupsOf(
   request: wire.PublishRequest,

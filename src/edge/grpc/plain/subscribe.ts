@@ -1,7 +1,7 @@
 /**
- * Subscribe: reads partitions at their leaders and sends single records. One reader a partition; a
- * reader waits while the caller does not keep up, so that a slow caller holds what was fetched of each
- * partition, and one inflated batch in all.
+ * Implements Subscribe: fetches from the partition leaders and streams individual records. Each partition has one
+ * reader, which waits while the client falls behind. A slow client therefore holds one fetch response per partition,
+ * and one decompressed batch in total.
  */
 import { type Outcome, type Refusal, refuse } from '../../../core/api/error-code.ts'
 import type { Isolation, PartitionFetched } from '../../../core/api/fetch.ts'
@@ -33,9 +33,9 @@ const fetchWaitMs = 500
 /** How long a partition may be without a leader before the subscription ends. */
 const patienceMs = 30_000
 
-/** The way of records to the caller. */
+/** The destination of a subscription's records. */
 export interface RecordSink {
-  /** Sends a record; resolves when the caller keeps up. */
+  /** Sends a record. Resolves when the client is ready for more. */
   readonly send: (record: Written<wire.SubscribedRecord>) => Promise<void>
   readonly signal: AbortSignal
 }
@@ -46,13 +46,13 @@ export interface SubscribeParts {
   /** Shared by all subscriptions of a listener. */
   readonly largeBatches: ByteBudget
   readonly clock: Clock
-  /** A context whose deadline is `patienceMs` away or that given. */
+  /** Creates a request context whose deadline is `timeoutMs` from now. */
   readonly contextOf: (timeoutMs: number) => RequestContext
 }
 
 /**
- * Sends records until the request's bound is reached or the sink's signal aborts; resolves with a refusal, if
- * there was one.
+ * Sends records until the request's limit is reached or the sink's signal aborts. Resolves with the rejection that
+ * ended the subscription, if any.
  */
 export async function subscribe(
   options: SubscribeParts,
@@ -91,7 +91,7 @@ export async function subscribe(
     } catch (cause) {
       end.abort()
       if (!(cause instanceof StorageFault)) throw cause
-      // The records are at fault, not this node: whoever subscribes behind them gets the rest.
+      // The fault is in the records, not in this node. The client can subscribe again from a later offset.
       const name = `${topic.name}-${index}`
       return refuse('CORRUPT_MESSAGE', `${name} at offset ${reader.position}: ${cause.message}.`)
     }
@@ -106,7 +106,7 @@ interface ReaderOptions extends SubscribeParts {
   readonly sink: RecordSink
   readonly signal: AbortSignal
   readonly count: { left: number }
-  /** Shared by the partitions of one call. */
+  /** Shared by the partitions of one call, so that only one decompressed batch is held at a time. */
   readonly inflating: Gate
 }
 
@@ -237,7 +237,10 @@ class SubscribedPartition {
     throw new StorageFault('too-large', message)
   }
 
-  /** A slow client holds the result for long, so a large one counts in the listener's budget. Undefined when the call has ended. */
+  /**
+   * Decompresses a batch. A slow client holds the result for a long time, so a large result counts against the
+   * listener's budget. Returns undefined if the call has ended.
+   */
   async #inflated(bytes: Uint8Array, at: number): Promise<HeldBytes | undefined> {
     const { compressor, largeBatches, signal } = this.#options
     try {

@@ -1,4 +1,7 @@
-/** Arbitrary requests and responses of every operation, made from their shapes: every optional field is now there and now not. */
+/**
+ * fast-check generators for the request and response of every operation, derived from their shapes. Optional fields are
+ * randomly present or absent.
+ */
 import fc from 'fast-check'
 import { uuidFromBytes } from '../../../../src/base/uuid.ts'
 import { type ApiName, type Apis, apis } from '../../../../src/core/api/apis.ts'
@@ -12,7 +15,7 @@ const bytes = fc.uint8Array({ maxLength: 300 })
 const code = fc.constantFrom(...errorCodes)
 const int32Max = 0x7fffffff
 
-/** Fields whose messages hold less than their kind. */
+/** Fields whose wire encoding allows fewer values than their kind does. */
 const narrower: Readonly<Record<string, fc.Arbitrary<unknown>>> = {
   bytesMax: fc.nat(fetchBytesMax),
   waitMsMax: fc.nat(0xffff),
@@ -39,7 +42,7 @@ function arbitraryOf(kind: Kind): fc.Arbitrary<unknown> {
     case 'bytes':
     case 'own-bytes':
       return bytes
-    case 'records': // as a reader returns them: one slice, or none
+    case 'records': // As the decoders return them: one slice or none.
       return bytes.map((slice) => (slice.length === 0 ? [] : [slice]))
     case 'real':
       return fc.double({ min: 0, noNaN: true })

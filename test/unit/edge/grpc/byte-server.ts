@@ -1,11 +1,10 @@
-/** A bare grpc-js server with one method that streams bytes both ways, for tests of what grpc-js does with memory. */
+/** A bare grpc-js server with one bidirectional byte stream, for tests of how grpc-js handles buffers. */
 import { Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js'
 import { byteMethod } from '../../../bench/floor/bare-grpc.ts'
 
-/** Path of the method. */
 export const bytesPath = '/test.Bytes/Stream'
 
-/** Serves it on a free port of loopback. */
+/** Starts the server on a free loopback port. */
 export async function serveBytes(
   answer: (call: ServerDuplexStream<Buffer, Buffer>) => void,
 ): Promise<{ readonly port: number; readonly server: Server }> {

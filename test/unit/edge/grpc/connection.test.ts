@@ -1,4 +1,4 @@
-/** Connections that cannot be made, that break, and that end: callers and handlers get the right error. */
+/** Clients and handlers get the right error when a gRPC connection cannot be established, breaks or is closed. */
 import { createServer } from 'node:net'
 import { expect, test } from 'vitest'
 import { refuse } from '../../../../src/core/api/error-code.ts'
@@ -18,15 +18,15 @@ import {
 } from './fixture.ts'
 
 const soon = { timeoutMs: 10_000 }
-/** The least time that grpc-js itself would wait before its second attempt. */
+/** The minimum backoff of grpc-js before its second connection attempt. */
 const backoffMs = 800
 
-/** The time for which the event loop has had nothing to do. A wait for a timer counts; a wait for a processor does not. */
+/** The idle time of the event loop. It includes waiting for a timer, but not waiting for a CPU. */
 function idleMs(): number {
   return performance.eventLoopUtilization().idle
 }
 
-test('nobody at the port rejects with refused at once, again and again', async () => {
+test("requests to a closed port fail with refused every time, without backoff", async () => {
   const port = await freePort()
   const channel = connect(port)
   await channel.request('metadata', { topics: 'all' }, soon).catch(() => undefined)
@@ -42,7 +42,7 @@ test('nobody at the port rejects with refused at once, again and again', async (
   await channel.close()
 })
 
-test('a server that comes back is reached by the next request, without a wait', async () => {
+test("the next request reaches a restarted server without backoff", async () => {
   const port = await freePort()
   const channel = connect(port)
   for (let turn = 0; turn < 3; turn++) {
@@ -59,20 +59,20 @@ test('a server that comes back is reached by the next request, without a wait', 
   await channel.close()
 })
 
-test('a time-out longer than 32 bits of milliseconds is a long one', async () => {
+test("a timeout that exceeds 32 bits of milliseconds does not fail the call", async () => {
   const answers = { metadata: async () => Promise.resolve(refuse('NOT_READY', 'starting')) }
   await using both = await pair(answers)
   const asked = both.channel.request('metadata', { topics: 'all' }, { timeoutMs: 2 ** 31 + 1000 })
   expect(await asked).toMatchObject({ code: 'NOT_READY' })
 })
 
-test('a name without an address rejects with unresolved', async () => {
+test("an unresolvable host name fails with unresolved", async () => {
   const channel = connect(1, { host: 'no-such-host.invalid' })
   expect(await faultCodeOf(channel.request('produce', produceOf(1), soon))).toBe('unresolved')
   await channel.close()
 })
 
-test('a server that dies amid requests rejects them with disconnected', async () => {
+test("in-flight requests fail with disconnected when the server dies", async () => {
   const started = deferred<undefined>()
   const listener = await serve(
     hanging(
@@ -95,7 +95,7 @@ test('a server that dies amid requests rejects them with disconnected', async ()
   await channel.close()
 })
 
-test('the loss of the connection aborts the handler', async () => {
+test("losing the connection aborts the handler", async () => {
   const started = deferred<undefined>()
   const aborted = deferred<string>()
   const listener = await serve(
@@ -118,7 +118,7 @@ test('the loss of the connection aborts the handler', async () => {
   await listener.close({ graceMs: 0 })
 })
 
-test('a peer that takes the connection but never speaks costs one time-out, not the channel', async () => {
+test("requests to a peer that accepts connections but never responds fail with timeout", async () => {
   const mute = createServer(() => undefined)
   const port = await listenOn(mute, 0)
   const channel = connect(port)
@@ -132,7 +132,7 @@ test('a peer that takes the connection but never speaks costs one time-out, not 
   await channel.close()
 })
 
-test('a listener that closes in order answers what it has taken', async () => {
+test("a graceful close completes the in-flight requests", async () => {
   const hold = deferred<undefined>()
   const started = deferred<undefined>()
   const listener = await serve({
@@ -153,7 +153,7 @@ test('a listener that closes in order answers what it has taken', async () => {
   await channel.close()
 })
 
-test('a listener closes after its grace when a request does not end', async () => {
+test("a listener closes after its grace period even if a request hangs", async () => {
   const started = deferred<undefined>()
   const listener = await serve(
     hanging(
@@ -171,7 +171,7 @@ test('a listener closes after its grace when a request does not end', async () =
   await channel.close()
 })
 
-test('a probe tells an open port from a closed one', async () => {
+test("a probe distinguishes an open port from a closed one", async () => {
   const listener = await serve({})
   const transport = new GrpcTransport(surroundings)
   expect(await transport.probe('127.0.0.1', listener.endpoint.port, soon.timeoutMs)).toBe(

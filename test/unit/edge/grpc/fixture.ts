@@ -1,4 +1,4 @@
-/** A listener and a channel over real sockets on a free port, closed with the scope that holds them. */
+/** Test fixtures that open a listener and a channel over real sockets on a free port. */
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
 import { type ApiName, type Apis } from '../../../../src/core/api/apis.ts'
@@ -29,10 +29,9 @@ import {
 } from '../../../../src/engine/ports/transport.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
 
-/** Cluster of every listener here. */
+/** The cluster ID of every test listener. */
 export const cluster = clusterId('AAAAAAAAAAAAAAAAAAAAAA')
 
-/** A topic. */
 export const topic = topicId('BBBBBBBBBBBBBBBBBBBBBB')
 
 /** The Hello of a client of that cluster. */
@@ -44,16 +43,19 @@ export const clientHello: Hello = {
   features: [],
 }
 
-/** Ports of the host; nothing is logged. */
+/** The host's clock, with logging disabled. */
 export const surroundings: GrpcTransportOptions = {
   clock: systemClock(),
   telemetry: { log: () => undefined },
 }
 
-/** The deadline of `vi.waitFor`. Its own is one second, which a process on busy cores may spend without a turn. */
+/**
+ * The timeout for `vi.waitFor`. Its default is one second, and on a busy host a process may not be scheduled for that
+ * long.
+ */
 export const patienceMs = 20_000
 
-/** Answers by operation; all others are refused. */
+/** Handlers by operation. All other operations are rejected. */
 export type Answers = {
   readonly [A in ApiName]?: (
     request: Apis[A]['request'],
@@ -61,7 +63,6 @@ export type Answers = {
   ) => Promise<Outcome<Apis[A]['response']>>
 }
 
-/** A handler made of answers. */
 export function handlerOf(answers: Answers): RequestHandler {
   return {
     handle: async <A extends ApiName>(
@@ -70,13 +71,13 @@ export function handlerOf(answers: Answers): RequestHandler {
       context: RequestContext,
     ): Promise<Outcome<Apis[A]['response']>> => {
       const answer: Answers[A] = answers[api]
-      if (answer === undefined) return refuse('INVALID_REQUEST', `no answer to ${api}`)
+      if (answer === undefined) return refuse('INVALID_REQUEST', `no handler for ${api}`)
       return answer(request, context)
     },
   }
 }
 
-/** A listener that serves everything, or the operations named. */
+/** Opens a listener that serves all operations, or only `apis`. */
 export async function serve(
   answers: Answers,
   options: {
@@ -118,7 +119,7 @@ export async function serve(
   })
 }
 
-/** The parts that Publish and Subscribe need, as in a real node. */
+/** The dependencies of Publish and Subscribe, as in a real node. */
 export function plainDoor(): PlainDoorOptions {
   const compressor = nativeCompressor()
   const transport = new GrpcTransport(surroundings)
@@ -126,7 +127,7 @@ export function plainDoor(): PlainDoorOptions {
   return { openLeaders: partitionLeaders(ports), compressor }
 }
 
-/** A channel to a port of this machine. */
+/** Opens a channel to a loopback port. */
 export function connect(
   port: number,
   {
@@ -155,7 +156,7 @@ export function connect(
   })
 }
 
-/** A listener and a channel to it for one test. */
+/** Opens a listener and a channel to it. Disposing the result closes both. */
 export async function pair(
   answers: Answers,
   options: Partial<ConnectOptions> = {},
@@ -172,24 +173,23 @@ export async function pair(
   }
 }
 
-/** A produce request of one entry with these bytes. */
+/** A produce request for one partition with `bytes` bytes of records. */
 export function produceOf(bytes: number, fill = 7): Apis['produce']['request'] {
   const records = new Uint8Array(bytes).fill(fill)
   return { acks: 'all', partitions: [{ topicId: topic, partition: partitionIndex(0), records }] }
 }
 
-/** Success of a produce at an offset. */
+/** A successful produce response with this base offset. */
 export function producedAt(at: number): Outcome<Apis['produce']['response']> {
-  const answer = {
+  const result = {
     topicId: topic,
     partition: partitionIndex(0),
     baseOffset: offset(at),
     logStartOffset: offset(0),
   }
-  return { ok: true, value: { partitions: [answer] } }
+  return { ok: true, value: { partitions: [result] } }
 }
 
-/** A promise to be resolved from outside. */
 export function deferred<T>(): {
   readonly promise: Promise<T>
   readonly resolve: (value: T) => void
@@ -201,7 +201,7 @@ export function deferred<T>(): {
   return { promise, resolve: (value) => settle?.(value) }
 }
 
-/** The fault's code of a promise that must reject. */
+/** Returns the error code of a promise that is expected to reject. */
 export async function faultCodeOf(promise: Promise<unknown>): Promise<unknown> {
   try {
     return { resolved: await promise }
@@ -210,7 +210,7 @@ export async function faultCodeOf(promise: Promise<unknown>): Promise<unknown> {
   }
 }
 
-/** Answers nothing; says when a request started and when its signal was aborted. */
+/** Handlers that never respond. They report when a request starts and when its signal aborts. */
 export function hanging(
   aborted: (api: ApiName) => void,
   started: () => void = () => undefined,
@@ -225,7 +225,7 @@ export function hanging(
   return { produce: hang('produce'), metadata: hang('metadata') }
 }
 
-/** Makes a server listen on a port of this machine; 0 takes a free one. */
+/** Starts a server on a loopback port. Port 0 selects a free one. */
 export async function listenOn(server: Server, port: number): Promise<number> {
   server.listen(port, '127.0.0.1')
   await once(server, 'listening')
@@ -233,7 +233,7 @@ export async function listenOn(server: Server, port: number): Promise<number> {
   return typeof address === 'object' && address !== null ? address.port : 0
 }
 
-/** A port that nobody listens on. */
+/** Returns a port that has no listener. */
 export async function freePort(): Promise<number> {
   const server = createServer()
   const port = await listenOn(server, 0)

@@ -1,11 +1,11 @@
-/** Limits how many bytes peers may send before they are read, and finds the peers that sent too many. */
+/** The sizing of HTTP/2 receive windows, and the detection of peers that have too many unread bytes. */
 import { expect, test } from 'vitest'
 import { FlowControl, type Inflow, newInflow } from '../../../../src/edge/grpc/flow-control.ts'
 
 const kib = 1024
 const mib = 1024 * kib
 
-/** A connection; `hear` lets its peer know the newest window. */
+/** Creates a connection. `acknowledge` simulates the peer acknowledging the latest window. */
 function open(): { inflow: Inflow; announced: number[]; hear: () => void } {
   const announced: number[] = []
   let newest = (): void => undefined
@@ -22,26 +22,26 @@ function open(): { inflow: Inflow; announced: number[]; hear: () => void } {
   }
 }
 
-test('nobody brings too much until all together do; then a window is still allowed', () => {
+test("a connection may exceed its window only while the node is within its limit", () => {
   const flow = new FlowControl({ bytesMax: 8 * mib, connectionBytesMax: 32 * mib })
   const [{ inflow: greedy }, { inflow: modest }] = [open(), open()]
   expect(flow.add(greedy, 8 * mib)).toBe(true)
   expect(flow.add(modest, 64 * kib)).toBe(true)
   expect(flow.add(greedy, 1)).toBe(false)
   expect(flow.add(modest, 64 * kib)).toBe(false)
-  expect(flow.add(greedy, -1)).toBe(true) // who is read loses nothing
+  expect(flow.add(greedy, -1)).toBe(true) // Reading bytes never fails a stream.
   flow.add(greedy, -2 * mib)
   expect(flow.add(modest, mib)).toBe(true)
 })
 
-test('a connection has its own bound, however large the whole is', () => {
+test("the per-connection limit applies regardless of the node's limit", () => {
   const flow = new FlowControl({ bytesMax: 1024 * mib, connectionBytesMax: 32 * mib })
   const { inflow } = open()
   expect(flow.add(inflow, 32 * mib)).toBe(true)
   expect(flow.add(inflow, 1)).toBe(false)
 })
 
-test('each busy stream may have its window unread, however much others have', () => {
+test("each busy stream may have a full window unread, regardless of other connections", () => {
   const flow = new FlowControl({ bytesMax: 8 * mib, connectionBytesMax: 4 * mib })
   const [{ inflow: greedy }, { inflow, announced, hear }] = [open(), open()]
   flow.widen(inflow)
@@ -53,7 +53,7 @@ test('each busy stream may have its window unread, however much others have', ()
   expect(flow.add(inflow, 65 * kib)).toBe(false)
 })
 
-test('a smaller window counts once the peer knows it', () => {
+test("a smaller window applies only after the peer acknowledges it", () => {
   const flow = new FlowControl({ bytesMax: 4 * mib, connectionBytesMax: 32 * mib })
   const [first, second] = [open(), open()]
   flow.widen(first.inflow)
@@ -66,7 +66,7 @@ test('a smaller window counts once the peer knows it', () => {
   expect(flow.add(first.inflow, 1)).toBe(false)
 })
 
-test('windows are halved when twice as many need them, and not raised for the first that ends', () => {
+test("windows halve when the number of busy streams doubles, and grow again only in large steps", () => {
   const flow = new FlowControl({ bytesMax: 8 * mib, connectionBytesMax: 32 * mib })
   const opened = Array.from({ length: 9 }, open)
   const narrow = opened.map(({ inflow }) => flow.widen(inflow))

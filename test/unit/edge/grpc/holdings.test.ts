@@ -1,4 +1,4 @@
-/** Limits the memory that all connections hold together: one that is over the limit waits, and no other does. */
+/** The memory pool of a node's connections: a connection over its limit is paused without affecting the others. */
 import {
   connect as connectHttp2,
   createServer,
@@ -41,7 +41,7 @@ function holdingsOf(bytesMax: number, clock: Clock = surroundings.clock): Holdin
   return new Holdings({ clock, bytesMax, connectionBytesMax: 32 * mib, stallMsMax: 1000 })
 }
 
-test('a connection may have one frame larger than its bound, and nothing beside it', () => {
+test("a connection may hold one frame larger than its limit, but nothing in addition", () => {
   const share = holdingsOf(128 * mib).open()
   expect(share.take(64 * mib)).toBe(true)
   expect(share.take(1)).toBe(false)
@@ -50,10 +50,10 @@ test('a connection may have one frame larger than its bound, and nothing beside 
   expect([share.take(31 * mib), share.take(2 * mib), share.take(mib)]).toEqual([true, false, true])
 })
 
-test('callers that have not logged in share a small room, in which a short login always fits', () => {
+test("unauthenticated connections share a small budget, in which a short SASL message always fits", () => {
   const holdings = holdingsOf(16 * mib)
   const known = holdings.open()
-  const [first, second] = [holdings.open({ mustLogIn: true }), holdings.open({ mustLogIn: true })]
+  const [first, second] = [holdings.open({ requiresSasl: true }), holdings.open({ requiresSasl: true })]
   expect(known.fairBytes()).toBe((16 * mib) / 3)
   expect([first.take(mib), second.take(100 * kib), second.take(kib)]).toEqual([true, false, true])
   const taken: boolean[] = []
@@ -63,7 +63,7 @@ test('callers that have not logged in share a small room, in which a short login
   expect(known.fairBytes()).toBe((16 * mib) / 6)
 })
 
-test('a frame that takes nearly all room waits until others hold little, and leaves them their share', () => {
+test("a frame that needs most of the pool waits until others hold little, and leaves them some memory", () => {
   const holdings = holdingsOf(120 * mib)
   const [large, other] = [holdings.open(), holdings.open()]
   other.add(21 * mib)
@@ -73,7 +73,7 @@ test('a frame that takes nearly all room waits until others hold little, and lea
   expect([other.take(mib), other.take(mib), other.take(mib)]).toEqual([true, false, false])
 })
 
-test('over the bound of all, each still has its fair share, and no more', () => {
+test("when the pool is exhausted, each connection still gets exactly its fair share", () => {
   const holdings = holdingsOf(12 * mib)
   const [greedy, ...others] = Array.from({ length: 4 }, () => holdings.open())
   expect(greedy?.take(8 * mib)).toBe(true)
@@ -84,7 +84,7 @@ test('over the bound of all, each still has its fair share, and no more', () => 
   expect(holdings.bytes).toBe(11 * mib)
 })
 
-test('answers that nobody takes hold back whoever has most of them, until there is room again', () => {
+test("unread responses pause the connections above their fair share until memory is released", () => {
   const holdings = holdingsOf(12 * mib)
   const [greedy, modest] = [holdings.open(), holdings.open()]
   let told = 0
@@ -99,7 +99,7 @@ test('answers that nobody takes hold back whoever has most of them, until there 
   expect([told, greedy.isFull(), modest.isFull()]).toEqual([1, false, false])
 })
 
-test('who waits is let in when somebody lets go, and a connection that ends lets go of all', () => {
+test("a waiting connection proceeds when memory is released, and closing a connection releases all its memory", () => {
   const holdings = holdingsOf(6 * mib)
   const [first, second] = [holdings.open(), holdings.open()]
   first.take(4 * mib)
@@ -117,7 +117,7 @@ test('who waits is let in when somebody lets go, and a connection that ends lets
   expect([taken, holdings.bytes]).toEqual([1, 3 * mib])
 })
 
-test('a frame that rests half-arrived while others wait ends', () => {
+test("a stalled partial frame is dropped while other connections wait for memory", () => {
   let nowMs = 0
   const due: (() => void)[] = []
   const after = (_: number, wake: () => void): { cancel: () => void } => {
@@ -141,7 +141,7 @@ test('a frame that rests half-arrived while others wait ends', () => {
   expect(ended).toEqual(['rests'])
 })
 
-test('a frame that got room after a long wait has its time to arrive', async () => {
+test("the stall timer of a frame restarts when the frame gets its memory", async () => {
   let nowMs = 0
   const due: (() => void)[] = []
   const after = (_: number, wake: () => void): { cancel: () => void } => {
@@ -166,7 +166,7 @@ test('a frame that got room after a long wait has its time to arrive', async () 
   const session = connectHttp2(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
   const stream = session.request({ ':method': 'POST' })
   stream.on('error', () => undefined)
-  stream.write(Buffer.from([0, 0, 12, 0, 0, 1])) // of 768 KiB, one byte
+  stream.write(Buffer.from([0, 0, 12, 0, 0, 1])) // One byte of a 768 KiB frame.
   await vi.waitFor(() => {
     expect(due).toHaveLength(1)
   }, patienceMs)
@@ -186,7 +186,7 @@ test('a frame that got room after a long wait has its time to arrive', async () 
   server.close()
 })
 
-/** Opens a stream and says Hello on it. */
+/** Opens a stream and sends a Hello. */
 function open(
   session: ClientHttp2Session,
   api: 'produce' | 'fetch' | 'replica-fetch',
@@ -203,7 +203,7 @@ function open(
   return stream
 }
 
-/** Opens a produce stream, and writes the first part of a frame that claims `bytes`. */
+/** Opens a produce stream, and writes the first `sent` bytes of a frame that declares `bytes`. */
 function begin(session: ClientHttp2Session, bytes: number, sent: number): ClientHttp2Stream {
   const stream = open(session, 'produce')
   const prefix = Buffer.alloc(5)
@@ -212,7 +212,7 @@ function begin(session: ClientHttp2Session, bytes: number, sent: number): Client
   return stream
 }
 
-/** Publishes one record of so many bytes; resolves with the status. */
+/** Publishes one record of this size, and resolves with the gRPC status. */
 async function publish(client: Client, bytes: number): Promise<status> {
   const codec = messageCodec<Written<wire.PublishRequest>, unknown>('log', 'PublishRequest')
   const request = { topic: 'flights', records: [{ valueBytes: Buffer.alloc(bytes) }] }
@@ -235,7 +235,7 @@ function framed(message: {
   return bytes
 }
 
-/** Resolves with a number once it stays the same over a hundred requests of somebody else. */
+/** Resolves with `count()` once it stays unchanged during a hundred requests on another connection. */
 async function atRest(count: () => number, port: number): Promise<number> {
   const channel = connect(port)
   let seen = Number.NaN
@@ -247,7 +247,7 @@ async function atRest(count: () => number, port: number): Promise<number> {
   return seen
 }
 
-/** Bytes that came on the streams of this process's servers from now on, and that nobody has read. */
+/** Counts the unread bytes on all HTTP/2 server streams that this process creates from now on. */
 function unreadOfServers(): (() => number) & Disposable {
   const streams: ServerHttp2Stream[] = []
   const created = 'http2.server.stream.created'
@@ -264,13 +264,13 @@ function unreadOfServers(): (() => number) & Disposable {
   })
 }
 
-test('frames that never end on a hundred streams hold up nobody else, and little memory', async () => {
+test("incomplete frames on a hundred streams use little memory and block no other client", async () => {
   using unreadBytes = unreadOfServers()
   const listener = await serve(
     { produce: async () => Promise.resolve(producedAt(1)) },
     { heldBytesMax: 12 * mib },
   )
-  // By default Node ends the streams of a session when 10 MB wait in it; in this test all of it waits.
+  // By default Node ends a session's streams once 10 MB are queued in it, and this test queues far more.
   const url = `http://127.0.0.1:${listener.endpoint.port}`
   const session = connectHttp2(url, { maxSessionMemory: 1000 })
   session.on('error', () => undefined)
@@ -280,14 +280,14 @@ test('frames that never end on a hundred streams hold up nobody else, and little
     framed(requestFrame(mappings.produce, { correlationId: 1, timeoutMs: 30_000, request })),
   )
   await vi.waitFor(() => {
-    // The large window of those who produce much.
+    // The large window of a busy produce stream.
     expect(session.remoteSettings.initialWindowSize).toBe(2 * mib)
   }, patienceMs)
   for (let count = 0; count < 100; count++) begin(session, mib, mib - 1)
   const { port } = listener.endpoint
   expect(await atRest(() => session.socket.bytesWritten, port)).toBeGreaterThan(mib)
   expect(unreadBytes()).toBeGreaterThan(mib)
-  // A fifth of the bound, and one read of the socket.
+  // A fifth of the limit, plus one socket read.
   expect(unreadBytes()).toBeLessThanOrEqual(2.5 * mib)
   const channel = connect(port)
   expect(await channel.request('produce', produceOf(100 * kib), soon)).toEqual(producedAt(1))
@@ -296,7 +296,7 @@ test('frames that never end on a hundred streams hold up nobody else, and little
   await listener.close({ graceMs: 0 })
 })
 
-/** Metadata as a broker gives them to a caller who may not see this topic. */
+/** The metadata that a broker returns to a client that is not authorized for this topic. */
 function metadataWithout(name: string): MetadataResponse {
   const error = { code: 'TOPIC_AUTHORIZATION_FAILED', message: 'not for you' } as const
   return {
@@ -307,7 +307,7 @@ function metadataWithout(name: string): MetadataResponse {
   }
 }
 
-test('whoever publishes a hundred large requests at once is held back, not refused', async () => {
+test("a hundred concurrent large Publish calls get backpressure, not rejections", async () => {
   let settle = (): void => undefined
   const held = new Promise<void>((resolve) => {
     settle = resolve
@@ -333,7 +333,7 @@ test('whoever publishes a hundred large requests at once is held back, not refus
   await listener.close({ graceMs: 0 })
 })
 
-test('a frame that waited for room is taken whole when there is some', async () => {
+test("a frame that waited for memory is received in full once memory is available", async () => {
   let settle = (): void => undefined
   const held = new Promise<void>((resolve) => {
     settle = resolve
@@ -364,7 +364,7 @@ test('a frame that waited for room is taken whole when there is some', async () 
   await listener.close({ graceMs: 0 })
 })
 
-test('what is published counts until it is answered', async () => {
+test("a Publish request counts against the pool until it completes", async () => {
   let settle = (): void => undefined
   const held = new Promise<void>((resolve) => {
     settle = resolve
@@ -404,7 +404,7 @@ test('what is published counts until it is answered', async () => {
   await listener.close({ graceMs: 0 })
 })
 
-test('a reader that takes no answers is asked no further than its connection may hold', async () => {
+test("a client that reads no responses is paused at its connection's memory limit", async () => {
   const partition = {
     topicId: topic,
     partition: partitionIndex(0),
@@ -437,7 +437,7 @@ test('a reader that takes no answers is asked no further than its connection may
   await stalls('replica-fetch', ofFollower, answer)
 })
 
-/** Twenty streams of one connection ask fifty times each and read nothing; the answers are of 1 MiB. */
+/** Twenty streams of one connection each send fifty requests and read none of the 1 MiB responses. */
 async function stalls<A extends 'fetch' | 'replica-fetch'>(
   api: A,
   request: Apis[A]['request'],
@@ -465,7 +465,7 @@ async function stalls<A extends 'fetch' | 'replica-fetch'>(
   }
   const heldCount = await atRest(() => askedCount, listener.endpoint.port)
   expect(heldCount).toBeGreaterThanOrEqual(20)
-  // 32 MiB held by the connection, what its windows took, and one request each stream had read ahead.
+  // The connection's 32 MiB, plus what fits in its windows, plus one request of read-ahead per stream.
   expect(heldCount).toBeLessThanOrEqual(32 + 20 + 2)
   const channel = connect(listener.endpoint.port)
   expect((await channel.request(api, request, soon)).ok).toBe(true)

@@ -1,4 +1,4 @@
-/** A port that is in use, and peers that send garbage: the process and the other connections live on. */
+/** A port that is in use, or a peer that sends malformed data, affects neither the process nor other connections. */
 import { once } from 'node:events'
 import {
   type ClientHttp2Session,
@@ -32,7 +32,7 @@ import {
 const soon = { timeoutMs: 10_000 }
 const answers = { produce: async () => Promise.resolve(producedAt(1)) }
 
-test('a port in use is refused with a sentence that names it', async () => {
+test("binding a port that is in use fails with a message that names the port", async () => {
   const first = await serve(answers)
   const { port } = first.endpoint
   const second = serve(answers, { port })
@@ -53,7 +53,7 @@ const garbage: readonly (readonly [string, Buffer])[] = [
   ['text of another protocol', Buffer.from('GET / HTTP/1.1\r\nHost: x\r\n\r\n')],
   ['a Kafka request', Buffer.from('00000014001200030000000100046b636174', 'hex')],
   ['zeros', Buffer.alloc(100_000)],
-  ['a TLS greeting', Buffer.from('16030100c8010000c40303', 'hex')],
+  ['a TLS ClientHello', Buffer.from('16030100c8010000c40303', 'hex')],
   [
     'an HTTP/2 preface and noise',
     Buffer.concat([Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'), Buffer.alloc(50_000, 0xa5)]),
@@ -67,7 +67,7 @@ const garbage: readonly (readonly [string, Buffer])[] = [
   ],
 ]
 
-test.each(garbage)('%s on the port ends that connection and no other', async (_, bytes) => {
+test.each(garbage)("%s closes only its own connection", async (_, bytes) => {
   const listener = await serve(answers)
   const channel = connect(listener.endpoint.port)
   expect(await channel.request('produce', produceOf(1), soon)).toEqual(producedAt(1))
@@ -85,11 +85,11 @@ const frames: readonly (readonly [string, readonly Buffer[], string])[] = [
   ['a frame that claims 4 GiB', [Buffer.from('00ffffffff', 'hex')], '8'],
   ['a frame that claims 2 MiB', [Buffer.from('0000200000', 'hex')], '8'],
   ['a frame of noise', [framed(Buffer.alloc(1000, 0xff))], '13'],
-  ['a compressed bomb', [bomb(8 * 1024 * 1024)], '8'],
+  ['a decompression bomb', [bomb(8 * 1024 * 1024)], '8'],
 ]
 
 test.each(frames)(
-  '%s ends its stream with a status, not the connection',
+  "%s ends its stream with a status and leaves the connection open",
   async (_, buffers, grpcStatus) => {
     const listener = await serve(answers)
     const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
@@ -114,7 +114,7 @@ test.each(frames)(
   },
 )
 
-test('a stream that begins without a Hello, or repeats an id, is told so and ended', async () => {
+test("a stream without a Hello, or with a duplicate correlation ID, gets an error and ends", async () => {
   const listener = await serve({ produce: async () => new Promise<never>(() => undefined) })
   const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
   const request = framed(
@@ -134,7 +134,7 @@ test('a stream that begins without a Hello, or repeats an id, is told so and end
   await listener.close({ graceMs: 0 })
 })
 
-test('a request that cannot be read is refused by its id, and the stream goes on', async () => {
+test("a malformed request is rejected under its correlation ID, and the stream continues", async () => {
   const listener = await serve(answers)
   const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
   // correlation_id 1, request { partitions { topic_id: "x" } }
@@ -158,7 +158,7 @@ test('a request that cannot be read is refused by its id, and the stream goes on
   await listener.close({ graceMs: 0 })
 })
 
-test('a connection that never speaks is closed, one that does is not', async () => {
+test("the handshake timeout closes a silent connection but not an active one", async () => {
   const handshakeEnds = new Set<() => void>()
   const clock: Clock = {
     ...surroundings.clock,
@@ -194,7 +194,7 @@ test('a connection that never speaks is closed, one that does is not', async () 
   await listener.close({ graceMs: 0 })
 })
 
-test('a stream whose requests are not answered is not read on: the peer holds the rest', async () => {
+test("a stream whose requests hang is paused, so further requests queue at the client", async () => {
   const mib = 1024 * 1024
   let bytes = 0
   const listener = await serve({
@@ -212,7 +212,7 @@ test('a stream whose requests are not answered is not read on: the peer holds th
   await vi.waitFor(() => {
     expect(bytes).toBeGreaterThan(4 * mib)
   }, patienceMs)
-  // The stream is at rest when nothing is read during two hundred requests of somebody else.
+  // The stream counts as paused once it reads nothing during two hundred requests on another connection.
   const other = connect(listener.endpoint.port)
   for (let seenBytes = 0; seenBytes !== bytes;) {
     seenBytes = bytes
@@ -225,12 +225,12 @@ test('a stream whose requests are not answered is not read on: the peer holds th
   const refused = faults.filter(
     (fault) => fault instanceof TransportFault && fault.code === 'overloaded',
   )
-  // 8 with the handler, 32 unsent here, and a few on the way.
+  // The handler holds 8 requests, the client buffers 32, and a few are in transit.
   expect(refused.length).toBeGreaterThan(60 - 8 - 32 - 8)
   await listener.close({ graceMs: 0 })
 })
 
-/** Writes the frames, ends the request, and collects what comes back. */
+/** Writes the frames, half-closes the stream, and collects the response. */
 async function call(
   session: ClientHttp2Session,
   buffers: readonly Buffer[],
@@ -269,7 +269,7 @@ function framed(message: Buffer): Buffer {
   return Buffer.concat([head, message])
 }
 
-/** Zeros that inflate a thousandfold, marked as compressed. */
+/** A frame of zeros that expands a thousandfold, with the compression flag set. */
 function bomb(bytes: number): Buffer {
   const frame = framed(gzipSync(Buffer.alloc(bytes)))
   frame[0] = 1

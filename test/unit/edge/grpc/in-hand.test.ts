@@ -1,4 +1,6 @@
-/** The bytes of a request count until its handler is done with them, even if the caller has gone. */
+/**
+ * The bytes of a request count against its connection until its handler finishes, even if the client has cancelled it.
+ */
 import { randomBytes } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
@@ -16,14 +18,14 @@ const config = {
   'max.message.bytes': 2_000_000,
 } as never
 
-test('requests that were cancelled count as long as the broker holds their records', async () => {
+test("cancelled requests count against the limit while the broker still holds their records", async () => {
   const { clock } = surroundings
   const time = new SteadyTime(clock)
   const repacker = new Repacker({ clock, time, compressor: nativeCompressor() })
   let heldBytes = 0
   let mostBytes = 0
   const listener = await serve({
-    // As the broker does for a topic with a codec of its own.
+    // Recompress the records, as the broker does for a topic with a configured codec.
     produce: async ({ partitions }, { deadlineAtMs }) => {
       const bytes = partitions.reduce((sum, { records }) => sum + records.length, 0)
       heldBytes += bytes
@@ -44,14 +46,14 @@ test('requests that were cancelled count as long as the broker holds their recor
     acks: 'all' as const,
     partitions: [{ topicId: topic, partition: partitionIndex(0), records }],
   }
-  await channel.request('produce', request, { timeoutMs: 60_000 }) // connects
-  // Twice as many bytes as a connection may hold.
+  await channel.request('produce', request, { timeoutMs: 60_000 }) // Establishes the connection.
+  // Send twice as many bytes as a connection may hold.
   for (let count = 0; count < 75; count++) {
     const abort = new AbortController()
     const sent = channel
       .request('produce', request, { timeoutMs: 60_000, signal: abort.signal })
       .catch(() => undefined)
-    await nextTurn() // the request is on its way, and the cancellation follows it
+    await nextTurn() // The request is sent before its cancellation.
     abort.abort()
     await sent
   }
@@ -63,12 +65,12 @@ test('requests that were cancelled count as long as the broker holds their recor
   expect(mostBytes).toBeLessThanOrEqual(connectionBytesMax)
 }, 60_000)
 
-test('unary requests in hand are bounded by connection as those of streams are', async () => {
+test("unary requests count against the connection's memory limit, as stream requests do", async () => {
   let bytes = 0
   const listener = await serve({
     'create-topics': async ({ topics }) => {
       for (const { name } of topics) bytes += name.length
-      return new Promise<never>(() => undefined) // forwarded to a controller that is away
+      return new Promise<never>(() => undefined) // As if forwarded to an unreachable controller.
     },
   })
   const channel = connect(listener.endpoint.port)
@@ -82,7 +84,7 @@ test('unary requests in hand are bounded by connection as those of streams are',
   await vi.waitFor(() => {
     const isAtRest = bytes > 0 && bytes === before
     before = bytes
-    expect(isAtRest).toBe(true) // nothing more is taken
+    expect(isAtRest).toBe(true) // No more requests are admitted.
   }, looks)
   await channel.close()
   await listener.close({ graceMs: 0 })

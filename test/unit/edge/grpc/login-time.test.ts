@@ -1,4 +1,4 @@
-/** Logins over gRPC that count for a limited time, over real sockets. */
+/** SASL sessions with a limited lifetime over gRPC, tested over real sockets. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
@@ -17,15 +17,15 @@ const credential = await newCredential(systemPasswords, 'SCRAM-SHA-512', {
   iterations: 4096,
 })
 
-/** A listener where a login counts for a minute, and a client of it. The time of each side is moved by hand. */
+/** Opens a listener whose sessions last one minute, and a client. The test advances each side's clock manually. */
 async function open(
   login: CallerLogin = new PasswordLogin({ username: 'ann', password }),
 ): Promise<{
   readonly channel: Channel
   readonly send: () => Promise<string>
-  /** A call of its own, which leaves no stream open. */
+  /** Makes a unary call, which leaves no stream open. */
   readonly call: () => Promise<string>
-  /** Ends all connections. */
+  /** Restarts the listener, which closes all connections. */
   readonly restart: () => Promise<void>
   readonly pass: (ms: number, ofClient?: number) => void
   readonly removeUser: () => void
@@ -97,7 +97,7 @@ async function open(
 }
 
 test.each(['INSIDE', 'inside'])(
-  'a node logs in on its listener Inside, which another spells %s',
+  "a node authenticates on its listener Inside when another node spells the name %s",
   async (name) => {
     const values = {
       listeners: 'Inside://h:1,CONTROLLER://h:2',
@@ -112,7 +112,7 @@ test.each(['INSIDE', 'inside'])(
   },
 )
 
-test('a caller logs in again before its time is over, and its stream goes on', async () => {
+test("a client reauthenticates before its session expires, and its stream stays open", async () => {
   await using caller = await open()
   expect(await caller.send()).toBe('done')
   caller.pass(40_000)
@@ -126,7 +126,7 @@ test('a caller logs in again before its time is over, and its stream goes on', a
   expect(caller.loginCount()).toBe(3)
 })
 
-test('a caller that knows nothing of the time loses its connection, and logs in on the next one', async () => {
+test("a client that misses the expiry is disconnected, and authenticates on a new connection", async () => {
   await using caller = await open()
   expect(await caller.send()).toBe('done')
   caller.pass(60_000, 0)
@@ -134,14 +134,14 @@ test('a caller that knows nothing of the time loses its connection, and logs in 
   expect(await caller.send()).toBe('done')
 })
 
-test('a caller whose idle connection was closed logs in on the next one', async () => {
+test("a client whose idle connection was closed authenticates on a new connection", async () => {
   await using caller = await open()
   expect(await caller.call()).toBe('done')
   await caller.restart()
   expect(await caller.call()).toBe('done')
 })
 
-test('a user who was removed is out when the time of the login is over', async () => {
+test("a deleted user loses access when the session expires", async () => {
   await using caller = await open()
   expect(await caller.send()).toBe('done')
   caller.removeUser()

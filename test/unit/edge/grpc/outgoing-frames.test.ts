@@ -1,4 +1,4 @@
-/** The memory of large frames. Fails when a new version of grpc-js breaks `outgoing-frames.ts`. */
+/** Slab reuse for large outgoing frames. This test fails if a new grpc-js version breaks `frame-pool.ts`. */
 import { once } from 'node:events'
 import { Client, credentials } from '@grpc/grpc-js'
 import { expect, test } from 'vitest'
@@ -9,7 +9,7 @@ import { bytesPath, serveBytes } from './byte-server.ts'
 
 const kib = 1024
 
-/** Answers each message with its length and whether all its bytes are the same. */
+/** Responds to each message with its length and whether all its bytes are equal. */
 async function echoServer(): ReturnType<typeof serveBytes> {
   return serveBytes((call) => {
     call.on('data', (bytes: Buffer) => {
@@ -22,7 +22,7 @@ async function echoServer(): ReturnType<typeof serveBytes> {
   })
 }
 
-test('large frames arrive whole and go round in a few slabs, small ones do not take one', async () => {
+test("large frames arrive intact and reuse a few slabs, and small frames use none", async () => {
   const { port, server } = await echoServer()
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure(), honestWrites)
   const frames = new OutgoingFrames()

@@ -1,4 +1,6 @@
-/** Publish and Subscribe asked by a plain grpc-js client, over a handler that keeps partitions in memory. */
+/**
+ * The Publish/Subscribe API, called by a stock grpc-js client and backed by a handler that keeps partitions in memory.
+ */
 import { Client, credentials, Metadata, status } from '@grpc/grpc-js'
 import { expect, test } from 'vitest'
 import { refuse } from '../../../../src/core/api/error-code.ts'
@@ -20,7 +22,7 @@ import type { Written } from '../../../../src/edge/grpc/messages.ts'
 import { type Listener } from '../../../../src/engine/ports/transport.ts'
 import { type Answers, cluster, handlerOf, plainDoor, surroundings, topic } from './fixture.ts'
 
-test('a record published can be subscribed to, with key, value, headers and time', async () => {
+test("a subscriber receives the key, value, headers and timestamp of a published record", async () => {
   await using house = await open({ leaders: [1] })
   const record = {
     keyText: 'k',
@@ -53,7 +55,7 @@ test('a record published can be subscribed to, with key, value, headers and time
   expect(items[1]?.record?.record).not.toHaveProperty('key')
 })
 
-test('keys go where Kafka puts them, whichever broker leads there', async () => {
+test("keys are partitioned as in Kafka, and records reach the leader on any broker", async () => {
   await using house = await open({ leaders: [1, 2, 1] })
   const keys = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
   const records = keys.map((keyText) => ({ keyText, valueText: keyText }))
@@ -70,7 +72,7 @@ test('keys go where Kafka puts them, whichever broker leads there', async () => 
   expect(items.map(({ record }) => record?.record?.valueText).sort()).toEqual(keys)
 })
 
-test('a subscription starts at an offset or the end, and ends after the count asked for', async () => {
+test("a subscription starts at an offset or at the log end, and stops after the requested count", async () => {
   await using house = await open({ leaders: [1] })
   const publish = async (texts: readonly string[]): Promise<unknown> =>
     house.publish({
@@ -87,7 +89,7 @@ test('a subscription starts at an offset or the end, and ends after the count as
   expect((await fromEnd).map(({ record }) => record?.offset)).toEqual([5])
 })
 
-test('what is refused behind the door is refused at the door', async () => {
+test("an unknown topic, an unknown partition and an empty request are rejected", async () => {
   await using house = await open({ leaders: [1] })
   const records = [{ valueText: 'x' }]
   expect((await house.publish({ topic: 'nothing', records })).refusal).toMatchObject({
@@ -105,7 +107,7 @@ test('what is refused behind the door is refused at the door', async () => {
   expect(item?.refusal?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION')
 })
 
-test('publishing waits for a leader until its deadline', async () => {
+test("Publish waits for a leader until its deadline", async () => {
   await using house = await open({ leaders: [undefined] })
   const patient = house.publish({ topic: 'flights', records: [{ valueText: 'x' }] })
   house.lead(0, 1)
@@ -120,7 +122,7 @@ test('publishing waits for a leader until its deadline', async () => {
   }
 })
 
-test('a caller that leaves ends its subscription, and a closing listener ends it as well', async () => {
+test("a subscription ends when the client cancels it or the listener closes", async () => {
   await using house = await open({ leaders: [1] })
   const left = house.subscription({ topic: 'flights' })
   await house.fetched()
@@ -150,7 +152,7 @@ interface House extends AsyncDisposable {
   readonly fetched: () => Promise<void>
 }
 
-/** Two nodes; the door is at node 1. `leaders` names the leader of each partition of the topic `flights`. */
+/** Starts two nodes and connects to node 1. `leaders` has the leader of each partition of the topic `flights`. */
 async function open(options: { readonly leaders: (number | undefined)[] }): Promise<House> {
   const leaders = [...options.leaders]
   const logs = leaders.map(() => ({ batches: [] as Uint8Array[], end: 0 }))
@@ -317,7 +319,7 @@ async function open(options: { readonly leaders: (number | undefined)[] }): Prom
           new Metadata(),
           { deadline: Date.now() + timeoutMs },
           (error, answer) => {
-            if (answer === undefined) reject(error ?? new Error('no answer'))
+            if (answer === undefined) reject(error ?? new Error('no response'))
             else resolve(answer)
           },
         )

@@ -1,4 +1,7 @@
-/** Health and reflection, asked by a plain grpc-js client that knows nothing of ours. */
+/**
+ * The health and reflection services, called by a stock grpc-js client, and checks of the .proto files and their
+ * generated types.
+ */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -60,7 +63,7 @@ test.each(versions)('reflection %s lists the services of the listener', async (v
   await listener.close({ graceMs: 0 })
 })
 
-test('reflection describes every method that is served, with absolute names that it defines itself', async () => {
+test("reflection describes every served method, and every referenced type is defined", async () => {
   const listener = await serve({})
   for (const api of apiNames) {
     const { service, method } = mappings[api]
@@ -74,7 +77,7 @@ test('reflection describes every method that is served, with absolute names that
   await listener.close({ graceMs: 0 })
 })
 
-test('reflection tells optional fields and maps as protoc does', async () => {
+test("reflection describes optional fields and maps as protoc does", async () => {
   const listener = await serve({})
   const file = fileOf(await reflect(listener, 'v1', { fileContainingSymbol: 'sluice.v1.NewTopic' }))
   const topic = file.messageType.find(({ name }) => name === 'NewTopic')
@@ -86,14 +89,14 @@ test('reflection tells optional fields and maps as protoc does', async () => {
   await listener.close({ graceMs: 0 })
 })
 
-test('reflection says of an unknown name that it is not found', async () => {
+test("reflection returns NOT_FOUND for an unknown symbol", async () => {
   const listener = await serve({})
   const answer = await reflect(listener, 'v1', { fileContainingSymbol: 'sluice.v1.Nothing' })
   expect(answer.errorResponse?.errorCode).toBe(status.NOT_FOUND)
   await listener.close({ graceMs: 0 })
 })
 
-test('health says SERVING of the node and of its services, and does not know others', async () => {
+test("health reports SERVING for the node and its services, and NOT_FOUND for others", async () => {
   const listener = await serve({}, { apis: ['produce'] })
   expect(await check(listener, '')).toBe('SERVING')
   expect(await check(listener, 'sluice.v1.Log')).toBe('SERVING')
@@ -101,7 +104,7 @@ test('health says SERVING of the node and of its services, and does not know oth
   await listener.close({ graceMs: 0 })
 })
 
-test('a health watch is told when the listener closes, and does not hold it up', async () => {
+test("a health watch reports NOT_SERVING when the listener closes, and does not delay the close", async () => {
   const listener = await serve({})
   const client = clientOf(listener)
   const states: unknown[] = []
@@ -130,7 +133,7 @@ test('a health watch is told when the listener closes, and does not hold it up',
   client.close()
 })
 
-test('the generated types are those of the .proto files', () => {
+test("the generated types are up to date with the .proto files", () => {
   const root = new URL('../../../../', import.meta.url).pathname
   const out = mkdtempSync(join(tmpdir(), 'sluice-gen-'))
   onTestFinished(() => {
@@ -225,7 +228,7 @@ function fileOf(answer: Reflected): File {
   return fileCodec.deserialize(bytes ?? Buffer.alloc(0))
 }
 
-/** Names of types that fields and methods refer to and the file does not define. */
+/** Returns the type names that fields and methods reference but the file does not define. */
 function danglingNames(file: File): readonly string[] {
   const defined = new Set<string>()
   const referred: string[] = []

@@ -77,7 +77,7 @@ const cases = serviceFiles.flatMap((file) => {
   })
 })
 
-test('the table has the lists of unary, streaming and plain methods', () => {
+test("the test cases cover unary, streaming and Publish/Subscribe methods", () => {
   expect(cases.map(({ path, field }) => `${path} ${field}`)).toEqual(
     expect.arrayContaining([
       '/sluice.v1.Log/Produce partitions',
@@ -189,7 +189,7 @@ test('a compressed request is served, and has the same item limit', async () => 
       'gzip',
     )
   }
-  expect(await call(10)).toContain('no answer to find-coordinator')
+  expect(await call(10)).toContain('no handler for find-coordinator')
   expect(await call(requestItemCountMax + 1)).toContain('Request too large')
 })
 

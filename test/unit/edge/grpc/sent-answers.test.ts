@@ -1,10 +1,12 @@
-/** The memory of large answers, and of the reads that they were made of, is given back when the socket has them. */
+/**
+ * The buffers of large responses, and of the disk reads they were built from, are freed once the socket has taken them.
+ */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { lend } from '../../../../src/base/lent-memory.ts'
 import { pair, topic } from './fixture.ts'
 
-test('large answers that are under way together arrive whole, and their reads are given back', async () => {
+test("concurrent large responses arrive intact, and their read buffers are freed", async () => {
   const place = { topicId: topic, partition: partitionIndex(0) }
   const ends = { highWatermark: offset(9), lastStableOffset: offset(9), logStartOffset: offset(0) }
   const bytesMax = 900_000

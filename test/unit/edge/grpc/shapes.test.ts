@@ -1,4 +1,7 @@
-/** The .proto files are the contract for other languages: each shape has the fields of its message, with their types. */
+/**
+ * The .proto files are the contract for other languages, so each shape must have the same fields and types as its
+ * message.
+ */
 import { expect, test } from 'vitest'
 import { apis, type ApiName } from '../../../../src/core/api/apis.ts'
 import { apiNames } from '../../../../src/core/api/operations.ts'
@@ -23,7 +26,7 @@ const typesOfKinds: Readonly<Partial<Record<Kind['is'], readonly string[]>>> = {
   'error-code': ['Refusal'],
 }
 
-/** Fields that stand for one of another name in the shape. */
+/** Protobuf fields that represent a differently named field of the shape. */
 const standIns: Readonly<Record<string, readonly string[]>> = {
   MetadataRequest: ['scope', 'names'],
   ListOffsetsRequest: ['questions'],
@@ -35,14 +38,14 @@ const standIns: Readonly<Record<string, readonly string[]>> = {
   FetchedOffset: ['offset', 'leaderEpoch', 'metadata'],
 }
 
-/** Sentences about what does not fit. */
+/** Returns a description of each difference between a shape and its message. */
 function misfits(kind: Kind, name: string, types: WireTypes): readonly string[] {
   const fields = types[name]?.fields
-  if (kind.is !== 'shape' || fields === undefined) return [`${name} is no message with a shape`]
+  if (kind.is !== 'shape' || fields === undefined) return [`${name} is not a message with a shape`]
   const sent = Object.entries(kind.fields).filter(([, each]) => !('isKafkaOnly' in each))
   const names = new Set(sent.map(([key]) => key))
   const known = new Set([...names, ...(standIns[name] ?? [])])
-  // A list that may be absent has `all` beside it.
+  // An optional list has a sibling `all` flag.
   if (names.has('partitions') || names.has('topics') || names.has('names')) known.add('all')
   const unknown = Object.keys(fields).filter((key) => !known.has(key))
   return [
@@ -70,9 +73,9 @@ function valueMisfits(
     return valueMisfits(kind.of, { ...at, type: isBoxOfItems ? type : inside })
   }
   if (kind.is === 'shape') return misfits(kind, type, types)
-  if (kind.is === 'either') return type === 'Acks' ? [] : [`${place} needs an exception`]
+  if (kind.is === 'either') return type === 'Acks' ? [] : [`${place} needs a field override`]
   if (kind.is === 'word')
-    return type === 'string' || types[type]?.values !== undefined ? [] : [`${place} is no word`]
+    return type === 'string' || types[type]?.values !== undefined ? [] : [`${place} is neither a string nor an enum`]
   return typesOfKinds[kind.is]?.includes(inside) === true
     ? []
     : [`${place} is ${inside}, and ${kind.is} in its shape`]
@@ -82,7 +85,7 @@ function messageName(api: ApiName, end: 'Request' | 'Response'): string {
   return `${api.replace(/(?:^|-)([a-z])/gu, (_, first: string) => first.toUpperCase())}${end}`
 }
 
-test.each(apiNames)('the messages of %s have the fields of its shapes, with their types', (api) => {
+test.each(apiNames)("the protobuf messages of %s have the same fields and types as its shapes", (api) => {
   const types = wireTypesOf(mappings[api].file)
   const { request, response } = apis[api]
   expect([

@@ -1,4 +1,4 @@
-/** Readers that ask for records and do not take them: the node does not hold the answers for ever. */
+/** A node does not hold responses indefinitely for a client that fetches records and never reads them. */
 import { connect as connectHttp2, constants } from 'node:http2'
 import { expect, test, vi } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
@@ -27,7 +27,7 @@ const request = {
   partitions: [],
 }
 
-/** Time runs on by itself, and by `skip`; timers of the stall limit fire when told to. */
+/** A real clock that `skip` can advance. Stall timers fire only on `skip`. */
 function skippingClock(): { readonly clock: Clock; readonly skip: (ms: number) => void } {
   let skippedMs = 0
   let due: (() => void)[] = []
@@ -50,9 +50,9 @@ function skippingClock(): { readonly clock: Clock; readonly skip: (ms: number) =
   }
 }
 
-const cases = [{ peer: 'a peer' }, { peer: 'a peer with no more to ask', isDone: true }]
+const cases = [{ peer: 'a peer' }, { peer: 'a peer that has half-closed', isDone: true }]
 test.each(cases)(
-  'a stream of $peer that takes no answers ends after a while; its neighbour goes on',
+  "an unread stream of $peer is reset after the stall timeout, and another stream continues",
   async ({ isDone }) => {
     const { clock, skip } = skippingClock()
     const answer: Outcome<Apis['fetch']['response']> = {
@@ -91,7 +91,7 @@ test.each(cases)(
     await new Promise((resolve) => session.ping(resolve))
     expect(deaf.stream.closed).toBe(false)
     skip(answerStallMsMax * 3)
-    deaf.stream.resume() // Node tells of the end only behind what it holds unread
+    deaf.stream.resume() // Node reports the reset only after the buffered data is read.
     await vi.waitFor(() => {
       expect(deaf.stream.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)
     }, patienceMs)

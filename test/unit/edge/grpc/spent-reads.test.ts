@@ -1,4 +1,4 @@
-/** The memory of socket reads is given back when nobody needs it any more, and not before. */
+/** Socket read buffers are freed once they are no longer needed, and never earlier. */
 import { once } from 'node:events'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { Readable } from 'node:stream'
@@ -12,7 +12,7 @@ import { bytesPath, serveBytes } from './byte-server.ts'
 const kib = 1024
 const headBytes = 9
 
-/** A stream under `returnReads`; `give` hands it pieces cut from reads of 64 KiB, as Node does. */
+/** A stream tracked by `returnReads`. `deliver` emits a chunk of a 64 KiB read, as Node does. */
 function watched(): { readonly give: (read: Buffer, from: number, to: number) => void } {
   const stream = new Readable({ read: () => undefined })
   returnReads(stream)
@@ -23,7 +23,7 @@ function watched(): { readonly give: (read: Buffer, from: number, to: number) =>
   }
 }
 
-/** A read of zeros, but for the prefix of a gRPC message of this length at `at`. */
+/** A read buffer of zeros, except for the prefix of a gRPC message of this length at `at`. */
 function readWith(messageBytes: number, at = headBytes): Buffer {
   const read = Buffer.from(new ArrayBuffer(64 * kib))
   read.writeUInt32BE(messageBytes, at + 1)
@@ -34,7 +34,7 @@ function isGivenBack(read: Buffer): boolean {
   return read.length === 0
 }
 
-test('reads are given back after the turn in which their message was complete', async () => {
+test("read buffers are freed after the event loop turn in which their message completes", async () => {
   const { give } = watched()
   const [first, second, third] = [readWith(150_000), readWith(0), readWith(0)]
   give(first, headBytes, 16_393)
@@ -50,11 +50,11 @@ test('reads are given back after the turn in which their message was complete', 
   expect([first, second, third].map(isGivenBack)).toEqual([true, true, false])
 })
 
-test('a read in which a message begins stays until that one is complete', async () => {
+test("a read buffer in which a message starts is kept until that message completes", async () => {
   const { give } = watched()
   const bodyBytes = 64 * kib - headBytes - 5 - 1
   const read = readWith(bodyBytes)
-  give(read, headBytes, read.length) // its last byte opens the next message
+  give(read, headBytes, read.length) // Its last byte starts the next message.
   await nextTurn()
   expect(isGivenBack(read)).toBe(false)
   give(Buffer.from([0, 0, 0, 1, 7]), 0, 5)
@@ -62,7 +62,7 @@ test('a read in which a message begins stays until that one is complete', async 
   expect(isGivenBack(read)).toBe(true)
 })
 
-test('a read with anything between, before or behind the pieces of a stream is left alone', async () => {
+test("a read buffer with other data before, between or after the stream's chunks is not freed", async () => {
   const whole = 64 * kib
   for (const pieces of [
     [[headBytes, 30_000], [30_010, whole]], // prettier-ignore
@@ -78,7 +78,7 @@ test('a read with anything between, before or behind the pieces of a stream is l
   }
 })
 
-test('messages of several streams of a connection arrive whole, and reads of theirs are given back', async () => {
+test("messages on several streams of one connection arrive intact, and read buffers are freed", async () => {
   const { port, server } = await serveBytes((call) => {
     call.on('data', ([fill = 0]: Buffer) => {
       for (let index = 0; index < 40; index++) {

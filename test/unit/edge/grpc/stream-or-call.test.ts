@@ -1,4 +1,4 @@
-/** Operations that are served as a stream and as a call of their own work between all versions. */
+/** An operation that has both a streaming and a unary method works between old and new clients and nodes. */
 import { Client, credentials, Server, ServerCredentials, type sendUnaryData } from '@grpc/grpc-js'
 import { expect, onTestFinished, test } from 'vitest'
 import { outcomeMessage, readOutcome } from '../../../../src/edge/grpc/codec/frame.ts'
@@ -14,7 +14,7 @@ const request = { ...producer, transactionalId: 'transfers', isCommit: true, rai
 const ended = { ok: true, value: { ...producer, producerEpoch: 4 } } as const
 const soon = { timeoutMs: 20_000 }
 
-test('ends of transactions share one stream: more are under way than a connection takes calls', async () => {
+test("EndTransaction requests share one stream, so more can be in flight than the connection's stream limit", async () => {
   const count = connectionStreamCountMax + 1
   const allCame = deferred<undefined>()
   let cameCount = 0
@@ -31,7 +31,7 @@ test('ends of transactions share one stream: more are under way than a connectio
   expect(await Promise.all(ends)).toEqual(ends.map(() => ended))
 })
 
-test('a node without the stream gets each request once, as a call of its own', async () => {
+test("a node without the streaming method receives each request once, as a unary call", async () => {
   const server = new Server()
   onTestFinished(() => {
     server.forceShutdown()
@@ -53,7 +53,7 @@ test('a node without the stream gets each request once, as a call of its own', a
   expect(callCount).toBe(3)
 })
 
-test('a caller that knows no stream is served as before', async () => {
+test("a client that only knows the unary method is still served", async () => {
   await using both = await pair({ 'end-transaction': async () => Promise.resolve(ended) })
   const client = new Client(
     `127.0.0.1:${both.listener.endpoint.port}`,

@@ -1,4 +1,4 @@
-/** Requests over real sockets: answers, order, time-outs, cancelling, and every way to get no answer. */
+/** The gRPC transport over real sockets: responses, ordering, timeouts, cancellation and rejections. */
 import { createServer } from 'node:net'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
@@ -35,11 +35,11 @@ import {
 
 const soon = { timeoutMs: 10_000 }
 
-test.each(apiNames)('%s is answered over the wire as the handler answered', async (api) => {
+test.each(apiNames)("a %s request and its response cross the transport unchanged", async (api) => {
   await travels(api)
 })
 
-test('a refusal arrives as a value, on streams and on calls', async () => {
+test("a rejection arrives as a value, on streams and on unary calls", async () => {
   await using both = await pair({
     produce: async () => Promise.resolve(refuse('NOT_LEADER_OR_FOLLOWER', 'node 2 leads')),
     metadata: async () => Promise.resolve(refuse('NOT_READY', 'starting')),
@@ -52,7 +52,7 @@ test('a refusal arrives as a value, on streams and on calls', async () => {
   )
 })
 
-test('a handler that fails is answered with UNKNOWN_SERVER_ERROR, and the stream goes on', async () => {
+test("a handler exception becomes UNKNOWN_SERVER_ERROR, and the stream continues", async () => {
   let calls = 0
   await using both = await pair({
     produce: async () => {
@@ -70,7 +70,7 @@ test('a handler that fails is answered with UNKNOWN_SERVER_ERROR, and the stream
   expect(await both.channel.request('produce', produceOf(1), soon)).toEqual(producedAt(1))
 })
 
-test('requests reach the handler in the order sent, answers come in any order', async () => {
+test("requests reach the handler in order, and responses may arrive in any order", async () => {
   const order: number[] = []
   const holds = Array.from({ length: 20 }, () => deferred<undefined>())
   await using both = await pair({
@@ -93,7 +93,7 @@ test('requests reach the handler in the order sent, answers come in any order', 
   expect(answered).toEqual([...order].reverse())
 })
 
-test('the handler learns who calls, over which listener, and until when', async () => {
+test("the request context has the caller's identity, the listener and the deadline", async () => {
   const broker = {
     brokerId: nodeId(7),
     brokerEpoch: brokerEpoch(3),
@@ -131,7 +131,7 @@ test('the handler learns who calls, over which listener, and until when', async 
   }
 })
 
-test('the channel knows who answered, after a stream and after a call', async () => {
+test("the channel knows its peer after a stream request or a unary call", async () => {
   for (const api of ['produce', 'metadata'] as const) {
     await using both = await pair({ produce: async () => Promise.resolve(producedAt(1)) })
     expect(both.channel.peer()).toBeUndefined()
@@ -146,11 +146,11 @@ test('the channel knows who answered, after a stream and after a call', async ()
   }
 })
 
-test('a request without an answer rejects with timeout, and its handler is told', async () => {
+test("a request without a response fails with timeout, and its handler is aborted", async () => {
   const aborted = deferred<string>()
   let startedCount = 0
   await using both = await pair(hanging(aborted.resolve, () => (startedCount += 1)))
-  // On busy cores the time may be over before the connection is made: then no handler has the request.
+  // On a busy host the timeout may expire before the connection is established, in which case no handler runs.
   for (let timeoutMs = 50; startedCount === 0; timeoutMs *= 2) {
     const asked = both.channel.request('metadata', { topics: 'all' }, { timeoutMs })
     expect(await faultCodeOf(asked)).toBe('timeout')
@@ -158,7 +158,7 @@ test('a request without an answer rejects with timeout, and its handler is told'
   expect(await aborted.promise).toBe('metadata')
 })
 
-test('a late answer on a stream is dropped, and the stream goes on', async () => {
+test("a late response on a stream is dropped, and the stream continues", async () => {
   const hold = deferred<undefined>()
   let calls = 0
   await using both = await pair({
@@ -176,7 +176,7 @@ test('a late answer on a stream is dropped, and the stream goes on', async () =>
   expect(await both.channel.request('produce', produceOf(1), soon)).toEqual(producedAt(3))
 })
 
-test('aborting rejects at once with cancelled and aborts the handler, on streams and on calls', async () => {
+test("an aborted request fails with cancelled and aborts its handler, on streams and on unary calls", async () => {
   for (const api of ['produce', 'metadata'] as const) {
     const started = deferred<undefined>()
     const aborted = deferred<string>()
@@ -206,7 +206,7 @@ test('aborting rejects at once with cancelled and aborts the handler, on streams
   }
 })
 
-test('a Hello for another cluster is rejected, on streams and on calls', async () => {
+test("a Hello for another cluster is rejected, on streams and on unary calls", async () => {
   const other = { ...clientHello, clusterId: clusterId('ZZZZZZZZZZZZZZZZZZZZZZ') }
   await using both = await pair(
     { produce: async () => Promise.resolve(producedAt(1)) },
@@ -230,7 +230,7 @@ test('a Hello without a common protocol version is rejected with both ranges', a
   )
 })
 
-test('a Hello without a cluster is taken by any', async () => {
+test("a Hello without a cluster ID is accepted", async () => {
   const anybody: Hello = { protocolMin: 1, protocolMax: 1, clientId: 'test', features: [] }
   await using both = await pair(
     { produce: async () => Promise.resolve(producedAt(1)) },
@@ -239,7 +239,7 @@ test('a Hello without a cluster is taken by any', async () => {
   expect(await both.channel.request('produce', produceOf(1), soon)).toEqual(producedAt(1))
 })
 
-test('an operation that the listener does not serve is refused by name', async () => {
+test("an operation that the listener does not serve is rejected", async () => {
   const listener = await serve({}, { apis: ['produce', 'metadata'] })
   const channel = connect(listener.endpoint.port)
   expect(
@@ -259,7 +259,7 @@ test('an operation that the listener does not serve is refused by name', async (
   await listener.close({ graceMs: 0 })
 })
 
-test('frames of 1 MiB with many partitions pass whole, both ways, several at once', async () => {
+test("concurrent 1 MiB frames with many partitions arrive intact in both directions", async () => {
   await using both = await pair({
     produce: async (request) => {
       const intact = request.partitions.every(({ records }) =>
@@ -306,14 +306,14 @@ test('frames of 1 MiB with many partitions pass whole, both ways, several at onc
   expect(fetched.ok && fetched.value.partitions[0]?.records[0]?.length).toBe(1024 * 1024)
 })
 
-test('a request longer than the listener takes is refused by name, and later ones pass', async () => {
+test("an oversized request gets MESSAGE_TOO_LARGE, and later requests succeed", async () => {
   await using both = await pair({ produce: async () => Promise.resolve(producedAt(1)) })
   const answer = await both.channel.request('produce', produceOf(3 * 1024 * 1024), soon)
   expect(answer).toMatchObject({ ok: false, code: 'MESSAGE_TOO_LARGE' })
   expect(await both.channel.request('produce', produceOf(10), soon)).toEqual(producedAt(1))
 })
 
-test('a controller takes the registration of a broker with 40 000 unclean logs', async () => {
+test("a controller accepts the registration of a broker with 40,000 unclean logs", async () => {
   const id = 'A'.repeat(22)
   const registered = { ok: true, value: { brokerEpoch: brokerEpoch(7) } } as const
   const answers = { 'register-broker': async () => Promise.resolve(registered) }
@@ -343,7 +343,7 @@ test('a controller takes the registration of a broker with 40 000 unclean logs',
   expect(answer).toEqual(registered)
 })
 
-test('requests that the peer does not take are refused as overloaded, not held without bound', async () => {
+test("requests to a peer that does not read fail with overloaded instead of queueing without limit", async () => {
   const stop = createServer(() => undefined)
   const port = await listenOn(stop, 0)
   const channel = connect(port)

@@ -1,4 +1,4 @@
-/** A subscription that nobody reads. */
+/** The memory use of a Subscribe call whose client never reads. */
 import { connect as connectHttp2 } from 'node:http2'
 import { gzipSync } from 'node:zlib'
 import { expect, test, vi } from 'vitest'
@@ -18,7 +18,7 @@ import { cluster, serve, topic } from './fixture.ts'
 const mib = 1024 * 1024
 const partitionCount = 24
 
-test('a Subscribe that nobody reads holds no more than what connections may hold', async () => {
+test("an unread Subscribe call stays within the memory limit for connections", async () => {
   const value = new Uint8Array(mib)
   const plain = encodeBatch({
     records: Array.from({ length: 30 }, () => ({ value, timestampMs: 1 })),
@@ -29,7 +29,7 @@ test('a Subscribe that nobody reads holds no more than what connections may hold
     codec: 'gzip',
     records: gzipSync(plain.subarray(batchHeaderBytes)),
   })
-  expect(batch.length).toBeLessThan(100_000) // any topic takes it
+  expect(batch.length).toBeLessThan(100_000) // Small enough for any topic.
   const ids = Array.from({ length: partitionCount }, (_, index) => partitionIndex(index))
   let fetchedCount = 0
   const listener = await serve(
@@ -106,7 +106,7 @@ test('a Subscribe that nobody reads holds no more than what connections may hold
     'content-type': 'application/grpc',
     te: 'trailers',
   })
-  stream.on('error', () => undefined) // nothing reads its data
+  stream.on('error', () => undefined) // The test never reads this stream.
   const body = messageCodec<object, unknown>('log', 'SubscribeRequest').serialize({
     topic: 'flights',
     from: 'OFFSET_POSITION_EARLIEST',
@@ -120,7 +120,7 @@ test('a Subscribe that nobody reads holds no more than what connections may hold
     heldBefore = held
     held = process.memoryUsage().arrayBuffers - before
     expect(fetchedCount).toBeGreaterThanOrEqual(partitionCount)
-    expect(held).toBe(heldBefore) // nothing more is opened
+    expect(held).toBe(heldBefore) // No more batches are decompressed.
   }, looks)
   session.destroy()
   await listener.close({ graceMs: 0 })

@@ -1,4 +1,6 @@
-/** Receive windows as the peer sees them. Fails when a new version of grpc-js breaks `window.ts`. */
+/**
+ * HTTP/2 receive windows as the peer sees them. These tests fail if a new grpc-js version breaks `http2-internals.ts`.
+ */
 import { once } from 'node:events'
 import {
   type ClientHttp2Session,
@@ -15,7 +17,7 @@ import { clientHello, connect, patienceMs, produceOf, serve } from './fixture.ts
 
 const mib = 1024 * 1024
 
-test('a stream may bring 64 KiB before it is read, 4 MiB once its connection produces large requests', async () => {
+test("the stream window is 64 KiB, and grows to 4 MiB once the connection sends large produce requests", async () => {
   const listener = await serve({})
   const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
   await once(session, 'remoteSettings')
@@ -31,7 +33,7 @@ test('a stream may bring 64 KiB before it is read, 4 MiB once its connection pro
   await listener.close({ graceMs: 0 })
 })
 
-test('of many producers each has less, those that were there before too, and more again later', async () => {
+test("all windows shrink as producers are added, and grow again when producers leave", async () => {
   const listener = await serve({}, { heldBytesMax: 80 * mib })
   const sessions: ClientHttp2Session[] = []
   const windows = (): (number | undefined)[] => [
@@ -53,7 +55,7 @@ test('of many producers each has less, those that were there before too, and mor
   await listener.close({ graceMs: 0 })
 })
 
-test('a peer that acknowledges no settings owes no more than one, and hears the newest', () => {
+test("only one SETTINGS frame is unacknowledged at a time, and the latest window follows it", () => {
   const sent: number[] = []
   const acknowledge: (() => void)[] = []
   const settings = ({ initialWindowSize }: Settings, done: () => void): void => {
@@ -74,7 +76,7 @@ test('a peer that acknowledges no settings owes no more than one, and hears the 
   ])
 })
 
-test('a channel lets 4 MiB come on a stream and on the connection', async () => {
+test("a client channel has 4 MiB stream and connection windows", async () => {
   const server = createServer()
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -96,7 +98,7 @@ test('a channel lets 4 MiB come on a stream and on the connection', async () => 
   server.close()
 })
 
-/** Says Hello on a produce stream, and sends a request of 100 KiB. */
+/** Opens a produce stream, and sends a Hello and a 100 KiB request. */
 function produceLarge(session: ClientHttp2Session): void {
   const stream = session.request({
     ':method': 'POST',
