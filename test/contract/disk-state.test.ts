@@ -1,3 +1,4 @@
+/** The on-disk state of Streams tasks, tested on both the real and the simulated key-value store. */
 import { expect, test } from 'vitest'
 import { type TopicId } from '../../src/base/id.ts'
 import { type StoreSpec } from '../../src/core/topology/stores/store.ts'
@@ -23,7 +24,7 @@ function hostAt(wallMs: number) {
 }
 
 test.each(storageImplementations)(
-  'the rows of a task outlive it on $name, but not their changelog',
+  "a task's rows survive a restart on $name, but are discarded if the changelog topic was recreated",
   async ({ use }) => {
     await use(async ({ stores, root }) => {
       const open = async (topicId: string): Promise<TaskState> => {
@@ -57,7 +58,7 @@ test.each(storageImplementations)(
 )
 
 test.each(storageImplementations)(
-  'a checkpoint counts while a deletion after it cannot be missing, whatever the clock did, on $name',
+  'a checkpoint is valid only while no later tombstone can have been compacted away, even if the clock jumps, on $name',
   async ({ use }) => {
     await use(async ({ stores, root }) => {
       const hourMs = 3_600_000
@@ -85,7 +86,7 @@ test.each(storageImplementations)(
 )
 
 test.each(storageImplementations)(
-  'the folder of an application takes one process at a time, and one cluster, on $name',
+  "an application's state directory belongs to one process at a time and to one cluster, on $name",
   async ({ use }) => {
     await use(async ({ stores, root }) => {
       const path = `${root}/billing`

@@ -1,8 +1,9 @@
+/** The contract of the `FileStore` port, which both the host's file system and the simulated disk must satisfy. */
 import { describe, expect, test } from 'vitest'
 import { bytes, storageImplementations, text } from './storage-subjects.ts'
 
-describe.each(storageImplementations)('files of $name', ({ use }) => {
-  test('a gathered write puts its slices one after the other at its position', async () => {
+describe.each(storageImplementations)('file store on $name', ({ use }) => {
+  test('a vectored write stores its slices consecutively at its position', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
       await file.write(2, [bytes('one'), bytes(''), bytes('two')])
@@ -13,7 +14,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('a gathered write takes thousands of slices', async () => {
+  test('a vectored write accepts thousands of slices', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create', durable: true })
       await file.write(
@@ -25,7 +26,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('a read at the end of the file is short, past the end empty', async () => {
+  test('a read across the end of the file is short, and a read past the end is empty', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
       await file.write(0, [bytes('abc')])
@@ -47,7 +48,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('allocation fills with zeros up to a length and never shortens', async () => {
+  test('allocate extends the file with zeros and never shrinks it', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
       await file.write(0, [bytes('abc')])
@@ -61,7 +62,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('a file is cut to a length, also while it is open', async () => {
+  test('a file can be truncated while it is open', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
       await file.write(0, [new Uint8Array(10_000).fill(7)])
@@ -73,7 +74,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('what was written is there when the file is opened again', async () => {
+  test('written data survives reopening the file', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
       await file.write(0, [bytes('kept')])
@@ -87,7 +88,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('creating refuses an existing file, opening an absent one', async () => {
+  test('create fails if the file exists, and open fails if it does not', async () => {
     await use(async ({ files, root }) => {
       await (await files.open(`${root}/a`, { mode: 'create' })).close()
       await expect(files.open(`${root}/a`, { mode: 'create' })).rejects.toMatchObject({
@@ -101,7 +102,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('directories are made with their parents, and listed in order', async () => {
+  test('directories are created with their parents and listed in sorted order', async () => {
     await use(async ({ files, root }) => {
       await files.makeDirectory(`${root}/x/y`)
       await files.makeDirectory(`${root}/x/y`)
@@ -115,7 +116,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('a rename replaces its target, removal takes a whole directory', async () => {
+  test('rename replaces its target, and remove deletes a directory recursively', async () => {
     await use(async ({ files, root }) => {
       await files.makeDirectory(`${root}/x`)
       for (const name of ['old', 'new']) {
@@ -138,7 +139,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('an open file outlives its name', async () => {
+  test('an open file stays readable after it is removed', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
       await file.write(0, [bytes('abc')])
@@ -160,7 +161,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('the file system tells its space, the machine its boot', async () => {
+  test('the store reports disk space and a stable boot ID', async () => {
     await use(async ({ files, root }) => {
       const { freeBytes, totalBytes } = await files.space(root)
       expect(freeBytes).toBeGreaterThan(0)
@@ -169,7 +170,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('a closed file refuses all work', async () => {
+  test('a closed file rejects every operation', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
       await file.close()
@@ -184,7 +185,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('writes to ranges of their own may go on at once, and other handles see them', async () => {
+  test('writes to disjoint ranges can run concurrently and are visible through other handles', async () => {
     await use(async ({ files, root }) => {
       const file = await files.open(`${root}/a`, { mode: 'create' })
       const other = await files.open(`${root}/a`, { mode: 'write', durable: true })
@@ -203,7 +204,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('a directory is no file, and a file no directory', async () => {
+  test('a directory cannot be used as a file, nor a file as a directory', async () => {
     await use(async ({ files, root }) => {
       await files.makeDirectory(`${root}/x`)
       await (await files.open(`${root}/a`, { mode: 'create' })).close()
@@ -220,7 +221,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('a renamed directory takes along what is in it', async () => {
+  test('renaming a directory moves its contents', async () => {
     await use(async ({ files, root }) => {
       await files.makeDirectory(`${root}/x/y`)
       const file = await files.open(`${root}/x/y/a`, { mode: 'create' })
@@ -234,7 +235,7 @@ describe.each(storageImplementations)('files of $name', ({ use }) => {
     })
   })
 
-  test('an absent path has no space to tell', async () => {
+  test('querying the space of a missing path fails with not-found', async () => {
     await use(async ({ files, root }) => {
       await expect(files.space(`${root}/none`)).rejects.toMatchObject({ code: 'not-found' })
     })

@@ -1,3 +1,4 @@
+/** The contract of the `KeyValueStores` port, which both LevelDB and the simulated store must satisfy. */
 import { describe, expect, test } from 'vitest'
 import { type KeyValueOperation } from '../../src/engine/ports/key-value-store.ts'
 import { bytes, storageImplementations, text } from './storage-subjects.ts'
@@ -8,8 +9,8 @@ function put(key: string, value: string): KeyValueOperation {
 
 const everything = { from: new Uint8Array(), to: Uint8Array.of(255, 255) }
 
-describe.each(storageImplementations)('key-value stores of $name', ({ use }) => {
-  test('a batch is applied as one, in its order', async () => {
+describe.each(storageImplementations)('key-value store on $name', ({ use }) => {
+  test('the operations of a batch are applied in order', async () => {
     await use(async ({ stores, root }) => {
       const store = await stores.open(`${root}/db`, { create: true })
       await store.batch([put('a', '1'), put('b', '2'), put('a', '3')], { sync: true })
@@ -22,7 +23,7 @@ describe.each(storageImplementations)('key-value stores of $name', ({ use }) => 
     })
   })
 
-  test('a scan gives a range in byte order, from one end or the other', async () => {
+  test('a scan returns a range in byte order, forwards or backwards', async () => {
     await use(async ({ stores, root }) => {
       const store = await stores.open(`${root}/db`, { create: true })
       const keys = [[0], [0, 0], [1], [127], [128], [200, 1], [255]]
@@ -45,7 +46,7 @@ describe.each(storageImplementations)('key-value stores of $name', ({ use }) => 
     })
   })
 
-  test('a cursor walks the snapshot of its opening to the end', async () => {
+  test('a cursor iterates over the snapshot taken when it was opened', async () => {
     await use(async ({ stores, root }) => {
       const store = await stores.open(`${root}/db`, { create: true })
       const names = Array.from({ length: 500 }, (_, index) => String(index).padStart(3, '0'))
@@ -69,7 +70,7 @@ describe.each(storageImplementations)('key-value stores of $name', ({ use }) => 
     })
   })
 
-  test('what was written is there when the store is opened again', async () => {
+  test('written data survives reopening the store', async () => {
     await use(async ({ stores, root }) => {
       const store = await stores.open(`${root}/db`, { create: true })
       await store.batch([put('a', '1')], { sync: true })
@@ -83,7 +84,7 @@ describe.each(storageImplementations)('key-value stores of $name', ({ use }) => 
     })
   })
 
-  test('creating refuses an existing store, opening an absent one', async () => {
+  test('create fails if the store exists, and open fails if it does not', async () => {
     await use(async ({ files, stores, root }) => {
       await expect(stores.open(`${root}/db`, { create: false })).rejects.toMatchObject({
         code: 'not-found',
@@ -97,7 +98,7 @@ describe.each(storageImplementations)('key-value stores of $name', ({ use }) => 
     })
   })
 
-  test('a store is open once at a time, and a closed one refuses work', async () => {
+  test('a store cannot be opened twice, and a closed store rejects operations', async () => {
     await use(async ({ stores, root }) => {
       const store = await stores.open(`${root}/db`, { create: true })
       await expect(stores.open(`${root}/db`, { create: false })).rejects.toMatchObject({
@@ -113,7 +114,7 @@ describe.each(storageImplementations)('key-value stores of $name', ({ use }) => 
     })
   })
 
-  test('the caller may reuse its bytes as soon as a batch has ended', async () => {
+  test('the caller may reuse its buffers as soon as a batch completes', async () => {
     await use(async ({ stores, root }) => {
       const store = await stores.open(`${root}/db`, { create: true })
       const value = bytes('before')
@@ -124,7 +125,7 @@ describe.each(storageImplementations)('key-value stores of $name', ({ use }) => 
     })
   })
 
-  test('a batch of many thousand changes is one: a reader sees all of it or nothing', async () => {
+  test('a batch of thousands of operations is atomic for readers', async () => {
     await use(async ({ stores, root }) => {
       const store = await stores.open(`${root}/db`, { create: true })
       const keys = Array.from({ length: 5000 }, (_, index) => String(index).padStart(5, '0'))
@@ -147,7 +148,7 @@ describe.each(storageImplementations)('key-value stores of $name', ({ use }) => 
     })
   })
 
-  test('a batch may be empty, delete what is not there, and write empty values', async () => {
+  test('a batch may be empty, delete missing keys and write empty values', async () => {
     await use(async ({ stores, root }) => {
       const store = await stores.open(`${root}/db`, { create: true })
       await store.batch([], { sync: true })
@@ -158,7 +159,7 @@ describe.each(storageImplementations)('key-value stores of $name', ({ use }) => 
     })
   })
 
-  test('of batches at once each is whole at any moment, and all are there in the end', async () => {
+  test('concurrent batches are each atomic, and all are applied', async () => {
     await use(async ({ stores, root }) => {
       const store = await stores.open(`${root}/db`, { create: true })
       const numbers = Array.from({ length: 30 }, (_, index) => String(index).padStart(2, '0'))
@@ -178,7 +179,7 @@ describe.each(storageImplementations)('key-value stores of $name', ({ use }) => 
     })
   })
 
-  test('a cursor sees neither later values nor later removals, in both directions', async () => {
+  test('a cursor sees neither later writes nor later deletes, in either direction', async () => {
     await use(async ({ stores, root }) => {
       const store = await stores.open(`${root}/db`, { create: true })
       await store.batch([put('a', '1'), put('b', '2'), put('c', '3')], { sync: false })
@@ -203,7 +204,7 @@ describe.each(storageImplementations)('key-value stores of $name', ({ use }) => 
     })
   })
 
-  test('closing waits for what is under way, and ends cursors', async () => {
+  test('close waits for in-flight batches and invalidates cursors', async () => {
     await use(async ({ stores, root }) => {
       const store = await stores.open(`${root}/db`, { create: true })
       await store.batch([put('a', '1')], { sync: false })

@@ -1,4 +1,7 @@
-/** What every object store promises. The gate runs it on a folder and on the simulator, `npm run interop` on a server that speaks S3. */
+/**
+ * The contract of the `ObjectStore` port. CI runs it on a local directory and on the simulator, and `npm run interop`
+ * runs it on an S3-compatible server.
+ */
 import { expect, test } from 'vitest'
 import { type ObjectStore } from '../../src/engine/ports/object-store.ts'
 import { mapBounded } from '../../src/engine/runtime/gate.ts'
@@ -9,9 +12,9 @@ export type UseStore = (work: (store: ObjectStore) => Promise<void>) => Promise<
 
 const { signal } = new AbortController()
 
-/** Declares the tests. `manyCount`: keys in the longest list. */
+/** Declares the contract tests. `manyCount` is the number of keys in the long listing test. */
 export function objectStoreContract(use: UseStore, manyCount: number): void {
-  test('an object is its slices one after the other, as a whole and by ranges', async () => {
+  test('an object is the concatenation of its slices, read in full or by range', async () => {
     await use(async (store) => {
       await store.put('a/b', [bytes('old')], signal)
       await store.put('a/b', [bytes('one'), bytes(''), bytes('two')], signal)
@@ -21,7 +24,7 @@ export function objectStoreContract(use: UseStore, manyCount: number): void {
     })
   })
 
-  test('a range that the object does not have wholly is a fault, never fewer bytes', async () => {
+  test('a range beyond the end of the object is a fault, never a short read', async () => {
     await use(async (store) => {
       await store.put('a', [bytes('one')], signal)
       for (const position of [1, 3, 9])
@@ -32,7 +35,7 @@ export function objectStoreContract(use: UseStore, manyCount: number): void {
     })
   })
 
-  test('an absent object is no fault', async () => {
+  test('a missing object is not a fault', async () => {
     await use(async (store) => {
       expect(await store.get('a/b', signal)).toBeUndefined()
       expect(await store.read('a/b', { position: 0, length: 1 }, signal)).toBeUndefined()
@@ -41,7 +44,7 @@ export function objectStoreContract(use: UseStore, manyCount: number): void {
     })
   })
 
-  test('a conditional write happens only on the version that it names', async () => {
+  test('a conditional write succeeds only if the version matches', async () => {
     await use(async (store) => {
       const swap = async (value: string, version?: string) =>
         store.swap('a/m', { bytes: bytes(value), version }, signal)
@@ -58,13 +61,13 @@ export function objectStoreContract(use: UseStore, manyCount: number): void {
     })
   })
 
-  test('of eight conditional writes at once, one wins', async () => {
+  test('exactly one of eight concurrent conditional writes wins', async () => {
     await use(async (store) => {
       let version: string | undefined
       for (const round of ['new', 'known']) {
         const before = version
         const values = Array.from({ length: 8 }, (_, index) => `${round} ${index}`)
-        // S3 may answer a loser with 409, which is a fault.
+        // S3 may respond to a losing write with 409, which is a fault.
         const outcomes = await Promise.allSettled(
           values.map(async (value) =>
             store.swap('m', { bytes: bytes(value), version: before }, signal),
@@ -80,7 +83,7 @@ export function objectStoreContract(use: UseStore, manyCount: number): void {
     })
   })
 
-  test('a list has the names right below its prefix, and none that were removed', async () => {
+  test('a listing has the direct children of its prefix, without removed keys', async () => {
     await use(async (store) => {
       for (const key of ['-c_1/b/x', '-c_1/b/y', '-c_1/a', '-c_10/z'])
         await store.put(key, [bytes('.')], signal)
@@ -91,7 +94,7 @@ export function objectStoreContract(use: UseStore, manyCount: number): void {
     })
   })
 
-  test('a long list is whole', async () => {
+  test('a long listing is complete', async () => {
     await use(async (store) => {
       const names = Array.from({ length: manyCount }, (_, index) => String(index).padStart(4, '0'))
       await mapBounded(8, names, async (name) => store.put(`many/${name}`, [bytes('.')], signal))

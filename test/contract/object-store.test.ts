@@ -1,3 +1,4 @@
+/** Runs the object store contract on a local directory and on the simulated store. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
@@ -10,7 +11,7 @@ import { SimObjectStore } from '../../src/sim/sim-object-store.ts'
 import { SimScheduler } from '../../src/sim/sim-scheduler.ts'
 import { objectStoreContract } from './object-store-contract.ts'
 
-describe('a folder as object store', () => {
+describe('the directory object store', () => {
   objectStoreContract(async (work) => {
     const root = await mkdtemp(path.join(os.tmpdir(), 'sluice contract ü-'))
     try {

@@ -1,4 +1,4 @@
-/** The implementations that a storage contract runs on: the host's own, and the simulator's. */
+/** The implementations that the storage contracts run on: the host's and the simulator's. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import os from 'node:os'
 import path from 'node:path'
@@ -10,7 +10,7 @@ import { type KeyValueStores } from '../../src/engine/ports/key-value-store.ts'
 import { SimMachine } from '../../src/sim/sim-machine.ts'
 import { SimScheduler } from '../../src/sim/sim-scheduler.ts'
 
-/** Both storage ports and an existing empty directory, for a test to work with. */
+/** Both storage ports, and an existing empty directory for the test. */
 export interface StorageSubject {
   readonly files: FileStore
   readonly stores: KeyValueStores
@@ -54,12 +54,11 @@ export const storageImplementations: readonly StorageImplementation[] = [
   },
 ]
 
-/** The bytes of a text. */
 export function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text)
 }
 
-/** The text of bytes. */
+/** Decodes UTF-8, or returns '(absent)' for undefined. */
 export function text(value: Uint8Array | undefined): string {
   return value === undefined ? '(absent)' : new TextDecoder().decode(value)
 }

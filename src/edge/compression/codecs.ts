@@ -1,8 +1,9 @@
 /**
- * The compressor port: gzip and zstd come from Node, snappy and lz4 from native packages. Each package is
- * loaded when it is first used, so that programs which need none start without them; one that is not
- * installed is named (`StorageFault('no-codec')`). Plain bytes are bounded before or while they are made:
- * `StorageFault('too-large')`. Broken input is `StorageFault('corrupt')`.
+ * Implements the `Compressor` port. gzip and zstd come from Node; snappy and lz4 come from native packages that are
+ * loaded on first use, so a program that needs neither starts without them.
+ *
+ * Failures are a `StorageFault`: `no-codec` names a missing package, `corrupt` means invalid input, and `too-large`
+ * means that the output would exceed its limit, which is checked before or during decompression.
  */
 import { promisify } from 'node:util'
 import {
@@ -37,7 +38,7 @@ interface Codec {
   readonly decompress: (packed: Uint8Array, plainBytesMax: number) => Promise<Uint8Array>
 }
 
-/** More would only fill the queue of the thread pool, which also serves the disks. */
+/** More concurrent blocks would only fill the queue of the thread pool, which also serves disk I/O. */
 const snappyBlocksAtOnce = 32
 
 const gzipAsync = promisify<InputType, ZlibOptions, Buffer>(gzip)
@@ -75,7 +76,7 @@ const codecs: Readonly<Record<CompressionName, Codec>> = {
   },
 }
 
-/** Makes the compressor. It has no state, so one is enough for a process. */
+/** Creates the compressor. It is stateless, so one instance per process is enough. */
 export function nativeCompressor(): Compressor {
   return {
     compress: async (codec, plain) => codecs[codec].compress(plain),
@@ -99,7 +100,7 @@ type ZstdFunction = (
   done: (error: Error | null, result: Buffer) => void,
 ) => void
 
-/** For a Node that has no zstd yet: every call rejects and says so. */
+/** Promisifies a zstd function. On a Node version without zstd, every call rejects with `no-codec`. */
 function ofNewerNode(
   zstd: ZstdFunction | undefined,
 ): (bytes: Uint8Array, options: ZstdOptions) => Promise<Buffer> {
@@ -157,7 +158,7 @@ function checkLength(length: number | undefined, plainBytesMax: number): void {
   if (length > plainBytesMax) throw tooLarge(plainBytesMax)
 }
 
-/** Whether zlib stopped at its bound. */
+/** Returns true if zlib stopped at `maxOutputLength`. */
 function isTooLong(cause: unknown): boolean {
   return cause instanceof Error && 'code' in cause && cause.code === 'ERR_BUFFER_TOO_LARGE'
 }

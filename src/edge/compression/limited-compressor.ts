@@ -10,9 +10,9 @@ import { Gate } from '../../engine/runtime/gate.ts'
 const ordinaryBytesMax = 8 * 1024 * 1024
 const ordinaryCountMax = 8
 
-/** A compressor that decompresses a few ordinary batches at a time, and one larger batch. */
+/** Wraps a compressor so that it decompresses at most a few ordinary batches and one large batch at a time. */
 export function limitedCompressor(compressor: Compressor): Compressor {
-  // Each caller waits for one batch at a time, so the callers limit the queues.
+  // Each caller waits for one batch at a time, so the number of callers limits the queues.
   const ordinary = new Gate({ widthMax: ordinaryCountMax, queueCountMax: Infinity })
   const large = new Gate({ widthMax: 1, queueCountMax: Infinity })
   return {

@@ -1,13 +1,13 @@
 /**
- * Finds the plain length of an LZ4 frame without inflating it: adds up the lengths of literals and matches in
- * its blocks. The library inflates without a bound, so this is checked first. Source: the LZ4 frame and block
- * format descriptions.
+ * Computes the uncompressed length of an LZ4 frame without decompressing it, by adding up the literal and match lengths
+ * of its blocks. The LZ4 library has no output limit, so `codecs.ts` checks this length first. See the LZ4 frame and
+ * block format descriptions.
  */
 const frameMagic = 0x184d2204
 
 /**
- * The plain length of the frame, `Infinity` once it exceeds `bytesMax`. Undefined when the frame is cut or is
- * none.
+ * Returns the uncompressed length of the frame, or `Infinity` once it exceeds `bytesMax`. Returns undefined if the
+ * frame is truncated or invalid.
  */
 export function lz4FrameLength(packed: Uint8Array, bytesMax: number): number | undefined {
   const view = new DataView(packed.buffer, packed.byteOffset, packed.byteLength)
@@ -33,8 +33,8 @@ export function lz4FrameLength(packed: Uint8Array, bytesMax: number): number | u
 }
 
 /**
- * The plain length of one compressed block. Each sequence has a token, literals, 2 bytes of distance and a
- * match; the last one has no match.
+ * Returns the uncompressed length of one compressed block. Each sequence has a token, literals, a 2-byte distance and a
+ * match. The last sequence has no match.
  */
 function blockLength(bytes: Uint8Array, from: number, end: number): number | undefined {
   let at = from

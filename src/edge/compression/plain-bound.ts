@@ -1,7 +1,7 @@
 /**
- * Finds out how long packed bytes can become at most, from the headers of their blocks. Brokers ask this
- * about every compressed batch, and inflate only the few that might become longer than readers take. The
- * bound may be too high; broken input has none. Sources: RFC 1951, RFC 8878, the LZ4 frame format.
+ * Computes an upper bound on the uncompressed size of a batch from its block headers. Brokers check every compressed
+ * batch, and decompress only the few that might exceed the size that consumers accept. The bound may be too high, and
+ * is infinite for invalid input. See RFC 1951, RFC 8878 and the LZ4 frame format.
  */
 import { type CompressionName } from '../../core/record/compression.ts'
 import { isXerial, rawSnappyLength, splitXerial } from './xerial.ts'
@@ -9,7 +9,7 @@ import { isXerial, rawSnappyLength, splitXerial } from './xerial.ts'
 const kib = 1024
 /** A match of 258 bytes takes at least two bits. */
 const gzipRatioMax = 1032
-/** One byte more in the length of an LZ4 match stands for 255 plain bytes. */
+/** Each extra byte in the length of an LZ4 match adds up to 255 uncompressed bytes. */
 const lz4RatioMax = 255
 const lz4Magic = 0x184d2204
 const zstdMagic = 0xfd2fb528
@@ -24,12 +24,12 @@ const bounds: Readonly<Record<CompressionName, (packed: Uint8Array) => number>> 
   zstd: zstdBound,
 }
 
-/** The most bytes that `packed` may inflate to; Infinity when that is not known. */
+/** Returns the maximum uncompressed size of `compressed`, or `Infinity` if it is unknown. */
 export function plainBytesBound(codec: CompressionName, packed: Uint8Array): number {
   return bounds[codec](packed)
 }
 
-/** Snappy blocks begin with their plain length, which no reader exceeds. */
+/** A snappy block starts with its uncompressed length, which no decoder exceeds. */
 function snappyBound(packed: Uint8Array): number {
   const blocks = isXerial(packed) ? splitXerial(packed) : [packed]
   let bytes = 0
@@ -38,7 +38,7 @@ function snappyBound(packed: Uint8Array): number {
   return bytes
 }
 
-/** A block is at most as long as the frame's header allows. */
+/** No block is larger than the maximum block size in the frame header. */
 function lz4Bound(packed: Uint8Array): number {
   const view = viewOf(packed)
   if (packed.length < 7 || view.getUint32(0, true) !== lz4Magic) return Infinity
@@ -75,7 +75,7 @@ function zstdBound(packed: Uint8Array): number {
   return at === packed.length ? bytes : Infinity
 }
 
-/** The bound for one frame, and where the frame ends; undefined when it is cut. */
+/** Returns the size bound and end position of one frame, or undefined if the frame is truncated. */
 function zstdFrame(
   view: DataView,
   start: number,

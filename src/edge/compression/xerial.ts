@@ -1,22 +1,21 @@
 /**
- * Reads and writes snappy as Kafka's clients frame it: the xerial stream (16 bytes of header, then raw
- * blocks, each after its length). Some clients send raw blocks without a frame. The length that a raw block
- * claims is checked before it is inflated.
+ * Reads and writes the xerial stream format that Kafka clients use for snappy: a 16-byte header followed by
+ * length-prefixed raw blocks. Some clients send a raw block without this framing. `codecs.ts` checks the declared
+ * length of each block before it decompresses the block.
  */
 const magic = [0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00] as const // 0x82 "SNAPPY" 0
 const headerBytes = 16
 const version = 1
-/** Plain bytes of one block, as in snappy-java. */
+/** Uncompressed size of one block, as in snappy-java. */
 export const xerialBlockBytes = 32_768
 /** Enough for the largest batch in blocks of 1 KiB, the smallest that snappy-java writes. An empty block takes only 5 bytes. */
 export const xerialBlockCountMax = 131_072
 
-/** Whether the bytes begin with the xerial header. */
 export function isXerial(packed: Uint8Array): boolean {
   return packed.length >= headerBytes && magic.every((byte, at) => packed[at] === byte)
 }
 
-/** Makes a xerial stream of raw blocks. */
+/** Builds a xerial stream from raw blocks. */
 export function joinXerial(blocks: readonly Uint8Array[]): Uint8Array {
   const length = blocks.reduce((sum, block) => sum + 4 + block.length, headerBytes)
   const whole = new Uint8Array(length)
@@ -33,7 +32,7 @@ export function joinXerial(blocks: readonly Uint8Array[]): Uint8Array {
   return whole
 }
 
-/** The raw blocks of a xerial stream; undefined when it is truncated or has too many. */
+/** Returns the raw blocks of a xerial stream, or undefined if the stream is truncated or has too many blocks. */
 export function splitXerial(packed: Uint8Array): readonly Uint8Array[] | undefined {
   const view = new DataView(packed.buffer, packed.byteOffset, packed.byteLength)
   const blocks: Uint8Array[] = []
@@ -47,7 +46,7 @@ export function splitXerial(packed: Uint8Array): readonly Uint8Array[] | undefin
   return blocks
 }
 
-/** The plain length that a raw block claims; undefined when it has none. */
+/** Returns the uncompressed length that a raw block declares, or undefined if its header is invalid. */
 export function rawSnappyLength(block: Uint8Array): number | undefined {
   let length = 0
   for (let index = 0; index < 5; index++) {

@@ -1,4 +1,7 @@
-/** Writes HTTP responses: JSON, bytes, or server-sent events as fast as the caller takes them. */
+/**
+ * Writes HTTP responses: JSON, bytes, streamed bodies and server-sent events. Every response gets the security headers,
+ * and streams respect backpressure.
+ */
 import { once } from 'node:events'
 import { type ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
@@ -8,10 +11,13 @@ import { type WebAnswer, type WebEvent } from './routes.ts'
 
 /** A client has this long to read the next part of a response. */
 const stallMsMax = 30_000
-/** Larger answers are compressed for callers that take it. */
+/** Larger responses are compressed if the client accepts gzip. */
 const plainBytesMax = 16 * 1024
 
-/** No answer may be framed, embedded, taken for another type or kept; a page runs only its own files. */
+/**
+ * These headers forbid framing, cross-origin embedding, MIME sniffing and caching, and let a page load only its own
+ * files.
+ */
 const guardHeaders = {
   'content-security-policy':
     "default-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
@@ -22,7 +28,7 @@ const guardHeaders = {
   'cache-control': 'no-store',
 }
 
-/** Writes an answer that has an end. */
+/** Writes a response whose body is already in memory. */
 export async function writeWhole(
   response: ServerResponse,
   answer: Exclude<WebAnswer, { readonly events: unknown } | { readonly stream: unknown }>,
@@ -55,12 +61,15 @@ export async function writeStream(
   await pipeline(stream, response).catch(() => response.destroy())
 }
 
-/** Begins a stream of events, and returns what sends one. A caller that takes nothing for `stallMsMax` loses its connection. */
+/**
+ * Starts a stream of server-sent events, and returns a function that sends one event. The connection is closed if the
+ * client reads nothing for `stallMsMax`.
+ */
 export function beginEvents(
   response: ServerResponse,
   signal: AbortSignal,
 ): (event: WebEvent) => Promise<void> {
-  // nginx holds an answer back until it has ended, unless it is told so.
+  // Without `x-accel-buffering`, nginx buffers the response until it ends.
   const headers = { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' }
   response.writeHead(200, { ...guardHeaders, ...headers }).flushHeaders()
   return async ({ event, json, id }) => {

@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { getHeapSnapshot } from 'node:v8'
 import { HttpRefusal, type RouteFamily, type WebAnswer, type WebRequest } from './routes.ts'
 
-/** What the debug routes need from the node. */
+/** The node's dependencies of the debug routes. */
 export interface DebugReach {
   /** Rejects unless the caller may alter the cluster. */
   readonly requireOperator: () => Promise<void>
@@ -17,7 +17,7 @@ export interface DebugReach {
 
 const secondsMax = 300
 
-/** One at a time: two profiles of one process would disturb each other. */
+/** Only one profile or snapshot runs at a time, because two in one process would distort each other. */
 let isBusy = false
 
 export const debugRoutes: RouteFamily<DebugReach> = {
@@ -68,7 +68,10 @@ async function heapSnapshot({ signal }: WebRequest, reach: DebugReach): Promise<
   return { stream: getHeapSnapshot(), headers: fileHeaders('heapsnapshot') }
 }
 
-/** The signal of a request is aborted when its response has been sent, or its caller has gone. */
+/**
+ * Marks the routes as busy until the request's signal aborts, which happens when the response has been sent or the
+ * client has disconnected.
+ */
 function occupyUntil(signal: AbortSignal): void {
   signal.throwIfAborted()
   if (isBusy)

@@ -1,6 +1,6 @@
 /**
- * Opens the HTTP port. Serves `/livez` and `/readyz` for orchestrators, which answer 200, or 503 with the reason, `/metrics` for
- * Prometheus; these three need no authentication. Every other path goes to the program's door. Callers with and without TLS share the port.
+ * Opens a node's HTTP port, which accepts both plaintext and TLS connections. It serves `/livez` and `/readyz` (200, or
+ * 503 with the reason) and `/metrics` without authentication. All other paths go to `handler`, normally a `WebServer`.
  */
 import { type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createServer as createPort, type Socket } from 'node:net'
@@ -10,20 +10,23 @@ import { lookAtHead } from '../listener/bind.ts'
 import { type EntranceTls, handshakeByte, peerOf, TlsEntrance } from '../tls/entrance.ts'
 import { processMetrics, prometheusText, prometheusType } from './prometheus.ts'
 
-/** An import of `node:http` would also load its `WebSocket` with all that this needs: 13 MB, and 70 ms of a node's start. */
+/**
+ * Importing `node:http` would also load its `WebSocket` and that class's dependencies, which adds 13 MB and 70 ms to a
+ * node's startup.
+ */
 const { createServer } = process.getBuiltinModule('node:http')
 
 export interface HealthServerOptions {
   readonly host: string
-  /** 0 takes a free port. */
+  /** 0 selects a free port. */
   readonly port: number
-  /** Why the node is not ready, in a sentence; undefined when it is. */
+  /** Returns the reason why the node is not ready, or undefined if it is ready. */
   readonly whyNotReady: () => string | undefined
-  /** The metrics for `/metrics`; rejects while there are none. */
+  /** Collects the metrics for `/metrics`. Rejects while they are not available. */
   readonly metrics: () => Promise<readonly Metric[]>
-  /** Answers all other paths. Absent: there is nothing. */
+  /** Handles all other paths. If absent, they return 404. */
   readonly door?: (request: IncomingMessage, response: ServerResponse) => Promise<void>
-  /** How to take callers that encrypt; undefined while the node has no certificate. */
+  /** Returns the TLS options, or undefined while the node has no certificate. */
   readonly tls?: () => EntranceTls | undefined
 }
 
@@ -32,18 +35,21 @@ export interface HealthServer {
   readonly close: () => Promise<void>
 }
 
-/** Beyond this a new connection takes the place of the one that is idle the longest. The door keeps fewer than these busy. */
+/**
+ * At this limit, a new connection evicts the one that has been idle longest. `WebServer` runs fewer requests and
+ * streams than this.
+ */
 const connectionCountMax = 512
-/** A connection on which nothing is asked, or no whole request arrives, ends after this time. */
+/** A connection is closed if it is idle, or stalls in the middle of a request, for this long. */
 const idleMsMax = 10_000
 
-/** Opens the server. Rejects with `TransportFault('refused')` when the port is in use. */
+/** Opens the port. Rejects with `TransportFault('refused')` if it is in use. */
 export async function openHealthServer(options: HealthServerOptions): Promise<HealthServer> {
   const connections = new Connections()
   const server = createServer((request, response) => {
     const { socket } = request
     socket.setTimeout(0)
-    // A caller that has its answer is idle, also while it has not read it.
+    // A connection counts as idle once its response is written, even if the client has not read it yet.
     answerAny(request, response, options)
       .catch(() => response.destroy())
       .finally(connections.busy(socket))
@@ -74,7 +80,10 @@ export async function openHealthServer(options: HealthServerOptions): Promise<He
   }
 }
 
-/** The open connections by their peer, which a connection keeps when it begins to encrypt. The longest idle one is first. */
+/**
+ * The open connections, longest idle first. They are keyed by peer address and port, which stay the same when TLS wraps
+ * the socket.
+ */
 class Connections {
   readonly #open = new Map<string, { readonly socket: Socket; requestCount: number }>()
 
@@ -87,7 +96,7 @@ class Connections {
     })
   }
 
-  /** A request begins; the result is called when it is answered. */
+  /** Counts a request on the connection. Call the returned function when the response is written. */
   busy(socket: Socket): () => void {
     const peer = peerOf(socket)
     const connection = this.#open.get(peer)
@@ -106,8 +115,9 @@ class Connections {
   }
 
   /**
-   * Ends an idle connection of the older half: a new one is idle only because its request has yet to be read. When wrong
-   * logins keep all of these busy, the youngest of them ends, since the oldest are the streams.
+   * Closes an idle connection from the older half; a new connection looks idle only because its request has not been
+   * read yet. If failed authentication attempts keep that entire half busy, its newest connection is closed, because
+   * the oldest ones are event streams.
    */
   #endOne(): void {
     const older = [...this.#open].slice(0, connectionCountMax / 2)
@@ -118,7 +128,7 @@ class Connections {
   }
 }
 
-/** Hands connections to the server, after a handshake if they begin with one. */
+/** Returns a function that passes a connection to the HTTP server, after a TLS handshake if the client starts one. */
 function accepting(server: Server, options: HealthServerOptions): (socket: Socket) => void {
   let entrance: TlsEntrance | undefined
   const taken = (socket: Socket): void => {
@@ -132,7 +142,7 @@ function accepting(server: Server, options: HealthServerOptions): (socket: Socke
       return
     }
     lookAtHead(socket, (head) => {
-      const refused = (): void => undefined // the caller's program says why
+      const refused = (): void => undefined // The client reports its own TLS errors.
       entrance ??= new TlsEntrance({
         ...tls,
         handshakeMsMax: idleMsMax,

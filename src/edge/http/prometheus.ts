@@ -1,11 +1,10 @@
-/** Writes metrics in the form that Prometheus reads (text format 0.0.4). */
+/** Formats metrics in the Prometheus text exposition format 0.0.4, and collects the process metrics. */
 import { metricCatalog } from '../../engine/ports/metric-catalog.ts'
 import { type Metric, metric, type Sample } from '../../engine/ports/telemetry.ts'
 
-/** The content type of that form. */
 export const prometheusType = 'text/plain; version=0.0.4; charset=utf-8'
 
-/** The text of all metrics that have samples. Those of one name, which come from several processes, become one. */
+/** Formats all metrics that have samples. Metrics with the same name, which come from several processes, are merged. */
 export function prometheusText(metrics: readonly Metric[]): string {
   const byName = new Map<string, Metric>()
   for (const metric of metrics) {

@@ -6,19 +6,20 @@ import { type IncomingMessage } from 'node:http'
 import { type ItemBudget } from '../listener/item-budget.ts'
 import { HttpRefusal } from './routes.ts'
 
-/** Levels of arrays and objects in a body. Schemas are strings there, and have their own limit. */
+/** Maximum nesting of arrays and objects in a body. Schemas are embedded as strings and have their own limit. */
 export const jsonDepthMax = 64
 
 /** A client has this long to send its body. */
 const bodyMsMax = 30_000
 /** A body of at most this size does not wait for the budget. */
 const smallBodyBytes = 16 * 1024
-/** An item of JSON takes at least a digit and a comma. */
+/** A JSON item takes at least a digit and a comma. */
 const bytesPerItemMin = 2
 
 /**
- * Reads the body and calls `use` with it. A large body holds as many items of the budget as it could have, until `use` is done.
- * Throws `HttpRefusal` for a body of more than `bytesMax`, before reading it if the request states its length.
+ * Reads the body and calls `use` with it. Until `use` finishes, a large body reserves the maximum number of items that
+ * it could contain. Throws `HttpRefusal` if the body exceeds `bytesMax`, without reading it if the request declares its
+ * length.
  */
 export async function withBody<T>(
   request: IncomingMessage,
@@ -61,7 +62,7 @@ function tooLarge(bytesMax: number): HttpRefusal {
   return new HttpRefusal(413, 'BODY_TOO_LARGE', message)
 }
 
-/** Undefined for an empty body. A byte order mark is skipped. Throws `HttpRefusal`. */
+/** Parses a body as JSON, skipping a byte order mark. Returns undefined for an empty body. Throws `HttpRefusal`. */
 export function jsonOf(body: Uint8Array, itemCountMax: number): unknown {
   if (body.length === 0) return undefined
   checkStructure(body, itemCountMax)

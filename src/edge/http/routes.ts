@@ -1,27 +1,30 @@
 /**
- * The words of what the HTTP port serves: a route is a row, and a family is the rows of one protocol with its content type and its
- * errors. `Reach` is what the program gives a route to do its work with, on behalf of the caller.
+ * The types that define HTTP routes. A route family groups the routes of one protocol with its content type and error
+ * format. `Context` is the object through which a route accesses the node on behalf of the caller.
  */
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type WebRefusal } from '../../core/web/admission.ts'
 
 export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
 
-/** On whose behalf a request is made. */
+/** The client on whose behalf a request runs. */
 export type WebCaller = Pick<RequestContext, 'principal' | 'clientId' | 'peer'>
 
-/** One request that was let in. */
+/** A request that has passed the access checks. */
 export interface WebRequest {
-  /** The decoded values of the names in the route's path. */
+  /** The decoded path parameters. */
   readonly params: Readonly<Record<string, string>>
   readonly query: URLSearchParams
-  /** A header by its name in small letters; '' when absent. */
+  /** Returns a header by its lower-case name, or '' if it is absent. */
   readonly header: (name: string) => string
   readonly body: Uint8Array
-  /** The body as JSON, whatever its content type; undefined when it is empty. Throws `HttpRefusal` (400) for other text. */
+  /**
+   * Parses the body as JSON regardless of its content type. Returns undefined for an empty body, and throws `HttpError`
+   * (400) for invalid JSON.
+   */
   readonly json: () => unknown
   readonly caller: WebCaller
-  /** Aborted when the caller has gone, or the port closes. */
+  /** Aborted when the client disconnects or the port closes. */
   readonly signal: AbortSignal
 }
 
@@ -29,29 +32,35 @@ export interface WebRequest {
 export interface WebEvent {
   readonly event: string
   readonly json: unknown
-  /** A caller that connects again gives the last one as `Last-Event-ID`. */
+  /** A client that reconnects sends the last ID it received as `Last-Event-ID`. */
   readonly id?: string
 }
 
-/** The status is 200 unless it says another. */
+/** The result of a route. The default status is 200. */
 export type WebAnswer = {
   readonly status?: number
   readonly headers?: Readonly<Record<string, string>>
 } & (
   | { readonly json: unknown }
-  /** Sent as they are; without `type`, under the family's. */
+  /** Sent unchanged. `type` defaults to the content type of the route family. */
   | { readonly bytes: Uint8Array | string; readonly type?: string }
   /** A body that is too large to hold in memory. */
   | { readonly stream: AsyncIterable<Uint8Array | string> }
-  /** Sends events until it returns. `send` resolves when the caller keeps up; the request's signal says when to stop. */
+  /**
+   * Sends server-sent events until it returns. `send` resolves when the client is ready for more. The function must
+   * stop when the request's signal aborts.
+   */
   | { readonly events: (send: (event: WebEvent) => Promise<void>) => Promise<void> }
 )
 
 export interface Route<Reach> {
   readonly method: Method
-  /** The whole path, with names in braces: `/subjects/{subject}/versions`. The first row that matches answers. */
+  /**
+   * The full path, with parameters in braces: `/subjects/{subject}/versions`. The first matching route handles the
+   * request.
+   */
   readonly path: string
-  /** Default: 1 MiB. A larger body is refused with 413. */
+  /** Default: 1 MiB. A larger body is rejected with 413. */
   readonly bodyBytesMax?: number
   /** May throw `HttpRefusal`. */
   readonly answer: (request: WebRequest, reach: Reach) => Promise<WebAnswer>
@@ -59,21 +68,28 @@ export interface Route<Reach> {
 
 export interface RouteFamily<Reach> {
   /**
-   * Who is answered on a cluster without logins: `near`, callers on this machine and those with the printed key; `all`, other machines too.
-   * With logins, both ask for one. `page`: files that tell nothing of the cluster, for everybody and without a login.
-   * `local`: only local callers, who must also authenticate if the cluster requires it.
+   * The clients that may use these routes:
+   * - `near`: clients on this host, and clients with the key that the node printed.
+   * - `all`: remote clients too.
+   * - `page`: any client, without authentication. For static files that reveal nothing about the cluster.
+   * - `local`: only local clients, which must also authenticate if the cluster requires it.
+   *
+   * If the cluster requires authentication, both `near` and `all` require it instead of the rules above.
    */
   readonly audience: 'local' | 'near' | 'all' | 'page'
-  /** The content type of JSON answers and of errors. */
+  /** The content type of JSON responses and errors. */
   readonly contentType: string
-  /** The JSON of an error, also of those that the door gives by itself: 400, 401, 403, 404, 405, 413, 429, 500, 503. */
+  /**
+   * Builds the JSON body of an error, including the errors that `WebServer` generates itself: 400, 401, 403, 404, 405,
+   * 413, 429, 500, 503.
+   */
   readonly errorBody: (refusal: WebRefusal) => unknown
   readonly routes: readonly Route<Reach>[]
 }
 
-/** Thrown by a route for an answer that is no success. */
+/** A route throws this to send an error response. */
 export class HttpRefusal extends Error implements WebRefusal {
-  override readonly name = 'HttpRefusal'
+  override readonly name = 'HttpError'
   readonly status: number
   readonly code: string
   /** Access was denied without a guard being involved, so the HTTP port has to write the audit record. */

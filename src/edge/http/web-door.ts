@@ -1,6 +1,7 @@
 /**
- * Takes a request of the HTTP port to its route: checks the page that sent it, the place that it comes from and its login, in that order,
- * and only then reads its body. So many requests and streams are under way at most, which leaves connections for health and metrics.
+ * Dispatches HTTP requests to their routes. It checks the request's origin, the client's network location and its
+ * credentials, in that order, and only then reads the body. Concurrent requests and streams are limited, so that
+ * connections remain available for health checks and metrics.
  */
 import { type IncomingMessage, type ServerResponse } from 'node:http'
 import { TLSSocket } from 'node:tls'
@@ -38,24 +39,30 @@ export interface WebDoorOptions<Reach> {
   readonly telemetry: Telemetry
   /** Limits the large bodies that are in memory together. */
   readonly bodyBudget: ItemBudget
-  /** The family that serves a path. */
+  /** Returns the route family that serves a path. */
   readonly familyOf: (path: string) => Promise<RouteFamily<Reach>>
-  /** Makes what a route works with; it ends with the request's signal. */
+  /** Creates the context of a route. It is valid until the request's signal aborts. */
   readonly reachOf: (request: WebRequest) => Reach
-  /** The answer to an error of the program's own; undefined for a defect. */
+  /** Maps an application error to an HTTP error. Returns undefined for a bug. */
   readonly refusalOf: (cause: unknown) => WebRefusal | undefined
   readonly onDenied?: ListenOptions['onHttpDenied']
 }
 
 const requestCountMax = 128
-/** Callers whose login is being checked take no place of a request: a wrong password is answered after a pause. */
+/**
+ * Authentication has its own limit and does not occupy a request slot, because the response to a wrong password is
+ * delayed.
+ */
 const checkCountMax = 768
 const streamCountMax = 64
 const bodyBytesMax = 1024 * 1024
-/** A stream's login is checked again after this time, and a comment keeps proxies from ending it. */
+/**
+ * At this interval an event stream's credentials are verified again, and an SSE comment is sent so that proxies keep it
+ * open.
+ */
 const recheckMs = 10_000
 
-/** A request on its way through the door. */
+/** The state of one request while it is being handled. */
 interface Passage<Reach> {
   readonly request: IncomingMessage
   readonly response: ServerResponse
@@ -123,7 +130,7 @@ export class WebDoor<Reach> {
     )
   }
 
-  /** The caller's principal. Throws `HttpRefusal`. */
+  /** Runs the access checks and returns the client's principal. Throws `HttpRefusal`. */
   async #admit(request: IncomingMessage, { audience }: RouteFamily<Reach>): Promise<string> {
     const { logins } = this.#options
     const visit = visitOf(request)
@@ -165,13 +172,14 @@ export class WebDoor<Reach> {
 
   async #refuse({ request, response, family }: Passage<Reach>, refusal: WebRefusal): Promise<void> {
     const { status } = refusal
-    // The browser would put its own dialog over the page's form.
+    // No challenge is sent to the console, because the browser would show its own dialog over the login form.
     const isChallenge = status === 401 && headerOf(request, 'x-requested-with') === ''
     const headers = {
       ...(isChallenge && { 'www-authenticate': 'Basic realm="sluice", charset="UTF-8"' }),
       ...((status === 429 || status === 503) && { 'retry-after': '1' }),
     }
-    // The rest of a body is dropped as it comes: a caller whose connection ends while it writes may never read the answer.
+    // Discard the rest of the body instead of closing the connection. A client whose connection closes while it is
+    // writing may never read the response.
     request.resume()
     const answer = { status, headers, json: family.errorBody(refusal) }
     await writeWhole(response, answer, family.contentType)
@@ -187,7 +195,7 @@ export class WebDoor<Reach> {
   }
 }
 
-/** Limits how many requests of one kind run at once. One more than `countMax` is refused as busy. */
+/** Limits the concurrent requests of one kind. Requests beyond `countMax` are rejected with 429. */
 class Places {
   readonly #countMax: number
   readonly #kind: string

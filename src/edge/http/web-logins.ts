@@ -1,9 +1,11 @@
 /**
- * Finds out who asks, by the header `Authorization`: `Basic` and `Bearer` as everywhere, `Key` with the key that the node printed, and
- * `Session` with a token that stands for one of these. A page keeps its token in the storage of its origin and sends it itself: a cookie
- * would go to every port of the host, and with requests of other pages.
+ * Authenticates HTTP requests by their `Authorization` header. Besides the standard `Basic` and `Bearer` schemes, it
+ * accepts `Key` with the one-time key that the node printed, and `Session` with a token that stands for one of the
+ * other three.
  *
- * The login behind a session is checked again at each request, so a session ends with its password, its user or its token.
+ * The console keeps its session token in origin-scoped storage and sends it explicitly. A cookie would be sent to every
+ * port of the host, and with requests from other pages. The credentials behind a session are verified on every request,
+ * so a session ends when its password changes, its user is deleted or its access token expires.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { anonymous } from '../../core/api/request-context.ts'
@@ -14,14 +16,14 @@ import { HttpRefusal } from './routes.ts'
 
 export interface WebLoginsOptions {
   readonly clock: Clock
-  /** Absent where nobody logs in. */
+  /** Absent if the cluster does not use SASL. */
   readonly logins: Logins | undefined
-  /** Asks whether this is the printed key. It is that only once. */
+  /** Returns true if `key` is the printed key. The key is valid only once. */
   readonly takeKey: (key: string) => boolean
 }
 
 interface Session {
-  /** The header with which it began. */
+  /** The `Authorization` header that created the session. */
   readonly authorization: string
   usedAtMs: number
 }
@@ -31,14 +33,20 @@ const idleMsMax = 12 * 3_600_000
 
 export class WebLogins {
   readonly #options: WebLoginsOptions
-  /** By the hash of their token, so that the time of a look-up tells nothing of a token. The least recently used is first. */
+  /**
+   * Sessions in least recently used order. They are keyed by token hash, so that lookup timing reveals nothing about a
+   * token.
+   */
   readonly #sessions = new Map<string, Session>()
 
   constructor(options: WebLoginsOptions) {
     this.#options = options
   }
 
-  /** Whether a caller has the printed key, which this uses up, or a session that began with it. */
+  /**
+   * Returns true if the header has the printed key, which this call consumes, or a valid session, such as one created
+   * with that key.
+   */
   isInvited(authorization: string): boolean {
     const { scheme, value } = partsOf(authorization)
     if (scheme === 'key') return this.#options.takeKey(value)
@@ -53,7 +61,7 @@ export class WebLogins {
     return session === undefined || this.hasCredentials(session.authorization)
   }
 
-  /** The caller's principal. Throws `HttpRefusal`. */
+  /** Returns the client's principal. Throws `HttpRefusal`. */
   async identify(authorization: string, peer: string): Promise<string> {
     const { logins } = this.#options
     if (logins === undefined) return anonymous
@@ -78,8 +86,8 @@ export class WebLogins {
   }
 
   /**
-   * Begins a session for a caller that was let in with this header, and returns its token. A session is traded for a new one, so a link
-   * with a token opens once.
+   * Creates a session for a client that was admitted with this header, and returns its token. An existing session is
+   * replaced by the new one, so a link that contains a token works only once.
    */
   begin(header: string): string {
     const { scheme, value } = partsOf(header)
@@ -114,7 +122,7 @@ function partsOf(authorization: string): { readonly scheme: string; readonly val
   return { scheme: scheme.toLowerCase(), value }
 }
 
-/** The message of PLAIN for `name:password` in base64. */
+/** Converts base64 `name:password` to a SASL/PLAIN message. */
 function plainOf(basic: string): Uint8Array {
   return Buffer.from(`\0${Buffer.from(basic, 'base64').toString().replace(':', '\0')}`)
 }

@@ -1,6 +1,7 @@
 /**
- * A folder of this machine as an object store, for several processes at once: a key is a path. An object is written as a draft, synced, and
- * renamed into its place, so it is there as a whole or not at all. Conditional writes of a key take turns by a lock on a folder of their own.
+ * An object store in a local directory, where each key is a path. Several processes can use it concurrently. An object
+ * is written to a temporary file, synced and renamed, so it appears atomically. Conditional writes of a key are
+ * serialized by a directory lock.
  */
 import { createHash, randomUUID } from 'node:crypto'
 import fs from 'node:fs/promises'
@@ -18,9 +19,9 @@ import { lockDirectory } from '../system/directory-lock.ts'
 import { systemCodeOf } from '../system/file-fault.ts'
 import { systemFileStore } from '../system/system-file-store.ts'
 
-/** Holds drafts and locks. No key begins with a dot. */
+/** Holds temporary files and locks. No key starts with a dot. */
 const ownFolder = '.sluice'
-/** A draft that is so old was left by a process that died. */
+/** A temporary file of this age was left behind by a process that crashed. */
 const draftMsMax = 3_600_000
 const lockPauseMs = 2
 
@@ -79,7 +80,7 @@ export class FolderStore implements ObjectStore {
 
   async remove(key: string): Promise<void> {
     await this.#try(`removing ${key}`, async () => fs.rm(this.#pathOf(key), { force: true }))
-    // A prefix without keys does not exist. A write into such a folder makes it again.
+    // Remove empty parent directories, because a prefix without keys does not exist. A later write recreates them.
     for (let folder = path.posix.dirname(key); folder !== '.'; folder = path.posix.dirname(folder))
       if (
         !(await fs.rmdir(this.#pathOf(folder)).then(
@@ -122,7 +123,7 @@ export class FolderStore implements ObjectStore {
 
   async #place(draft: string, target: string): Promise<void> {
     const folder = path.dirname(target)
-    // `remove` may take the empty folder away in between.
+    // A concurrent `remove` may delete the empty directory before the rename.
     for (let triesLeft = 3; ; triesLeft--)
       try {
         await this.#files.makeDirectory(folder)
@@ -144,7 +145,7 @@ export class FolderStore implements ObjectStore {
     }
   }
 
-  /** Keys share 256 locks, so that locks need not be cleared away. */
+  /** Keys are hashed onto 256 locks, so lock directories never need to be cleaned up. */
   async #lock(key: string, signal: AbortSignal): Promise<DirectoryLock> {
     const name = versionOf(Buffer.from(key)).slice(0, 2)
     const folder = path.join(this.#root, ownFolder, 'locks', name)

@@ -1,10 +1,10 @@
-/** Makes the object store that `remote.log.storage.url` names. The code of a store is loaded here, and only the one that is named. */
+/** Opens the object store that `remote.log.storage.url` names. Only the code for that type of store is loaded. */
 import { fileURLToPath } from 'node:url'
 import { type Settings } from '../../core/config/settings.ts'
 import { type ObjectStore, ObjectStoreFault } from '../../engine/ports/object-store.ts'
 import { keepFreedMemory } from '../system/freed-memory.ts'
 
-/** Where a store is. An empty endpoint or region is none. */
+/** The location of a store. An empty endpoint or region means that it is not set. */
 export interface StoreAddress {
   readonly url: string
   readonly endpoint: string
@@ -19,15 +19,15 @@ export function storeAddressOf(settings: Settings): StoreAddress {
   }
 }
 
-/** Nothing is asked of the store yet. Rejects with an `ObjectStoreFault` of the code `unfit` when the address is of no use. */
+/** Does not contact the store. Rejects with an `ObjectStoreFault` of code `unfit` if the address is invalid. */
 export async function openObjectStore(address: StoreAddress): Promise<ObjectStore> {
   const { url, endpoint } = address
-  // Neither is repeated in the message: it has a secret.
+  // The error message omits both URLs, because one contains a secret.
   if ([url, endpoint].some((text) => /^(s3|https?):\/\/.*@/.test(text)))
     throw unfit(
       'The object store URL must not contain credentials, because it is visible to clients: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
     )
-  keepFreedMemory() // blocks of 4 MiB come and go
+  keepFreedMemory() // Blocks of 4 MiB are allocated and freed constantly.
   if (url.startsWith('file:///') && URL.canParse(url) && !/[?#]|%2f/i.test(url)) {
     const { FolderStore } = await import('./folder-store.ts')
     return new FolderStore(url, fileURLToPath(url))

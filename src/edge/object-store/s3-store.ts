@@ -1,6 +1,7 @@
 /**
- * A bucket of S3, or of a store that speaks it, through Amazon's SDK. The SDK finds the login as it does for every program: variables, files, the
- * role of a pod or a machine. It tries nothing again here, since a conditional write that is repeated would be refused by its own first try.
+ * An object store in S3 or an S3-compatible service, through the AWS SDK. The SDK resolves credentials as usual: from
+ * environment variables, files, or the role of the pod or host. Its retries are disabled, because a repeated
+ * conditional write would conflict with its own first attempt.
  */
 import { Readable } from 'node:stream'
 import { crc32c } from '../../base/crc32c.ts'
@@ -23,7 +24,7 @@ export interface S3Address {
 
 type S3Command<T> = (input: object, options: { readonly abortSignal: AbortSignal }) => Promise<T>
 
-/** The part of the SDK that is used. Its own declarations would double the time that the compiler takes. */
+/** The subset of the SDK that is used. Importing its type declarations would double the compile time. */
 interface S3Client {
   readonly getObject: S3Command<{
     readonly Body: AsyncIterable<Uint8Array> & { readonly destroy: () => void }
@@ -42,7 +43,7 @@ interface S3Client {
 
 const packageName = '@aws-sdk/client-s3'
 
-/** By the name of an error: what to do about it. */
+/** Advice for the operator, by error name. */
 const advice: Readonly<Record<string, string>> = {
   CredentialsProviderError:
     'give the node an IAM role, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
@@ -67,7 +68,7 @@ export class S3Store implements ObjectStore {
     this.#client = client
   }
 
-  /** Rejects with an `ObjectStoreFault` of the code `unfit` when the SDK is not installed. */
+  /** Rejects with an `ObjectStoreFault` of code `unfit` if the SDK is not installed. */
   static async open(address: S3Address): Promise<S3Store> {
     const sdk = (await optionalModule(packageName)) as
       | { readonly S3: new (options: object) => S3Client }
@@ -84,10 +85,10 @@ export class S3Store implements ObjectStore {
       region: regions.find((region) => region !== undefined && region !== '') ?? 'us-east-1',
       ...(endpoint !== '' && { endpoint, forcePathStyle: true }),
       maxAttempts: 1,
-      // Checksums are ours: the SDK's would frame bodies in a way that many stores do not take.
+      // Sluice computes its own checksums. The SDK's checksums use a body framing that many stores do not accept.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
-      // Without it the SDK writes to the console, between the node's lines of JSON.
+      // Without a logger the SDK writes to the console, in between the node's JSON log lines.
       logger: { trace: nothing, debug: nothing, info: nothing, warn: nothing, error: nothing },
     })
     return new S3Store(address, client)
@@ -104,7 +105,7 @@ export class S3Store implements ObjectStore {
   async put(key: string, slices: readonly Uint8Array[], abortSignal: AbortSignal): Promise<void> {
     const input = {
       ...this.#placeOf(key),
-      // The SDK takes no SHA-256 of a stream, which would hold up the event loop for 20 ms and more.
+      // With a stream body the SDK skips the SHA-256, which would block the event loop for 20 ms or more.
       Body: Readable.from(slices),
       ContentLength: slices.reduce((sum, { length }) => sum + length, 0),
       ChecksumCRC32C: checksumOf(slices),
@@ -145,7 +146,7 @@ export class S3Store implements ObjectStore {
       keys.push(...(page?.CommonPrefixes ?? []).map((folder) => folder.Prefix))
       token = page?.NextContinuationToken
     } while (token !== undefined && token !== '')
-    // Consoles make an empty object with the name of each folder.
+    // Web consoles create an empty object for each directory name, which is dropped here.
     return keys
       .map((key) => key.slice(Prefix.length))
       .filter((name) => name !== '')
@@ -165,7 +166,7 @@ export class S3Store implements ObjectStore {
       let count = 0
       for await (const chunk of answer.Body) {
         count += chunk.length
-        // A store that passes over the range sends the whole object.
+        // A store that ignores the range sends the entire object.
         if (count > (length ?? Infinity)) break
         chunks.push(chunk)
       }
@@ -190,7 +191,7 @@ export class S3Store implements ObjectStore {
     return { Bucket: this.#address.bucket, Key: this.#address.prefix + key }
   }
 
-  /** Undefined after an error with one of the `expected` names. */
+  /** Converts SDK errors to `ObjectStoreFault`. Returns undefined for an error whose name is in `expected`. */
   async #try<T>(
     what: string,
     expected: readonly string[],
@@ -200,7 +201,7 @@ export class S3Store implements ObjectStore {
       return await work()
     } catch (cause) {
       if (cause instanceof ObjectStoreFault) throw cause
-      // A host name with several addresses fails with one error for each, and without a message of its own.
+      // A host name with several addresses fails with an AggregateError, whose own message is empty.
       const first: unknown = cause instanceof AggregateError ? cause.errors[0] : cause
       const { name, message } = first instanceof Error ? first : new Error(String(first))
       if (expected.includes(name)) return undefined
@@ -223,7 +224,7 @@ function tagOf({ ETag }: { readonly ETag?: string }): string {
   return ETag
 }
 
-/** The store refuses an object whose bytes do not match it. */
+/** Computes the CRC32C header. The store rejects an object whose bytes do not match it. */
 function checksumOf(slices: readonly Uint8Array[]): string {
   const bytes = Buffer.alloc(4)
   bytes.writeUInt32BE(slices.reduce((crc, slice) => crc32c(slice, crc), 0))

@@ -1,6 +1,6 @@
 /**
- * Checks access tokens (JWT) with the keys that their issuer publishes, by Kafka's settings `sasl.oauthbearer.…`. The library is loaded
- * with the first token. While the issuer cannot be reached, the keys that it published last go on counting.
+ * Validates access tokens (JWTs) against their issuer's JWKS, as configured by Kafka's `sasl.oauthbearer.…` settings.
+ * The JWT library is loaded for the first token. While the issuer is unreachable, the last fetched keys remain valid.
  */
 import { readFile } from 'node:fs/promises'
 import type * as joseModule from 'jose'
@@ -10,11 +10,11 @@ import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
 import type { TokenOwner, Tokens } from '../../engine/ports/tokens.ts'
 
-/** How long the issuer may take to send its keys. */
+/** Timeout for fetching the JWKS. */
 const fetchMsMax = 5000
-/** A token with an unknown key has them fetched anew, though not more often than this. */
+/** A token with an unknown key triggers a refetch, at most once in this interval. */
 const refetchMsMin = 10_000
-/** The pause after a try that failed. */
+/** The backoff after a failed fetch. */
 const retryMs = fetchMsMax
 
 type Jose = typeof joseModule
@@ -23,7 +23,7 @@ export class AccessTokens implements Tokens {
   readonly #settings: Settings
   readonly #parts: { readonly clock: Clock; readonly telemetry: Telemetry }
   #keys: joseModule.JWTVerifyGetKey | undefined
-  /** The last try to read the keys. */
+  /** The last attempt to fetch the keys. */
   #tried = { atMs: -Infinity, hasFailed: false }
   #reading: Promise<void> = Promise.resolve()
 
@@ -37,7 +37,7 @@ export class AccessTokens implements Tokens {
     const refreshMs = this.#settings['sasl.oauthbearer.jwks.endpoint.refresh.ms']
     const { hasFailed } = this.#tried
     this.#readAfter(jose, hasFailed ? retryMs : refreshMs)
-    // An issuer that is known to be away holds up no login that the old keys can decide.
+    // If the issuer is known to be down, do not wait for it when the cached keys can validate the token.
     if (!hasFailed || this.#keys === undefined) await this.#reading
     const outcome = await this.#verify(jose, token)
     if (outcome !== 'no-key') return outcome
@@ -77,11 +77,11 @@ export class AccessTokens implements Tokens {
     const name = payload[claim]
     if (typeof name !== 'string' || name === '') return wrong(`it has no claim "${claim}"`)
     const validMs = (payload.exp ?? 0) * 1000 - this.#parts.clock.wallMs()
-    // Within the tolerance for clocks that differ, a token that has just ended counts for a moment.
+    // A token that has just expired but is within the clock skew tolerance gets a short session.
     return { ok: true, value: { name, validMs: Math.max(1000, validMs) } }
   }
 
-  /** Begins to read the keys, if the last try began so long ago. */
+  /** Starts fetching the keys if the last attempt started at least `ms` ago. */
   #readAfter(jose: Jose, ms: number): void {
     const { clock, telemetry } = this.#parts
     const atMs = clock.nowMs()

@@ -1,13 +1,14 @@
 /**
- * Locks a directory for this process. The lock ends with the process, however that ends. Node has no `flock`,
- * so the lock file names its holder by pid and start time: if that pid is gone, or belongs to a process with
- * another start time, the lock is stale.
+ * An exclusive directory lock that is released when the process exits, even by a crash. Node has no `flock`, so the
+ * lock file records its holder's PID and start time. The lock is stale if that PID no longer exists or has a different
+ * start time.
  *
- * When two processes find a stale lock at once, only one may take it. So the stale file is renamed away and a
- * new one is linked into its place, which fails if the other process was quicker. A new lock that was renamed
- * by mistake is put back. A holder in another container that shares the volume is not seen here. Then
- * LevelDB's own kernel lock refuses, since the directory's database is opened before anything in the
- * directory is changed.
+ * If two processes find a stale lock at the same time, only one may acquire it. Each renames the stale file away and
+ * hard-links a new one into place, which fails for the slower process. A fresh lock that was renamed by mistake is
+ * restored.
+ *
+ * A holder in another container that shares the volume cannot be detected here. LevelDB's kernel lock catches that
+ * case, because the directory's database is opened before anything in the directory is modified.
  */
 import { randomUUID } from 'node:crypto'
 import fs from 'node:fs/promises'
@@ -18,7 +19,7 @@ import { faulting, systemCodeOf } from './file-fault.ts'
 
 const lockName = 'LOCK'
 const tryCountMax = 8
-/** Directories that this process has locked: the lock file cannot tell two holders in one process apart. */
+/** Directories that this process has locked. The lock file cannot distinguish two holders within one process. */
 const heldHere = new Set<string>()
 
 interface LockHolder {
@@ -26,7 +27,7 @@ interface LockHolder {
   readonly startedAt: string
 }
 
-/** Takes the lock. Rejects with `locked` and names the holder. */
+/** Acquires the lock, or rejects with a `locked` fault that names the holder. */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   const real = await faulting(`lock ${directory}`, async () => fs.realpath(directory))
   if (heldHere.has(real)) throw locked(directory, process.pid)
@@ -40,7 +41,7 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   return {
     release: async () => {
       if (!heldHere.has(real)) return
-      // On a disk that takes no changes any more the file stays; `take` treats it as stale.
+      // On a read-only disk the file remains, and `acquire` later treats it as stale.
       await fs.rm(path.join(real, lockName), { force: true }).catch(() => undefined)
       heldHere.delete(real)
     },
@@ -55,7 +56,7 @@ async function take(directory: string): Promise<void> {
     const found = await contentOf(file)
     if (found === undefined) continue
     const holder = holderIn(found)
-    // Directories that this process has locked were refused before, so a file with its pid was left behind.
+    // Locks that this process holds were rejected earlier, so a file with its PID is a leftover.
     const isLeft = holder === undefined || holder.pid === process.pid || !(await isAlive(holder))
     if (!isLeft) throw locked(directory, holder.pid)
     await setAside(file, found)
@@ -63,7 +64,9 @@ async function take(directory: string): Promise<void> {
   throw new StorageFault('locked', `${directory} is being locked by other processes`)
 }
 
-/** Makes the file with its content at once, so that a reader never finds half of it. */
+/**
+ * Creates the file and its content atomically, so that a reader never sees a partial file. Returns false if it exists.
+ */
 async function created(file: string, content: string): Promise<boolean> {
   const draft = `${file}.${randomUUID()}`
   try {
@@ -78,7 +81,7 @@ async function created(file: string, content: string): Promise<boolean> {
   }
 }
 
-/** Renames a stale lock away. If it was a new one by mistake, puts it back. */
+/** Renames a stale lock file away. If the file turns out to be a fresh lock, restores it. */
 async function setAside(file: string, stale: string): Promise<void> {
   const aside = `${file}.${randomUUID()}`
   try {
@@ -115,13 +118,16 @@ async function isAlive(holder: LockHolder): Promise<boolean> {
   return startedAt === '?' || holder.startedAt === '?' || startedAt === holder.startedAt
 }
 
-/** Start time of a process, in clock ticks since the boot, with the boot's id; `?` where the system does not tell. */
+/**
+ * Returns a process's start time in clock ticks since boot, together with the boot ID. Returns `?` if the system does
+ * not provide it.
+ */
 async function startTimeOf(pid: number): Promise<string> {
   try {
     const stat = await fs.readFile(`/proc/${pid}/stat`, 'utf8')
     const boot = await fs.readFile('/proc/sys/kernel/random/boot_id', 'utf8')
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    // A zombie has ended, and its parent has not asked for its status yet.
+    // A zombie process has exited, although its parent has not reaped it yet.
     const state = fields[0] === 'Z' ? 'ended-' : ''
     return `${state}${fields[19] ?? '?'}@${boot.trim()}`
   } catch {

@@ -1,4 +1,4 @@
-/** Turns system errors of Node into storage faults. */
+/** Converts Node's system errors to `StorageFault`s. */
 import { StorageFault, type StorageFaultCode } from '../../engine/ports/fault.ts'
 
 const codes: Readonly<Record<string, StorageFaultCode>> = {

@@ -1,11 +1,16 @@
-/** Installs a CRC32C that uses the processor's instructions (3 to 4 GB/s) in `base/crc32c`, if there is one. */
+/**
+ * Installs a hardware-accelerated CRC32C (3 to 4 GB/s) in `base/crc32c`, if the optional native package is available.
+ */
 import type * as Crc32 from '@node-rs/crc32'
 import { installNativeCrc32c } from '../../base/crc32c.ts'
 import { optionalModule } from './optional-module.ts'
 
 let isAsked = false
 
-/** To be called at start. A moment later the same values are computed faster. */
+/**
+ * Call at startup. The package loads asynchronously, and until then the JavaScript implementation computes the same
+ * values.
+ */
 export function useNativeCrc32c(): void {
   if (isAsked) return
   isAsked = true

@@ -1,4 +1,7 @@
-/** Tells about records on Node's diagnostics channels: `sluice:producer:send`, and for tracing `sluice:consumer:handle`. */
+/**
+ * Publishes produced and consumed records on Node's diagnostics channels, for tracers: `sluice:producer:send`, and the
+ * tracing channel `sluice:consumer:handle`.
+ */
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import {
   type AddedHeaders,

@@ -1,10 +1,10 @@
 /**
- * Loads packages that may be missing: native ones, where an install left out optional dependencies, has no
- * binary for the machine, or put the program into one file. Their names reach `import` in a variable, so that
- * bundlers do not look for binaries.
+ * Loads packages that may be missing. A native package is missing if the install omitted optional dependencies, if it
+ * has no binary for the platform, or if the program was bundled into one file. The name is passed to `import` as a
+ * variable, so that bundlers do not look for binaries.
  */
 
-/** The package's exports; undefined when it cannot be loaded. */
+/** Returns the package's exports, or undefined if it cannot be loaded. */
 export async function optionalModule(name: string): Promise<unknown> {
   try {
     return (await import(name)) as unknown

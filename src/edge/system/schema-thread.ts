@@ -1,6 +1,7 @@
 /**
- * The port `SchemaJudge` over a worker thread. The thread starts with the first question and ends when none came for a while.
- * One that computes for too long, or needs too much memory, is ended: that refuses its question and costs nothing else.
+ * Implements the `SchemaJudge` port on a worker thread. The thread starts on the first request and exits after a period
+ * of inactivity. A thread that runs too long or uses too much memory is terminated, which fails only its current
+ * request.
  */
 import { Worker } from 'node:worker_threads'
 import { type Outcome, refuse } from '../../core/api/error-code.ts'
@@ -12,16 +13,16 @@ const idleMs = 60_000
 const waitingCountMax = 256
 const heapMegabytesMax = 512
 
-/** The thread says `ready` once, and then answers each question with one message. */
+/** The thread sends `ready` once, and then one message per request. */
 export type JudgeMessage = 'ready' | Outcome<Verdict>
 
-/** `program` is the module that the thread runs. The time of a question counts from when the thread is ready. */
+/** `program` is the module that the thread runs. A request's timeout starts once the thread is ready. */
 export function threadJudge(program: URL, questionMsMax = 5000): SchemaJudge {
   const gate = new Gate({ widthMax: 1, queueCountMax: waitingCountMax })
   let worker: Worker | undefined
   let idle: NodeJS.Timeout | undefined
   const end = (): void => {
-    worker?.terminate().catch(() => undefined) // it has ended by itself
+    worker?.terminate().catch(() => undefined) // The thread has already exited.
     worker = undefined
   }
   const ask = async (question: Question): Promise<Outcome<Verdict>> => {

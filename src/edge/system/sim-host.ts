@@ -1,8 +1,8 @@
 /**
- * Gives a simulation what it needs of Node: a macrotask, and V8's microtask checkpoint, which runs all
- * waiting microtasks at once (7 to 11 million drains a second; one `setImmediate` for each event reaches 59
- * 000). The checkpoint does nothing when a microtask calls it, hence the macrotask. Both are taken when this
- * file is loaded, before a simulation traps the globals.
+ * Provides the two Node primitives that the simulator needs: a macrotask, and V8's microtask checkpoint, which runs all
+ * pending microtasks synchronously. The checkpoint allows 7 to 11 million drains per second, compared with 59,000 for
+ * one `setImmediate` per event. It does nothing when called from a microtask, hence the macrotask. `setImmediate` is
+ * captured at load time, before a simulation traps the globals.
  */
 import v8 from 'node:v8'
 
@@ -14,8 +14,8 @@ type Checkpoint = (instead?: () => unknown) => Generator<never, void>
 let compiled: Checkpoint | undefined
 
 /**
- * Makes the host of `SimScheduler`. With `isFast: false` it has no checkpoint: that is slower and gives the
- * same trace hash.
+ * Creates the host of `SimScheduler`. With `isFast: false` it has no checkpoint, which is slower but produces the same
+ * trace hash.
  */
 export function openSimHost(options: { readonly isFast: boolean } = { isFast: true }): {
   readonly immediate: (work: () => void) => void
@@ -49,7 +49,7 @@ function compileCheckpoint(): Checkpoint {
     return checkpoint
   }
   try {
-    return compile() // succeeds if the user has set the flag, which then stays set
+    return compile() // This succeeds if the user has set the flag, which then stays set.
   } catch (cause) {
     if (!(cause instanceof SyntaxError)) throw cause
   }

@@ -1,8 +1,8 @@
-/** The clock port with the clocks of the host. */
+/** Implements the `Clock` port with the host's clocks and timers. */
 import { performance } from 'node:perf_hooks'
 import { type Clock } from '../../engine/ports/clock.ts'
 
-/** The longest delay of `setTimeout`, 24 days. Longer ones are cut to it. */
+/** The longest delay that `setTimeout` supports, 24 days. Longer delays are capped to it. */
 const delayMsMax = 0x7fffffff
 
 /**

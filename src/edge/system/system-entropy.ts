@@ -1,8 +1,8 @@
-/** The entropy port of the host. */
+/** Implements the `Entropy` port with the host's random sources. */
 import { randomBytes } from 'node:crypto'
 import { type Entropy } from '../../engine/ports/entropy.ts'
 
-/** Random numbers come from `Math.random`, ids from the system's generator. */
+/** Random numbers come from `Math.random`, and IDs from the system's cryptographic generator. */
 export function systemEntropy(): Entropy {
   return {
     random: () => Math.random(),

@@ -1,6 +1,6 @@
 /**
- * The file port on the host's file system. It caches nothing and tries nothing again: every failure is a
- * `StorageFault`, and the owner of the file decides what follows.
+ * Implements the `FileStore` port on the host's file system. It neither caches nor retries: every failure is a
+ * `StorageFault`, and the owner of the file decides how to handle it.
  */
 import { constants, type Stats } from 'node:fs'
 import fs from 'node:fs/promises'
@@ -14,8 +14,8 @@ import { PrivateDirectories } from './private-directories.ts'
 import { SystemFile } from './system-file.ts'
 
 /**
- * O_DSYNC makes writes durable on Linux only: macOS stops at the disk's own cache, and Windows does not have
- * it. There a sync follows each durable write, which Node takes to the disk.
+ * O_DSYNC makes writes durable only on Linux: macOS stops at the drive's cache, and Windows does not have the flag. On
+ * those systems each durable write is followed by a sync, which Node carries through to the disk.
  */
 export function systemFileStore({ hasDurableOpen = process.platform === 'linux' } = {}): FileStore {
   const privates = new PrivateDirectories()
@@ -54,8 +54,8 @@ export function systemFileStore({ hasDurableOpen = process.platform === 'linux' 
 }
 
 /**
- * The size of a block. It is `frsize`, which older releases of Node do not tell; `bsize` is the best size to
- * read.
+ * Returns the unit of the block counts. That is `frsize`, which older Node releases do not report. `bsize` is the
+ * preferred I/O size.
  */
 function countedBytes(space: { readonly bsize: number; readonly frsize?: number }): number {
   const { bsize, frsize = 0 } = space
@@ -77,7 +77,7 @@ async function stat(file: string): Promise<Stats | undefined> {
   }
 }
 
-/** Makes the missing directories, outermost first, and syncs the parent of each. */
+/** Creates the missing directories, outermost first, and syncs the parent of each. */
 async function makeDirectory(directory: string, privates: PrivateDirectories): Promise<void> {
   await faulting(`create ${directory}`, async () => {
     const missing: string[] = []
@@ -109,8 +109,8 @@ async function syncDirectory(directory: string): Promise<void> {
 }
 
 /**
- * An id of this boot. Linux has one. Elsewhere it is the time of the boot, in steps of ten seconds, since
- * that is computed from two clocks that drift.
+ * Returns an ID for the current boot. Linux provides one. Elsewhere it is the boot time rounded to ten seconds, because
+ * that time is computed from two clocks that drift apart.
  */
 async function bootId(): Promise<string> {
   try {

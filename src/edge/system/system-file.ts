@@ -1,18 +1,18 @@
 /**
- * An open file of the host. Positions are explicit and writes are gathered (`writev`). A durable file has
- * O_DSYNC, which saves the hop to the thread pool that a separate sync costs.
+ * An open file on the host. Reads and writes use explicit positions, and writes are vectored (`writev`). A durable file
+ * is opened with O_DSYNC, which saves the thread pool round trip of a separate sync.
  */
 import { type FileHandle } from 'node:fs/promises'
 import { StorageFault } from '../../engine/ports/fault.ts'
 import { type File } from '../../engine/ports/file-store.ts'
 import { faulting } from './file-fault.ts'
 
-/** The most slices that Linux takes in one gathered write. */
+/** Linux's limit on the buffers of one `writev` call. */
 const slicesMax = 1024
 /**
- * The most bytes of one write. Linux puts a write of 2 MiB or more into huge pages of its cache, and a
- * virtual machine gets most of those from its host only when they are touched. There 4 MiB at once took ten
- * times the CPU time of 1 MiB (3 to 6 s a GB).
+ * Size limit of one write. Linux backs a write of 2 MiB or more with huge pages in its page cache, and a virtual
+ * machine gets most of those from its host only on first touch. In a VM, 4 MiB writes took ten times the CPU time of 1
+ * MiB writes (3 to 6 s per GB).
  */
 const writeBytesMax = 1024 * 1024
 const zeroBytes = 1024 * 1024
@@ -25,7 +25,10 @@ export class SystemFile implements File {
   readonly #syncsWrites: boolean
   #isClosed = false
 
-  /** `syncsWrites`: the file is durable and the system does not sync its writes by itself, so this class does. */
+  /**
+   * With `syncsWrites`, every write is followed by a sync. It is set for a durable file on a system without an
+   * effective O_DSYNC.
+   */
   constructor(
     path: string,
     handle: FileHandle,
@@ -83,7 +86,7 @@ export class SystemFile implements File {
     await faulting(`close ${this.#path}`, async () => this.#handle.close())
   }
 
-  /** Writes all slices, even if the kernel takes only a part at a time. Returns the number of bytes. */
+  /** Writes all slices, continuing after short writes. Returns the number of bytes written. */
   async #gathered(position: number, slices: readonly Uint8Array[]): Promise<number> {
     let left = slices
     let at = position
@@ -140,8 +143,8 @@ function after(slices: readonly Uint8Array[], bytes: number): Uint8Array[] {
 }
 
 /**
- * Joins slices that follow each other in memory, and drops empty ones. Each slice costs the event loop about
- * as much as copying a kilobyte, and most batches do follow each other.
+ * Merges slices that are adjacent in memory, and drops empty ones. Each slice costs the event loop about as much as
+ * copying a kilobyte, and most batches are adjacent.
  */
 function joinNeighbours(slices: readonly Uint8Array[]): readonly Uint8Array[] {
   const joined: Uint8Array[] = []

@@ -1,4 +1,4 @@
-/** Hashes of the host, for logins. */
+/** Implements the `Passwords` port with `node:crypto`: the hash functions and random bytes that SCRAM needs. */
 import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto'
 import type { ScramMechanism } from '../../core/security/scram.ts'
 import type { Passwords } from '../../engine/ports/passwords.ts'
@@ -12,7 +12,7 @@ const saltedBytes: Readonly<Record<ScramMechanism, number>> = {
   'SCRAM-SHA-512': 64,
 }
 
-/** A password is salted on a thread of Node's own: it takes milliseconds. */
+/** PBKDF2 takes milliseconds, so it runs on Node's thread pool. */
 export const systemPasswords: Passwords = {
   hash: (mechanism, bytes) => createHash(names[mechanism]).update(bytes).digest(),
   hmac: (mechanism, key, bytes) => createHmac(names[mechanism], key).update(bytes).digest(),

@@ -1,6 +1,7 @@
 /**
- * Resolves the references in a mirror's credentials on this host. The caller who creates a mirror chooses both the reference and the
- * host that receives its value, so a node resolves only what its static settings allow, and says nothing about any other path or variable.
+ * Resolves the secret references in a mirror's credentials on this host. The user who creates a mirror chooses both the
+ * reference and the host that receives its value. A node therefore resolves only what its static settings allow, and
+ * reveals nothing about any other path or variable.
  */
 import { constants } from 'node:fs'
 import { open, realpath } from 'node:fs/promises'
@@ -57,7 +58,7 @@ function readVariable(name: string, pattern: string, environment: Environment): 
 
 async function readAllowedFile(file: string, allowedPaths: readonly string[]): Promise<string> {
   const notAllowed = fault(`the file ${file} is not within the broker's ${pathsKey}`)
-  // Before any access, so that the error does not reveal whether a file exists.
+  // Check before any file access, so that the error does not reveal whether a file exists.
   if (!path.isAbsolute(file) || !allowedPaths.some((root) => isWithin(file, root))) throw notAllowed
   try {
     // Kubernetes mounts a secret as symbolic links within its directory. A link that leaves the allowed paths is not followed.

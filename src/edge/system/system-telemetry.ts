@@ -1,10 +1,10 @@
-/** The telemetry port: writes the engine's log as JSON lines with pino. */
+/** Implements the `Telemetry` port, which writes the engine's log as JSON lines with pino. */
 import { pino, type DestinationStream } from 'pino'
 import { type LogLevel, type Telemetry } from '../../engine/ports/telemetry.ts'
 
 export interface TelemetryOptions {
   readonly level: LogLevel
-  /** Ids that every line has: node, cluster. */
+  /** Fields included in every line, such as the node and cluster IDs. */
   readonly base: Readonly<Record<string, unknown>>
   /** Default: standard output. */
   readonly destination?: DestinationStream
@@ -12,7 +12,7 @@ export interface TelemetryOptions {
 
 const textLengthMax = 2000
 
-/** Errors are written with their stacks and causes, long texts are cut, and JSON escapes control characters. */
+/** Errors are logged with their stacks and causes, long strings are truncated, and JSON escapes control characters. */
 export function systemTelemetry(options: TelemetryOptions): Telemetry {
   const settings = { level: options.level, base: options.base }
   const logger =

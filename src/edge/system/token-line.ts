@@ -1,4 +1,7 @@
-/** Lets a worker thread ask a function of the main thread for access tokens: functions cannot be handed over. */
+/**
+ * Lets a worker thread request access tokens from a callback on the main thread. Functions cannot be transferred
+ * between threads, so the callback is replaced by a `MessagePort`.
+ */
 import { MessageChannel, MessagePort } from 'node:worker_threads'
 
 type TokenSource = () => string | Promise<string>
@@ -7,7 +10,7 @@ interface WithToken {
   readonly sasl?: { readonly token?: unknown }
 }
 
-/** The options of a client as a thread can get them, and what goes over to it with them. */
+/** Returns a cloneable copy of a client's options, and the ports to transfer with it. */
 export function optionsForThread(options: WithToken): {
   readonly options: object
   readonly lines: readonly MessagePort[]
@@ -18,14 +21,14 @@ export function optionsForThread(options: WithToken): {
   return { options: { ...options, sasl: { token: line } }, lines: [line] }
 }
 
-/** The same options in the thread. */
+/** Restores the options inside the worker thread. */
 export function optionsInThread(options: WithToken): object {
   const line = options.sasl?.token
   if (!(line instanceof MessagePort)) return options
   return { ...options, sasl: { token: tokenOver(line) } }
 }
 
-/** The thread's end of a line to `token`. It holds no process. */
+/** Serves `token` over a new channel and returns the worker's end. The channel does not keep the process alive. */
 function lineTo(token: TokenSource): MessagePort {
   const { port1, port2 } = new MessageChannel()
   const answer = async (): Promise<void> => {
@@ -36,13 +39,13 @@ function lineTo(token: TokenSource): MessagePort {
     }
   }
   port1.on('message', () => {
-    answer().catch(() => undefined) // the thread has ended
+    answer().catch(() => undefined) // The thread has exited.
   })
   port1.unref()
   return port2
 }
 
-/** Asks over the line. Answers come in the order of the questions. */
+/** Returns a function that requests a token over the port. Responses arrive in request order. */
 function tokenOver(line: MessagePort): () => Promise<string> {
   return async () =>
     new Promise((resolve, reject) => {

@@ -1,4 +1,4 @@
-/** The port `Threads` over Node's worker threads. */
+/** Implements the `Threads` port with Node's worker threads, on which a Streams application runs its tasks. */
 import { Worker } from 'node:worker_threads'
 import {
   type Thread,
@@ -8,7 +8,7 @@ import {
 } from '../../engine/ports/threads.ts'
 import { optionsForThread } from './token-line.ts'
 
-/** Handed to the thread's program as `workerData`. */
+/** Passed to the thread's program as `workerData`. */
 export interface ThreadData {
   /** URL of the module that exports `runThread`. */
   readonly program: string
@@ -17,12 +17,15 @@ export interface ThreadData {
   readonly clientOptions: object
 }
 
-/** A message from the thread: the answer to a call, or news. */
+/** A message from the thread: the result of a call, or an event. */
 export type ThreadMessage =
   | { readonly id: number; readonly value?: unknown; readonly failure?: ThreadFailure }
   | ThreadNews
 
-/** Imports both modules as a real `import` does, which the CommonJS build of this package cannot. */
+/**
+ * The thread's entry script. It loads both modules with a real `import`, which the CommonJS build of this package
+ * cannot do.
+ */
 const entry = `import { workerData } from 'node:worker_threads'
 const [program, module] = await Promise.all([import(workerData.program), import(workerData.module)])
 program.runThread(module, workerData)`
@@ -32,7 +35,9 @@ interface ThreadCall {
   readonly reject: (failure: ThreadFailure) => void
 }
 
-/** `program` is the URL of the module that exports `runThread`; each thread has a client of its own with these options. */
+/**
+ * `program` is the URL of the module that exports `runThread`. Each thread creates its own client from `clientOptions`.
+ */
 export function workerThreads(program: string, clientOptions: object): Threads {
   return {
     start: ({ module, options, heard }) => {

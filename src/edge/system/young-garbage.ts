@@ -1,7 +1,8 @@
 /**
- * Has V8 collect its young objects while a program fetches much. Each answer is a Buffer of up to 1 MiB, and V8 marks the
- * whole heap whenever 64 MiB of Buffers have gathered. A consumer that makes few other objects gets there before any
- * collection of young objects has freed them: that was half of its processor time, and it grows with the program's heap.
+ * Triggers V8's minor garbage collection while a program fetches at a high rate. Each response is a Buffer of up to 1
+ * MiB, and V8 marks the entire heap whenever 64 MiB of Buffers have accumulated. A consumer that allocates few other
+ * objects reaches that point before any minor collection frees them. This took half of its CPU time, and the cost grows
+ * with the program's heap.
  */
 import * as v8 from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -13,7 +14,7 @@ const doNothing: Collect = () => undefined
 let receivedBytes = 0
 let collect: Collect | undefined
 
-/** Counts the bytes of an answer, and collects after every 8 MiB of them. Never throws. */
+/** Counts the bytes of a response, and runs a minor collection after every 8 MiB. Never throws. */
 export function noteReceived(bytes: number): void {
   receivedBytes += bytes
   if (receivedBytes < collectAfterBytes) return
@@ -22,11 +23,13 @@ export function noteReceived(bytes: number): void {
     collect ??= collector()
     collect({ type: 'minor' })
   } catch {
-    collect = doNothing // other runtimes than Node lack V8's flags, or refuse them
+    collect = doNothing // Runtimes other than Node lack or reject V8's flags.
   }
 }
 
-/** V8 gives its collector to contexts that are made while a flag is set. The program's own context does not change. */
+/**
+ * V8 exposes `gc` to contexts that are created while `--expose-gc` is set. The program's own context is not changed.
+ */
 function collector(): Collect {
   const ofNewContext = (): Collect | undefined =>
     runInNewContext('globalThis.gc') as Collect | undefined // decoder: V8 defines it

@@ -1,6 +1,6 @@
 /**
- * The TLS handshake of this side when it calls another. It checks that the certificate of the other side is trusted and
- * names its host, and says in a sentence what is wrong with it.
+ * The client side of the TLS handshake. It verifies that the server's certificate is trusted and matches the host name,
+ * and turns TLS errors into actionable messages.
  */
 import { isIP, type Socket } from 'node:net'
 import { connect, type TLSSocket } from 'node:tls'
@@ -8,24 +8,29 @@ import type { Certificates } from './certificates.ts'
 
 export interface CallerTls {
   readonly certificates: Certificates
-  /** Whether the certificate must name the host that is called. */
+  /** Whether the server's certificate must match the host name. */
   readonly checksHost: boolean
-  /** The name that must be in it, if not that of the host. */
+  /** The name to verify, if it differs from the host. */
   readonly serverName?: string | undefined
 }
 
 export interface HandshakeOptions extends CallerTls {
   readonly host: string
   readonly port: number
-  /** Whether Kafka's protocol follows, and not gRPC. */
+  /** Set if the connection carries the Kafka protocol instead of gRPC. */
   readonly isKafka?: true
-  /** Told, in a sentence, why no encrypted connection came about; also after the handshake, when the other side objects. */
+  /**
+   * Called with an error message if the handshake fails, or if the server rejects the connection after the handshake.
+   */
   readonly failed: (sentence: string) => void
-  /** Told after the handshake what it would mean if the connection ended now. HTTP/2 may notice that end before the socket does. */
+  /**
+   * Called after the handshake with the message that applies if the connection closes now. HTTP/2 may notice that close
+   * before the socket does.
+   */
   readonly mayFail?: (sentence: string) => void
 }
 
-/** Encrypts a connection. Rejects when the other side cannot be trusted, or does not speak TLS. */
+/** Upgrades a connection to TLS. Rejects if the server is not trusted or does not speak TLS. */
 export async function encrypt(socket: Socket, options: HandshakeOptions): Promise<TLSSocket> {
   const { certificates, checksHost, serverName, host, port, failed } = options
   const name = serverName ?? host
@@ -35,7 +40,7 @@ export async function encrypt(socket: Socket, options: HandshakeOptions): Promis
       socket,
       secureContext: context,
       host: name,
-      ...(isIP(name) === 0 && { servername: name }), // RFC 6066 has no addresses there
+      ...(isIP(name) === 0 && { servername: name }), // RFC 6066 does not allow IP addresses in SNI.
       ...(options.isKafka !== true && { ALPNProtocols: ['h2'] }),
       ...(!checksHost && { checkServerIdentity: () => undefined }),
     })
@@ -46,7 +51,7 @@ export async function encrypt(socket: Socket, options: HandshakeOptions): Promis
     }
     secured.on('error', fail)
     secured.once('secureConnect', () => {
-      // A node that does not trust a certificate only ends the connection.
+      // A node that does not trust a client certificate just closes the connection, without an alert.
       if (pem.cert !== undefined) {
         const sentence = `${host}:${port} closed the connection right after the TLS handshake: it may not trust the client certificate.`
         options.mayFail?.(sentence)

@@ -1,7 +1,7 @@
 /**
- * The certificates with which this side of a connection shows who it is, and by which it knows the other. Those in files
- * are read again when a file has changed, so that new connections have them without a restart. Files that cannot be used
- * then, because one is half written or the key is not yet the new one, leave the certificates as they were.
+ * Loads a keystore and a truststore. Files are reloaded when they change, so new connections use new certificates
+ * without a restart. If the new files are unusable, for example because one is half written or the key has not been
+ * replaced yet, the previous certificates stay in effect.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
@@ -12,30 +12,33 @@ import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
 import { CertificateProblem, partsOfStore } from './store.ts'
 
-/** Certificates and keys: a file, with a password if it is PKCS12, or a PEM text that is named `name` in messages. */
+/**
+ * A source of certificates and keys: a file, with its password if it is PKCS12, or a PEM string that error messages
+ * call `name`.
+ */
 export type Store =
   | { readonly path: string; readonly password: string }
   | { readonly text: string; readonly name: string }
 
 export interface CertificateOptions {
-  /** Where the own certificate and its key are; without any, this side shows no certificate. */
+  /** The sources of this side's certificate and key. If empty, this side presents no certificate. */
   readonly own: readonly Store[]
-  /** Password of a key in PEM. */
+  /** Password of an encrypted PEM key. */
   readonly keyPassword?: string | undefined
-  /** The trusted authorities; absent: those that Node trusts. */
+  /** The trusted CAs. Default: the CAs that Node trusts. */
   readonly trusted?: Store | undefined
-  /** The versions of TLS and the ciphers that connections may have; absent: those that Node takes. */
+  /** The allowed TLS versions and ciphers. Default: Node's defaults. */
   readonly allowed?: AllowedTls
 }
 
-/** As Node takes them. */
+/** In the format of Node's TLS options. */
 export interface AllowedTls {
   readonly minVersion?: SecureVersion
   readonly maxVersion?: SecureVersion
   readonly ciphers?: string
 }
 
-/** The newest certificates, as Node takes them. */
+/** The loaded certificates, in the formats that Node's TLS API takes. */
 export interface LoadedCertificates {
   readonly pem: AllowedTls & {
     readonly cert?: string
@@ -46,11 +49,11 @@ export interface LoadedCertificates {
   readonly context: SecureContext
 }
 
-/** Files are looked at once in this time, at most. */
+/** Files are checked for changes at most once in this interval. */
 const lookMs = 1000
-/** The log warns of a certificate that ends so soon. */
+/** A certificate that expires within this time is logged as a warning. */
 const endingMs = 30 * 86_400_000
-/** It does so again with the first connection of each day: a node may run for longer than its certificate lasts. */
+/** The validity is logged again on the first connection of each day, because a node may outlive its certificate. */
 const tellMs = 86_400_000
 
 export class Certificates {
@@ -61,7 +64,7 @@ export class Certificates {
   #lookedAtMs: number
   #told: { readonly shown: X509Certificate; readonly atMs: number } | undefined
 
-  /** Throws `CertificateProblem` when they cannot be used. */
+  /** Throws `CertificateProblem` if the certificates are unusable. */
   constructor(
     options: CertificateOptions,
     surroundings: { readonly clock: Clock; readonly telemetry: Telemetry },
@@ -73,7 +76,7 @@ export class Certificates {
     this.#loaded = this.#load()
   }
 
-  /** The newest ones that can be used. */
+  /** Returns the latest usable certificates, and reloads them if their files have changed. */
   newest(): LoadedCertificates {
     const { clock, telemetry } = this.#surroundings
     if (clock.nowMs() - this.#lookedAtMs < lookMs) return this.#loaded
@@ -112,7 +115,7 @@ export class Certificates {
       ...(authorities !== undefined && { ca: [...authorities] }),
     }
     try {
-      // A key with a password that is missing would make Node ask for it on the terminal.
+      // Always pass a passphrase. Otherwise Node would prompt on the terminal for the password of an encrypted key.
       const secret =
         key === undefined ? undefined : createPrivateKey({ key, passphrase: keyPassword ?? '' })
       const shown = secret === undefined ? undefined : new X509Certificate(certificates[0] ?? '')
@@ -160,7 +163,7 @@ function partsOf(store: Store): PemParts {
   }
 }
 
-/** Changes whenever one of the files is written or replaced. */
+/** Returns a string that changes whenever one of the files is written or replaced. */
 function stateOf({ own, trusted }: CertificateOptions): string {
   return [...own, trusted]
     .map((store) => {
@@ -173,7 +176,8 @@ function stateOf({ own, trusted }: CertificateOptions): string {
 
 function reasonOf(cause: unknown, key: string): string {
   const code = cause instanceof Error && 'code' in cause ? String(cause.code) : ''
-  // One wrong password in 256 gives bytes that end like a right text, and are no key.
+  // One wrong password in 256 yields valid padding, so the error is an unsupported key format instead of a failed
+  // decryption.
   const isGarbled = key.includes('ENCRYPTED') && code.endsWith('UNSUPPORTED')
   if (isGarbled || /BAD_DECRYPT|PASSPHRASE|INTERRUPTED|BAD_PASSWORD/.test(code))
     return 'the password of the key is missing or wrong'

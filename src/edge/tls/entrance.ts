@@ -1,7 +1,7 @@
 /**
- * The encrypted side of a port: does the TLS handshake with callers, and hands on their connections with the name that
- * their certificate gives them. A caller that does not encrypt is told so if it speaks gRPC, and else loses its
- * connection, as at a broker of Kafka; the log names both.
+ * The server side of TLS for one port. It performs the handshake, maps the client certificate to a principal, and
+ * passes the connection on. A plaintext gRPC client gets an error that says to use TLS. Any other plaintext client is
+ * disconnected, as by a Kafka broker. Both cases are logged.
  */
 import { createServer as createHttp2Server } from 'node:http2'
 import type { Socket } from 'node:net'
@@ -14,23 +14,23 @@ import type { Certificates, LoadedCertificates } from './certificates.ts'
 export interface EntranceTls {
   readonly certificates: Certificates
   readonly clientAuth: Settings['ssl.client.auth']
-  /** Gives the owner of a certificate its name; one without a name does not get in. */
+  /** Maps a certificate subject to a principal name. A client whose subject matches no rule is rejected. */
   readonly nameOf: PrincipalNames
 }
 
 export interface EntranceOptions extends EntranceTls {
   readonly handshakeMsMax: number
-  /** The protocol that is agreed on with callers that name some. Default: h2. */
+  /** The protocol to negotiate with clients that use ALPN. Default: h2. */
   readonly protocol?: 'h2' | 'http/1.1'
-  /** Takes over a connection after its handshake. */
+  /** Takes ownership of a connection after its handshake. */
   readonly taken: (socket: TLSSocket) => void
-  /** Told of a caller that did not get in, with a phrase that says why. */
+  /** Called with the reason when a client is rejected. */
   readonly refused: (peer: string, why: string) => void
 }
 
 /** The first byte of a TLS handshake. */
 export const handshakeByte = 0x16
-/** `PRI `, with which HTTP/2 begins. */
+/** `PRI `, the start of the HTTP/2 connection preface. */
 const http2Start = 0x50524920
 const failedPrecondition = '9'
 
@@ -72,7 +72,7 @@ export class TlsEntrance {
     this.#forPlainCallers.on('sessionError', () => undefined)
   }
 
-  /** Takes a connection of which the first four bytes were looked at, and put back. */
+  /** Accepts a connection. `head` is its first four bytes, which must still be unread on the socket. */
   accept(socket: Socket, head: Buffer): void {
     if (head[0] === handshakeByte) {
       const { certificates } = this.#options
@@ -90,7 +90,7 @@ export class TlsEntrance {
   }
 
   #take(socket: TLSSocket): void {
-    socket.on('error', () => undefined) // a connection that breaks is closed, and its owner hears that
+    socket.on('error', () => undefined) // A failed socket also emits `close`, which its owner handles.
     const why = this.#whyNot(socket)
     if (why === undefined) {
       this.#options.taken(socket)
@@ -100,7 +100,10 @@ export class TlsEntrance {
     socket.destroy()
   }
 
-  /** Why the certificate of a caller keeps it out; undefined for one that is taken, or that has shown none. */
+  /**
+   * Sets the socket's principal from the client certificate. Returns the reason if the certificate is rejected, and
+   * undefined if it is accepted or there is none.
+   */
   #whyNot(socket: NamedSocket): string | undefined {
     const certificate = socket.getPeerX509Certificate()
     if (certificate === undefined) return undefined
@@ -114,20 +117,25 @@ export class TlsEntrance {
 }
 
 /**
- * An HTTP/2 session gives a proxy of its socket, which hands on the fields of the socket itself: so the name is one, and
- * not in a map.
+ * The principal is a field of the socket instead of a map entry, because an HTTP/2 session exposes only a proxy of its
+ * socket. The proxy forwards fields but has a different identity.
  */
 interface NamedSocket extends TLSSocket {
   principal?: string
 }
 
-/** Why the certificate of a caller is not trusted. Node gives a code, or null, whatever its types say. */
+/**
+ * Returns the reason why a client certificate is not trusted. Despite its typings, Node provides a string code or null.
+ */
 function distrustOf({ authorizationError }: TLSSocket): string | undefined {
   const code: unknown = authorizationError
   return typeof code === 'string' ? `its certificate is not trusted (${code})` : undefined
 }
 
-/** Kafka's name for the owner of the certificate that a caller has shown; undefined without one, or when it is plain. */
+/**
+ * Returns the Kafka principal of the client certificate, or undefined for a plaintext connection or a client without a
+ * certificate.
+ */
 export function principalOf(socket: Socket | NamedSocket): string | undefined {
   return (socket as Partial<NamedSocket>).principal
 }

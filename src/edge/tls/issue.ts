@@ -1,6 +1,7 @@
 /**
- * Makes an authority, and certificates that it signs, for `sluice cert` and for tests. Keys are on the curve P-256. A certificate is
- * good for servers and clients, since a node shows its own in both directions. Source: RFC 5280.
+ * Creates a certificate authority (CA) and issues X.509 certificates (RFC 5280), for `sluice cert` and for tests. Keys
+ * use the P-256 curve. Each certificate is valid for both server and client authentication, because a node uses its
+ * certificate in both directions.
  */
 import {
   createHash,
@@ -36,38 +37,41 @@ interface Signer {
   readonly key: KeyObject
 }
 
-/** A certificate is valid from this long ago, for machines whose clocks are behind. */
+/** Certificates are backdated by this much, for hosts whose clocks are behind. */
 const earlyMs = 3_600_000
 const nameLengthMax = 64
 const isTrue = Uint8Array.of(0x01, 1, 0xff)
 
 const sequence = (...parts: readonly Uint8Array[]): Uint8Array => element(0x30, ...parts)
 
-/** Throws `CertificateProblem`. */
+/** Creates a self-signed CA. Throws `CertificateProblem`. */
 export function makeAuthority(wanted: WantedCertificate): Issued {
   return issue(wanted, undefined, [
-    extension('2.5.29.19', sequence(isTrue), isTrue), // basic constraints: an authority
-    extension('2.5.29.15', Uint8Array.of(0x03, 2, 1, 0x06), isTrue), // its key signs certificates
+    extension('2.5.29.19', sequence(isTrue), isTrue), // basicConstraints: CA
+    extension('2.5.29.15', Uint8Array.of(0x03, 2, 1, 0x06), isTrue), // keyUsage: keyCertSign, cRLSign
   ])
 }
 
-/** `hosts` are the names and addresses at which its owner is called; a client needs none. Throws `CertificateProblem`. */
+/**
+ * Issues a certificate. `hosts` are its subject alternative names, which a client certificate does not need. Throws
+ * `CertificateProblem`.
+ */
 export function makeCertificate(
   authority: Issued,
   wanted: WantedCertificate & { readonly hosts: readonly string[] },
 ): Issued {
   const { signer, keyId } = signerOf(authority, wanted.nowMs)
-  const uses = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'].map(objectId) // server and client
+  const uses = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'].map(objectId) // serverAuth, clientAuth
   const hosts = wanted.hosts.map(hostElement)
   return issue(wanted, signer, [
-    extension('2.5.29.35', sequence(element(0x80, keyId))), // the key of the authority
-    extension('2.5.29.15', Uint8Array.of(0x03, 2, 7, 0x80), isTrue), // its key signs handshakes
+    extension('2.5.29.35', sequence(element(0x80, keyId))), // authorityKeyIdentifier
+    extension('2.5.29.15', Uint8Array.of(0x03, 2, 7, 0x80), isTrue), // keyUsage: digitalSignature
     extension('2.5.29.37', sequence(...uses)),
     ...(hosts.length === 0 ? [] : [extension('2.5.29.17', sequence(...hosts))]),
   ])
 }
 
-/** Without a signer the certificate signs itself. */
+/** Without a signer, the certificate is self-signed. */
 function issue(
   { name, nowMs, validMs }: WantedCertificate,
   signer: Signer | undefined,
@@ -134,7 +138,7 @@ function algorithmOf({ asymmetricKeyType: type }: KeyObject): Uint8Array {
   throw new CertificateProblem(`The CA key is ${type ?? ''}, but must be EC or RSA.`)
 }
 
-/** The hash of the key's bits, by which OpenSSL names keys too (RFC 5280, 4.2.1.2). */
+/** Returns the key identifier: the SHA-1 of the public key bits, as OpenSSL computes it (RFC 5280 §4.2.1.2). */
 function keyIdOf(key: KeyObject): Uint8Array {
   const [, bits] = elementsOf(firstElement(key.export({ type: 'spki', format: 'der' })).value)
   return createHash('sha1')
@@ -146,7 +150,7 @@ function extension(id: string, value: Uint8Array, ...critical: readonly Uint8Arr
   return sequence(objectId(id), ...critical, element(0x04, value))
 }
 
-/** Years before 2050 have two digits. */
+/** Encodes a time as UTCTime (two-digit year) before 2050, and as GeneralizedTime from then on. */
 function timeElement(ms: number): Uint8Array {
   const digits = `${new Date(ms).toISOString().replaceAll(/\D/g, '').slice(0, 14)}Z`
   return digits < '2050' ? element(0x17, utf8(digits.slice(2))) : element(0x18, utf8(digits))
@@ -163,7 +167,7 @@ function hostElement(host: string): Uint8Array {
 }
 
 function ipv6Bytes(address: string): Uint8Array {
-  // A URL writes all parts in hexadecimal, also those of an IPv4 address at the end.
+  // `URL` normalizes every group to hexadecimal, including an embedded IPv4 address.
   const halves = new URL(`http://[${address}]`).hostname.slice(1, -1).split('::')
   const [left = '', right = ''] = halves.map((half) =>
     half

@@ -1,6 +1,6 @@
 /**
- * The certificates of a node's listeners, by its settings. The node shows those of a listener to callers there, and to
- * the same listener of other nodes when it calls them.
+ * Builds the TLS configuration of a node's listeners from its settings. The node presents a listener's certificate to
+ * the clients of that listener, and also when it connects to the same listener on other nodes.
  */
 import { getCiphers } from 'node:tls'
 import { findListener } from '../../base/listener-name.ts'
@@ -20,21 +20,21 @@ import {
 import type { EntranceTls } from './entrance.ts'
 import { CertificateProblem } from './store.ts'
 
-/** Encryption of the connections that a node takes and makes. */
+/** The TLS options for a node's incoming and outgoing connections. */
 export interface NodeTls {
-  /** How to take connections on a listener; undefined when it is not encrypted. */
+  /** Returns the options for accepting connections on a listener, or undefined if it is plaintext. */
   readonly entrance: (listener: string) => EntranceTls | undefined
   /**
-   * How to call that listener of other nodes; undefined when it is not encrypted. Without a name, or with one that the
-   * settings do not have, it is the first listener of controllers: the quorum is looked for by address, and its log may
-   * have an old name.
+   * Returns the options for connecting to that listener on other nodes, or undefined if it is plaintext. A missing or
+   * unknown name means the first controller listener, because the quorum is discovered by address, and its log may
+   * contain an old listener name.
    */
   readonly caller: (listener: string | undefined) => CallerTls | undefined
 }
 
 /**
- * Reads the certificates of all encrypted listeners that the node opens or calls. Throws `CertificateProblem` when one
- * cannot work.
+ * Loads the certificates of all TLS listeners that the node opens or connects to. Throws `CertificateProblem` if any is
+ * unusable.
  */
 export function openNodeTls(
   settings: Settings,
@@ -52,7 +52,7 @@ export function openNodeTls(
       throw new CertificateProblem(
         `The listener ${listener} uses TLS, but the node has no certificate for it: set ssl.keystore.location to a file with the certificate and its key.`,
       )
-    // Listeners with the same files share what is read of them.
+    // Listeners with the same TLS settings share one `Certificates` instance.
     const sources = JSON.stringify(options)
     const certificates = bySources.get(sources) ?? new Certificates(options, surroundings)
     bySources.set(sources, certificates)
@@ -75,7 +75,7 @@ export function openNodeTls(
   }
 }
 
-/** The rules that name the owners of certificates. */
+/** Parses the rules that map certificate subjects to principals. */
 function namesAt(settings: Settings, listener: string): PrincipalNames {
   const key = 'ssl.principal.mapping.rules'
   const names = readPrincipalRules(settingOfListener(settings, listener, key))
@@ -114,7 +114,7 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
   return { own, trusted, keyPassword: keyPassword === '' ? undefined : keyPassword, allowed }
 }
 
-/** Versions and ciphers as Node takes them, from the names that Kafka has. Throws `CertificateProblem`. */
+/** Converts Kafka's protocol and cipher suite names to Node's TLS options. Throws `CertificateProblem`. */
 function allowedTls(protocols: readonly string[], suites: readonly string[]): AllowedTls {
   const stranger = protocols.find((name) => !/^(TLSv1(\.[123])?|SSLv3|SSLv2Hello)$/.test(name))
   const enabled = (['TLSv1.2', 'TLSv1.3'] as const).filter((name) => protocols.includes(name))
@@ -123,7 +123,7 @@ function allowedTls(protocols: readonly string[], suites: readonly string[]): Al
       `Setting ssl.enabled.protocols needs TLSv1.2, TLSv1.3 or both${stranger === undefined ? '' : `, not ${stranger}`}.`,
     )
   const known = new Set(getCiphers())
-  // Java lists this signal among its suites.
+  // Java lists this signalling value among its cipher suites.
   const named = suites.filter((suite) => suite !== 'TLS_EMPTY_RENEGOTIATION_INFO_SCSV')
   const unknown = named.find((suite) => !known.has(openSslName(suite).toLowerCase()))
   if (unknown !== undefined)
@@ -131,7 +131,7 @@ function allowedTls(protocols: readonly string[], suites: readonly string[]): Al
       `Setting ssl.cipher.suites contains the unknown cipher suite ${unknown}: remove it.`,
     )
   const ciphers = named.map(openSslName)
-  // Node would give a version of which no suite is named all of its suites.
+  // Disable a TLS version for which no suite is listed. Otherwise Node would enable all of that version's suites.
   const versions = enabled.filter(
     (version) =>
       ciphers.length === 0 ||
@@ -146,7 +146,10 @@ function allowedTls(protocols: readonly string[], suites: readonly string[]): Al
   return { minVersion, maxVersion, ...(ciphers.length > 0 && { ciphers: ciphers.join(':') }) }
 }
 
-/** `ECDHE-RSA-AES128-GCM-SHA256` for `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256`. Those of TLS 1.3 have one name. */
+/**
+ * Converts a suite name such as `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` to OpenSSL's `ECDHE-RSA-AES128-GCM-SHA256`. TLS
+ * 1.3 suites have the same name in both.
+ */
 function openSslName(suite: string): string {
   if (!suite.includes('_WITH_')) return suite
   return suite

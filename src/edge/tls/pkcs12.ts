@@ -1,6 +1,6 @@
 /**
- * Reads PKCS12 files as Java 17 and OpenSSL 3 write them: certificates and a key, encrypted with a password. Node reads
- * them too, but then trusts every authority in the file of its own certificate, and reads none without a key.
+ * Parses password-protected PKCS12 files as Java 17 and OpenSSL 3 write them. Node's own PKCS12 support is not used,
+ * because it trusts every CA in the keystore and cannot read a file that has no key.
  */
 import {
   createDecipheriv,
@@ -37,10 +37,13 @@ const ciphers: Readonly<Record<string, { readonly name: string; readonly keyByte
   '2.16.840.1.101.3.4.1.42': { name: 'aes-256-cbc', keyBytes: 32 },
 }
 
-/** The file is encrypted in a way that this host does not know. */
+/** The file uses an encryption scheme that is not supported here. */
 export class OldEncryptionError extends Error {}
 
-/** The certificates and keys of a file, the certificate of the first key first. Throws for another password. */
+/**
+ * Returns the certificates and keys of a file, starting with the certificate that matches the first key. Throws if the
+ * password is wrong.
+ */
 export function readPkcs12(bytes: Uint8Array, password: string): PemParts {
   const file = elementsOf(firstElement(bytes).value)
   const safes = elementsOf(firstElement(contentOf(file[1]).value).value)
@@ -76,7 +79,7 @@ function contentOf(typed: DerElement | undefined): DerElement {
   return firstElement(part(content).value)
 }
 
-/** The bags of one safe, decrypted. */
+/** Returns the decrypted bags of one safe. */
 function open(safe: DerElement, password: string): Uint8Array {
   const [type] = elementsOf(safe.value)
   const content = contentOf(safe)
@@ -86,7 +89,7 @@ function open(safe: DerElement, password: string): Uint8Array {
   return decrypt(part(scheme), part(bytes).value, password)
 }
 
-/** PBES2 of RFC 8018: a key from the password by PBKDF2, then AES. */
+/** Decrypts with PBES2 (RFC 8018): PBKDF2 derives the key from the password, and the cipher is AES. */
 function decrypt(scheme: DerElement, bytes: Uint8Array, password: string): Uint8Array {
   const [id, parameters] = elementsOf(scheme.value)
   if (objectIdOf(part(id).value) !== passwordScheme) throw new OldEncryptionError()
@@ -94,7 +97,7 @@ function decrypt(scheme: DerElement, bytes: Uint8Array, password: string): Uint8
     elementsOf(value),
   )
   const [salt, rounds, ...more] = elementsOf(part(derivation?.[1]).value)
-  const hashId = more.find(({ tag }) => tag === 0x30) // a key length, which the cipher says too, may come before
+  const hashId = more.find(({ tag }) => tag === 0x30) // An optional key length, which the cipher also implies, may come first.
   const hash = hashId === undefined ? 'sha1' : hashes[objectIdOf(firstElement(hashId.value).value)]
   const cipher = ciphers[objectIdOf(part(encryption?.[0]).value)]
   if (hash === undefined || cipher === undefined) throw new OldEncryptionError()

@@ -1,18 +1,21 @@
-/** Reads a file with certificates and keys, whichever of Java's and OpenSSL's formats it has. */
+/**
+ * Parses a keystore or truststore file in PEM or PKCS12 format. Java's JKS and JCEKS formats are rejected with
+ * instructions for converting them.
+ */
 import { decodeLoosely } from '../../base/encoding.ts'
 import { isCutShort } from '../../core/certificate/der.ts'
 import { type PemParts, pemPartsOf } from '../../core/certificate/pem.ts'
 import { OldEncryptionError, readPkcs12 } from './pkcs12.ts'
 
-/** The certificates or the key cannot be used. The message is a sentence for who set them up. */
+/** A certificate or key is unusable. The message is written for the operator. */
 export class CertificateProblem extends Error {
-  override readonly name = 'CertificateProblem'
+  override readonly name = 'CertificateError'
 }
 
-/** The first bytes of Java's own formats, JKS and JCEKS. */
+/** The magic numbers of JKS and JCEKS files. */
 const javaStarts = ['feedfeed', 'cececece']
 
-/** The parts of a file; `password` is for PKCS12. Throws `CertificateProblem`. */
+/** Returns the certificates and keys of a file. `password` applies to PKCS12. Throws `CertificateError`. */
 export function partsOfStore(path: string, bytes: Buffer, password: string): PemParts {
   if (javaStarts.includes(bytes.subarray(0, 4).toString('hex'))) {
     const target = `${path.replace(/\.\w+$/, '')}.p12`

@@ -164,7 +164,10 @@ function boxOf(
 ): { readonly key: string; readonly field: WireField } {
   const fields = Object.entries(present(types[field.type], field.type).fields ?? {})
   const [only] = fields
-  assert(fields.length === 1 && only !== undefined, `the wrapper message ${field.type} must have exactly one field`)
+  assert(
+    fields.length === 1 && only !== undefined,
+    `the wrapper message ${field.type} must have exactly one field`,
+  )
   return { key: only[0], field: only[1] }
 }
 

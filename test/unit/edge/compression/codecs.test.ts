@@ -1,3 +1,4 @@
+/** Round trips, size limits and corrupt input for every compression codec. */
 import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
@@ -8,7 +9,7 @@ import { compress as compressRawSnappy } from 'snappy'
 const compressor = nativeCompressor()
 const packing = compressionNames.filter((codec) => codec !== 'none')
 
-test.each(packing)('%s: what is packed is unpacked, and text becomes smaller', async (codec) => {
+test.each(packing)('%s: text shrinks and survives a round trip', async (codec) => {
   const plain = new Uint8Array(Buffer.from('the same words again, '.repeat(5000)))
   const packed = await compressor.compress(codec, plain)
   expect(packed.length).toBeLessThan(plain.length / 5)
@@ -16,7 +17,7 @@ test.each(packing)('%s: what is packed is unpacked, and text becomes smaller', a
   expect(Buffer.from(back).equals(plain)).toBe(true)
 })
 
-test.each(packing)('%s: any bytes come back', async (codec) => {
+test.each(packing)('%s: arbitrary bytes survive a round trip', async (codec) => {
   await fc.assert(
     fc.asyncProperty(fc.uint8Array({ maxLength: 100_000 }), async (plain) => {
       const packed = await compressor.compress(codec, plain)
@@ -27,7 +28,7 @@ test.each(packing)('%s: any bytes come back', async (codec) => {
   )
 })
 
-test.each(packing)('%s: a bomb is refused before it goes off', async (codec) => {
+test.each(packing)('%s: a decompression bomb is rejected with too-large', async (codec) => {
   const packed = await compressor.compress(codec, new Uint8Array(10_000_000))
   expect(packed.length).toBeLessThan(600_000)
   await expect(compressor.decompress(codec, packed, 9_999_999)).rejects.toMatchObject({
@@ -35,7 +36,7 @@ test.each(packing)('%s: a bomb is refused before it goes off', async (codec) => 
   })
 })
 
-test.each(packing)('%s: cut or garbled input is refused, never a crash', async (codec) => {
+test.each(packing)('%s: truncated or corrupt input never causes a crash', async (codec) => {
   const packed = await compressor.compress(codec, new Uint8Array(Buffer.from('abcdef'.repeat(500))))
   await fc.assert(
     fc.asyncProperty(fc.nat(), fc.nat({ max: 255 }), fc.boolean(), async (at, byte, isCut) => {
@@ -54,30 +55,33 @@ test.each(packing)('%s: cut or garbled input is refused, never a crash', async (
   )
 })
 
-test.each(packing)('%s: nothing inflates beyond its bound, which is near', async (codec) => {
-  const bytes = fc.uint8Array({ maxLength: 300 })
-  const texts = fc.tuple(bytes, fc.nat({ max: 3000 })).map(([part, count]) => {
-    return new Uint8Array(Buffer.concat(Array.from({ length: count }, () => part)))
-  })
-  await fc.assert(
-    fc.asyncProperty(texts, async (plain) => {
-      const packed = await compressor.compress(codec, plain)
-      expect(compressor.boundOf(codec, packed)).toBeGreaterThanOrEqual(plain.length)
-    }),
-    { numRuns: 50 },
-  )
-  const words = Buffer.from(Array.from({ length: 100_000 }, (_, index) => `word ${index}`).join())
-  const packed = await compressor.compress(codec, words)
-  expect(compressor.boundOf(codec, packed)).toBeLessThan(codec === 'gzip' ? 4e8 : 5e6)
-})
+test.each(packing)(
+  '%s: the size bound is never below the uncompressed size, and is reasonably tight',
+  async (codec) => {
+    const bytes = fc.uint8Array({ maxLength: 300 })
+    const texts = fc.tuple(bytes, fc.nat({ max: 3000 })).map(([part, count]) => {
+      return new Uint8Array(Buffer.concat(Array.from({ length: count }, () => part)))
+    })
+    await fc.assert(
+      fc.asyncProperty(texts, async (plain) => {
+        const packed = await compressor.compress(codec, plain)
+        expect(compressor.boundOf(codec, packed)).toBeGreaterThanOrEqual(plain.length)
+      }),
+      { numRuns: 50 },
+    )
+    const words = Buffer.from(Array.from({ length: 100_000 }, (_, index) => `word ${index}`).join())
+    const packed = await compressor.compress(codec, words)
+    expect(compressor.boundOf(codec, packed)).toBeLessThan(codec === 'gzip' ? 4e8 : 5e6)
+  },
+)
 
-test('raw snappy without the stream around it is read as well', async () => {
+test('raw snappy without xerial framing is accepted', async () => {
   const packed = await compressRawSnappy(Buffer.from('raw raw raw raw'))
   const back = await compressor.decompress('snappy', packed, 100)
   expect(Buffer.from(back).toString()).toBe('raw raw raw raw')
 })
 
-test('the bound is on plain bytes, to the byte', async () => {
+test('the limit applies to the exact uncompressed size', async () => {
   const packed = gzipSync(new Uint8Array(100))
   expect((await compressor.decompress('gzip', packed, 100)).length).toBe(100)
   await expect(compressor.decompress('gzip', packed, 99)).rejects.toMatchObject({

@@ -26,7 +26,7 @@ function idleMs(): number {
   return performance.eventLoopUtilization().idle
 }
 
-test("requests to a closed port fail with refused every time, without backoff", async () => {
+test('requests to a closed port fail with refused every time, without backoff', async () => {
   const port = await freePort()
   const channel = connect(port)
   await channel.request('metadata', { topics: 'all' }, soon).catch(() => undefined)
@@ -42,7 +42,7 @@ test("requests to a closed port fail with refused every time, without backoff", 
   await channel.close()
 })
 
-test("the next request reaches a restarted server without backoff", async () => {
+test('the next request reaches a restarted server without backoff', async () => {
   const port = await freePort()
   const channel = connect(port)
   for (let turn = 0; turn < 3; turn++) {
@@ -59,20 +59,20 @@ test("the next request reaches a restarted server without backoff", async () => 
   await channel.close()
 })
 
-test("a timeout that exceeds 32 bits of milliseconds does not fail the call", async () => {
+test('a timeout that exceeds 32 bits of milliseconds does not fail the call', async () => {
   const answers = { metadata: async () => Promise.resolve(refuse('NOT_READY', 'starting')) }
   await using both = await pair(answers)
   const asked = both.channel.request('metadata', { topics: 'all' }, { timeoutMs: 2 ** 31 + 1000 })
   expect(await asked).toMatchObject({ code: 'NOT_READY' })
 })
 
-test("an unresolvable host name fails with unresolved", async () => {
+test('an unresolvable host name fails with unresolved', async () => {
   const channel = connect(1, { host: 'no-such-host.invalid' })
   expect(await faultCodeOf(channel.request('produce', produceOf(1), soon))).toBe('unresolved')
   await channel.close()
 })
 
-test("in-flight requests fail with disconnected when the server dies", async () => {
+test('in-flight requests fail with disconnected when the server dies', async () => {
   const started = deferred<undefined>()
   const listener = await serve(
     hanging(
@@ -95,7 +95,7 @@ test("in-flight requests fail with disconnected when the server dies", async () 
   await channel.close()
 })
 
-test("losing the connection aborts the handler", async () => {
+test('losing the connection aborts the handler', async () => {
   const started = deferred<undefined>()
   const aborted = deferred<string>()
   const listener = await serve(
@@ -118,7 +118,7 @@ test("losing the connection aborts the handler", async () => {
   await listener.close({ graceMs: 0 })
 })
 
-test("requests to a peer that accepts connections but never responds fail with timeout", async () => {
+test('requests to a peer that accepts connections but never responds fail with timeout', async () => {
   const mute = createServer(() => undefined)
   const port = await listenOn(mute, 0)
   const channel = connect(port)
@@ -132,7 +132,7 @@ test("requests to a peer that accepts connections but never responds fail with t
   await channel.close()
 })
 
-test("a graceful close completes the in-flight requests", async () => {
+test('a graceful close completes the in-flight requests', async () => {
   const hold = deferred<undefined>()
   const started = deferred<undefined>()
   const listener = await serve({
@@ -153,7 +153,7 @@ test("a graceful close completes the in-flight requests", async () => {
   await channel.close()
 })
 
-test("a listener closes after its grace period even if a request hangs", async () => {
+test('a listener closes after its grace period even if a request hangs', async () => {
   const started = deferred<undefined>()
   const listener = await serve(
     hanging(
@@ -171,7 +171,7 @@ test("a listener closes after its grace period even if a request hangs", async (
   await channel.close()
 })
 
-test("a probe distinguishes an open port from a closed one", async () => {
+test('a probe distinguishes an open port from a closed one', async () => {
   const listener = await serve({})
   const transport = new GrpcTransport(surroundings)
   expect(await transport.probe('127.0.0.1', listener.endpoint.port, soon.timeoutMs)).toBe(

@@ -90,7 +90,7 @@ async function produce(port: number, tls?: CallerTls, host = '127.0.0.1'): Promi
   }
 }
 
-test("gRPC and Kafka clients share a TLS port, and their certificates determine their principals", async () => {
+test('gRPC and Kafka clients share a TLS port, and their certificates determine their principals', async () => {
   await using opened = await open('requested')
   expect(await produce(opened.port, caller())).toBe('taken')
   expect(await produce(opened.port, caller(alice), 'localhost')).toBe('taken')
@@ -110,7 +110,7 @@ test("gRPC and Kafka clients share a TLS port, and their certificates determine 
   ])
 })
 
-test("principal mapping rules apply to client certificates, and an unmatched subject is rejected", async () => {
+test('principal mapping rules apply to client certificates, and an unmatched subject is rejected', async () => {
   await using opened = await open('required', node, 'RULE:^CN=(.*?),O=Example$/$1/U')
   expect(await produce(opened.port, caller(alice))).toBe('taken')
   expect(opened.principals).toEqual(['User:ALICE'])
@@ -120,7 +120,7 @@ test("principal mapping rules apply to client certificates, and an unmatched sub
   ])
 })
 
-test("a failed TLS handshake gives the client a specific error message", async () => {
+test('a failed TLS handshake gives the client a specific error message', async () => {
   await using opened = await open()
   const place = `127.0.0.1:${opened.port}`
   expect(await produce(opened.port, caller(undefined, stranger.file))).toContain(
@@ -145,7 +145,7 @@ test("a failed TLS handshake gives the client a specific error message", async (
   await plain.close({ graceMs: 0 })
 })
 
-test("a listener that requires client certificates accepts only those of its trusted CAs", async () => {
+test('a listener that requires client certificates accepts only those of its trusted CAs', async () => {
   await using opened = await open('required')
   expect(await produce(opened.port, caller(alice))).toBe('taken')
   expect(await produce(opened.port, caller())).toContain('requires a client certificate')
@@ -159,7 +159,7 @@ test("a listener that requires client certificates accepts only those of its tru
   expect(requested.refusals).toEqual([expect.stringContaining('its certificate is not trusted')])
 })
 
-test("a plaintext client is disconnected immediately, and the reason is logged", async () => {
+test('a plaintext client is disconnected immediately, and the reason is logged', async () => {
   await using opened = await open()
   const socket = connectPlain({ port: opened.port, host: '127.0.0.1' })
   socket.on('error', () => undefined)
@@ -170,7 +170,7 @@ test("a plaintext client is disconnected immediately, and the reason is logged",
   expect(opened.refusals).toEqual(['it sent plaintext to a TLS listener'])
 })
 
-test("new connections use a certificate that was replaced on disk", async () => {
+test('new connections use a certificate that was replaced on disk', async () => {
   let lateMs = 0
   const { clock } = surroundings
   const later = { ...clock, nowMs: () => clock.nowMs() + lateMs }

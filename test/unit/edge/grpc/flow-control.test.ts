@@ -22,7 +22,7 @@ function open(): { inflow: Inflow; announced: number[]; hear: () => void } {
   }
 }
 
-test("a connection may exceed its window only while the node is within its limit", () => {
+test('a connection may exceed its window only while the node is within its limit', () => {
   const flow = new FlowControl({ bytesMax: 8 * mib, connectionBytesMax: 32 * mib })
   const [{ inflow: greedy }, { inflow: modest }] = [open(), open()]
   expect(flow.add(greedy, 8 * mib)).toBe(true)
@@ -41,7 +41,7 @@ test("the per-connection limit applies regardless of the node's limit", () => {
   expect(flow.add(inflow, 1)).toBe(false)
 })
 
-test("each busy stream may have a full window unread, regardless of other connections", () => {
+test('each busy stream may have a full window unread, regardless of other connections', () => {
   const flow = new FlowControl({ bytesMax: 8 * mib, connectionBytesMax: 4 * mib })
   const [{ inflow: greedy }, { inflow, announced, hear }] = [open(), open()]
   flow.widen(inflow)
@@ -53,7 +53,7 @@ test("each busy stream may have a full window unread, regardless of other connec
   expect(flow.add(inflow, 65 * kib)).toBe(false)
 })
 
-test("a smaller window applies only after the peer acknowledges it", () => {
+test('a smaller window applies only after the peer acknowledges it', () => {
   const flow = new FlowControl({ bytesMax: 4 * mib, connectionBytesMax: 32 * mib })
   const [first, second] = [open(), open()]
   flow.widen(first.inflow)
@@ -66,7 +66,7 @@ test("a smaller window applies only after the peer acknowledges it", () => {
   expect(flow.add(first.inflow, 1)).toBe(false)
 })
 
-test("windows halve when the number of busy streams doubles, and grow again only in large steps", () => {
+test('windows halve when the number of busy streams doubles, and grow again only in large steps', () => {
   const flow = new FlowControl({ bytesMax: 8 * mib, connectionBytesMax: 32 * mib })
   const opened = Array.from({ length: 9 }, open)
   const narrow = opened.map(({ inflow }) => flow.widen(inflow))

@@ -41,7 +41,7 @@ function holdingsOf(bytesMax: number, clock: Clock = surroundings.clock): Holdin
   return new Holdings({ clock, bytesMax, connectionBytesMax: 32 * mib, stallMsMax: 1000 })
 }
 
-test("a connection may hold one frame larger than its limit, but nothing in addition", () => {
+test('a connection may hold one frame larger than its limit, but nothing in addition', () => {
   const share = holdingsOf(128 * mib).open()
   expect(share.take(64 * mib)).toBe(true)
   expect(share.take(1)).toBe(false)
@@ -50,10 +50,13 @@ test("a connection may hold one frame larger than its limit, but nothing in addi
   expect([share.take(31 * mib), share.take(2 * mib), share.take(mib)]).toEqual([true, false, true])
 })
 
-test("unauthenticated connections share a small budget, in which a short SASL message always fits", () => {
+test('unauthenticated connections share a small budget, in which a short SASL message always fits', () => {
   const holdings = holdingsOf(16 * mib)
   const known = holdings.open()
-  const [first, second] = [holdings.open({ requiresSasl: true }), holdings.open({ requiresSasl: true })]
+  const [first, second] = [
+    holdings.open({ requiresSasl: true }),
+    holdings.open({ requiresSasl: true }),
+  ]
   expect(known.fairBytes()).toBe((16 * mib) / 3)
   expect([first.take(mib), second.take(100 * kib), second.take(kib)]).toEqual([true, false, true])
   const taken: boolean[] = []
@@ -63,7 +66,7 @@ test("unauthenticated connections share a small budget, in which a short SASL me
   expect(known.fairBytes()).toBe((16 * mib) / 6)
 })
 
-test("a frame that needs most of the pool waits until others hold little, and leaves them some memory", () => {
+test('a frame that needs most of the pool waits until others hold little, and leaves them some memory', () => {
   const holdings = holdingsOf(120 * mib)
   const [large, other] = [holdings.open(), holdings.open()]
   other.add(21 * mib)
@@ -73,7 +76,7 @@ test("a frame that needs most of the pool waits until others hold little, and le
   expect([other.take(mib), other.take(mib), other.take(mib)]).toEqual([true, false, false])
 })
 
-test("when the pool is exhausted, each connection still gets exactly its fair share", () => {
+test('when the pool is exhausted, each connection still gets exactly its fair share', () => {
   const holdings = holdingsOf(12 * mib)
   const [greedy, ...others] = Array.from({ length: 4 }, () => holdings.open())
   expect(greedy?.take(8 * mib)).toBe(true)
@@ -84,7 +87,7 @@ test("when the pool is exhausted, each connection still gets exactly its fair sh
   expect(holdings.bytes).toBe(11 * mib)
 })
 
-test("unread responses pause the connections above their fair share until memory is released", () => {
+test('unread responses pause the connections above their fair share until memory is released', () => {
   const holdings = holdingsOf(12 * mib)
   const [greedy, modest] = [holdings.open(), holdings.open()]
   let told = 0
@@ -99,7 +102,7 @@ test("unread responses pause the connections above their fair share until memory
   expect([told, greedy.isFull(), modest.isFull()]).toEqual([1, false, false])
 })
 
-test("a waiting connection proceeds when memory is released, and closing a connection releases all its memory", () => {
+test('a waiting connection proceeds when memory is released, and closing a connection releases all its memory', () => {
   const holdings = holdingsOf(6 * mib)
   const [first, second] = [holdings.open(), holdings.open()]
   first.take(4 * mib)
@@ -117,7 +120,7 @@ test("a waiting connection proceeds when memory is released, and closing a conne
   expect([taken, holdings.bytes]).toEqual([1, 3 * mib])
 })
 
-test("a stalled partial frame is dropped while other connections wait for memory", () => {
+test('a stalled partial frame is dropped while other connections wait for memory', () => {
   let nowMs = 0
   const due: (() => void)[] = []
   const after = (_: number, wake: () => void): { cancel: () => void } => {
@@ -141,7 +144,7 @@ test("a stalled partial frame is dropped while other connections wait for memory
   expect(ended).toEqual(['rests'])
 })
 
-test("the stall timer of a frame restarts when the frame gets its memory", async () => {
+test('the stall timer of a frame restarts when the frame gets its memory', async () => {
   let nowMs = 0
   const due: (() => void)[] = []
   const after = (_: number, wake: () => void): { cancel: () => void } => {
@@ -264,7 +267,7 @@ function unreadOfServers(): (() => number) & Disposable {
   })
 }
 
-test("incomplete frames on a hundred streams use little memory and block no other client", async () => {
+test('incomplete frames on a hundred streams use little memory and block no other client', async () => {
   using unreadBytes = unreadOfServers()
   const listener = await serve(
     { produce: async () => Promise.resolve(producedAt(1)) },
@@ -307,7 +310,7 @@ function metadataWithout(name: string): MetadataResponse {
   }
 }
 
-test("a hundred concurrent large Publish calls get backpressure, not rejections", async () => {
+test('a hundred concurrent large Publish calls get backpressure, not rejections', async () => {
   let settle = (): void => undefined
   const held = new Promise<void>((resolve) => {
     settle = resolve
@@ -333,7 +336,7 @@ test("a hundred concurrent large Publish calls get backpressure, not rejections"
   await listener.close({ graceMs: 0 })
 })
 
-test("a frame that waited for memory is received in full once memory is available", async () => {
+test('a frame that waited for memory is received in full once memory is available', async () => {
   let settle = (): void => undefined
   const held = new Promise<void>((resolve) => {
     settle = resolve
@@ -364,7 +367,7 @@ test("a frame that waited for memory is received in full once memory is availabl
   await listener.close({ graceMs: 0 })
 })
 
-test("a Publish request counts against the pool until it completes", async () => {
+test('a Publish request counts against the pool until it completes', async () => {
   let settle = (): void => undefined
   const held = new Promise<void>((resolve) => {
     settle = resolve

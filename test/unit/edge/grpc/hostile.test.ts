@@ -32,7 +32,7 @@ import {
 const soon = { timeoutMs: 10_000 }
 const answers = { produce: async () => Promise.resolve(producedAt(1)) }
 
-test("binding a port that is in use fails with a message that names the port", async () => {
+test('binding a port that is in use fails with a message that names the port', async () => {
   const first = await serve(answers)
   const { port } = first.endpoint
   const second = serve(answers, { port })
@@ -67,7 +67,7 @@ const garbage: readonly (readonly [string, Buffer])[] = [
   ],
 ]
 
-test.each(garbage)("%s closes only its own connection", async (_, bytes) => {
+test.each(garbage)('%s closes only its own connection', async (_, bytes) => {
   const listener = await serve(answers)
   const channel = connect(listener.endpoint.port)
   expect(await channel.request('produce', produceOf(1), soon)).toEqual(producedAt(1))
@@ -89,7 +89,7 @@ const frames: readonly (readonly [string, readonly Buffer[], string])[] = [
 ]
 
 test.each(frames)(
-  "%s ends its stream with a status and leaves the connection open",
+  '%s ends its stream with a status and leaves the connection open',
   async (_, buffers, grpcStatus) => {
     const listener = await serve(answers)
     const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
@@ -114,7 +114,7 @@ test.each(frames)(
   },
 )
 
-test("a stream without a Hello, or with a duplicate correlation ID, gets an error and ends", async () => {
+test('a stream without a Hello, or with a duplicate correlation ID, gets an error and ends', async () => {
   const listener = await serve({ produce: async () => new Promise<never>(() => undefined) })
   const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
   const request = framed(
@@ -134,7 +134,7 @@ test("a stream without a Hello, or with a duplicate correlation ID, gets an erro
   await listener.close({ graceMs: 0 })
 })
 
-test("a malformed request is rejected under its correlation ID, and the stream continues", async () => {
+test('a malformed request is rejected under its correlation ID, and the stream continues', async () => {
   const listener = await serve(answers)
   const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
   // correlation_id 1, request { partitions { topic_id: "x" } }
@@ -158,7 +158,7 @@ test("a malformed request is rejected under its correlation ID, and the stream c
   await listener.close({ graceMs: 0 })
 })
 
-test("the handshake timeout closes a silent connection but not an active one", async () => {
+test('the handshake timeout closes a silent connection but not an active one', async () => {
   const handshakeEnds = new Set<() => void>()
   const clock: Clock = {
     ...surroundings.clock,
@@ -194,7 +194,7 @@ test("the handshake timeout closes a silent connection but not an active one", a
   await listener.close({ graceMs: 0 })
 })
 
-test("a stream whose requests hang is paused, so further requests queue at the client", async () => {
+test('a stream whose requests hang is paused, so further requests queue at the client', async () => {
   const mib = 1024 * 1024
   let bytes = 0
   const listener = await serve({

@@ -18,7 +18,7 @@ const config = {
   'max.message.bytes': 2_000_000,
 } as never
 
-test("cancelled requests count against the limit while the broker still holds their records", async () => {
+test('cancelled requests count against the limit while the broker still holds their records', async () => {
   const { clock } = surroundings
   const time = new SteadyTime(clock)
   const repacker = new Repacker({ clock, time, compressor: nativeCompressor() })

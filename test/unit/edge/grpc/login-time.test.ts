@@ -97,7 +97,7 @@ async function open(
 }
 
 test.each(['INSIDE', 'inside'])(
-  "a node authenticates on its listener Inside when another node spells the name %s",
+  'a node authenticates on its listener Inside when another node spells the name %s',
   async (name) => {
     const values = {
       listeners: 'Inside://h:1,CONTROLLER://h:2',
@@ -112,7 +112,7 @@ test.each(['INSIDE', 'inside'])(
   },
 )
 
-test("a client reauthenticates before its session expires, and its stream stays open", async () => {
+test('a client reauthenticates before its session expires, and its stream stays open', async () => {
   await using caller = await open()
   expect(await caller.send()).toBe('done')
   caller.pass(40_000)
@@ -126,7 +126,7 @@ test("a client reauthenticates before its session expires, and its stream stays 
   expect(caller.loginCount()).toBe(3)
 })
 
-test("a client that misses the expiry is disconnected, and authenticates on a new connection", async () => {
+test('a client that misses the expiry is disconnected, and authenticates on a new connection', async () => {
   await using caller = await open()
   expect(await caller.send()).toBe('done')
   caller.pass(60_000, 0)
@@ -134,14 +134,14 @@ test("a client that misses the expiry is disconnected, and authenticates on a ne
   expect(await caller.send()).toBe('done')
 })
 
-test("a client whose idle connection was closed authenticates on a new connection", async () => {
+test('a client whose idle connection was closed authenticates on a new connection', async () => {
   await using caller = await open()
   expect(await caller.call()).toBe('done')
   await caller.restart()
   expect(await caller.call()).toBe('done')
 })
 
-test("a deleted user loses access when the session expires", async () => {
+test('a deleted user loses access when the session expires', async () => {
   await using caller = await open()
   expect(await caller.send()).toBe('done')
   caller.removeUser()

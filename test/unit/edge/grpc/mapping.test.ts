@@ -16,7 +16,7 @@ import { arbitraries, hello } from './arbitraries.ts'
 
 const runs = { numRuns: 200 }
 
-test.each(apiNames)("every field of a %s request and response survives a round trip", (api) => {
+test.each(apiNames)('every field of a %s request and response survives a round trip', (api) => {
   survives(api)
 })
 
@@ -24,7 +24,7 @@ test.each([
   ['add-partitions-to-transaction', 'AddPartitionsToTransactionRequest'],
   ['add-offsets-to-transaction', 'AddOffsetsToTransactionRequest'],
   ['end-transaction', 'EndTransactionRequest'],
-] as const)("a %s request with a negative producer ID is rejected", (api, message) => {
+] as const)('a %s request with a negative producer ID is rejected', (api, message) => {
   const { serialize } = messageCodec<object, object>('transactions', message)
   const read = (producerId: number): unknown =>
     mappings[api].readRequest(serialize({ transactionalId: 'billing', producerId }))
@@ -32,7 +32,7 @@ test.each([
   expect(() => read(-5)).toThrow('a producer ID')
 })
 
-test("every field of a Hello survives a round trip", () => {
+test('every field of a Hello survives a round trip', () => {
   fc.assert(
     fc.property(hello, (value) => {
       expect(readHello('log', helloBytes('log', value))).toEqual(value)
@@ -41,7 +41,7 @@ test("every field of a Hello survives a round trip", () => {
   )
 })
 
-test("the error code numbers match the enum in the .proto file exactly", () => {
+test('the error code numbers match the enum in the .proto file exactly', () => {
   const definition = definitionsOf('sluice/v1/log.proto')['sluice.v1.ErrorCode']
   const { value } = definition?.type as { value: readonly { name: string; number: number }[] }
   const enumNumbers = Object.fromEntries(value.map(({ name, number }) => [name, number]))
@@ -49,7 +49,7 @@ test("the error code numbers match the enum in the .proto file exactly", () => {
   expect(Object.keys(errorNumbers).sort()).toEqual([...errorCodes].sort())
 })
 
-test("the hand-written codec agrees with proto-loader: produce request", () => {
+test('the hand-written codec agrees with proto-loader: produce request', () => {
   const codec = messageCodec<object, Record<string, unknown>>('log', 'ProduceRequest')
   const names = { all: 'ACKS_ALL', 0: 'ACKS_NONE', 1: 'ACKS_LEADER' } as const
   compare('produce', 'request', codec, ({ acks, partitions, ...transaction }) => ({
@@ -61,7 +61,7 @@ test("the hand-written codec agrees with proto-loader: produce request", () => {
   }))
 })
 
-test("the hand-written codec agrees with proto-loader: produce response", () => {
+test('the hand-written codec agrees with proto-loader: produce response', () => {
   const codec = messageCodec<object, Record<string, unknown>>('log', 'ProduceResponse')
   compare('produce', 'response', codec, ({ partitions }) => ({
     partitions: partitions.map((answer) => ({
@@ -72,7 +72,7 @@ test("the hand-written codec agrees with proto-loader: produce response", () => 
   }))
 })
 
-test("the hand-written codec agrees with proto-loader: fetch request", () => {
+test('the hand-written codec agrees with proto-loader: fetch request', () => {
   const codec = messageCodec<object, Record<string, unknown>>('log', 'FetchRequest')
   const names = { committed: 'ISOLATION_COMMITTED', uncommitted: 'ISOLATION_UNCOMMITTED' } as const
   compare('fetch', 'request', codec, (request) => ({
@@ -86,7 +86,7 @@ test("the hand-written codec agrees with proto-loader: fetch request", () => {
   }))
 })
 
-test("the hand-written codec agrees with proto-loader: fetch response", () => {
+test('the hand-written codec agrees with proto-loader: fetch response', () => {
   const codec = messageCodec<object, Record<string, unknown>>('log', 'FetchResponse')
   compare('fetch', 'response', codec, ({ partitions }) => ({
     partitions: partitions.map((fetched) => ({
@@ -97,7 +97,7 @@ test("the hand-written codec agrees with proto-loader: fetch response", () => {
   }))
 })
 
-test("the hand-written codec agrees with proto-loader: replica fetch request", () => {
+test('the hand-written codec agrees with proto-loader: replica fetch request', () => {
   const codec = messageCodec<object, Record<string, unknown>>('replication', 'ReplicaFetchRequest')
   compare('replica-fetch', 'request', codec, (request) => ({
     ...request,
@@ -110,7 +110,7 @@ test("the hand-written codec agrees with proto-loader: replica fetch request", (
   }))
 })
 
-test("the hand-written codec agrees with proto-loader: replica fetch response", () => {
+test('the hand-written codec agrees with proto-loader: replica fetch response', () => {
   const codec = messageCodec<object, Record<string, unknown>>('replication', 'ReplicaFetchResponse')
   compare('replica-fetch', 'response', codec, ({ partitions }) => ({
     partitions: partitions.map((fetched) => ({
@@ -123,7 +123,7 @@ test("the hand-written codec agrees with proto-loader: replica fetch response", 
   }))
 })
 
-test("records sent as several slices arrive concatenated", () => {
+test('records sent as several slices arrive concatenated', () => {
   const { responseMessage, readResponse } = mappings.fetch
   fc.assert(
     fc.property(
@@ -151,7 +151,7 @@ test('records are views of the frame, not copies', () => {
   }
 })
 
-test.each(apiNames)("a corrupt %s request either decodes or throws a decoding error", (api) => {
+test.each(apiNames)('a corrupt %s request either decodes or throws a decoding error', (api) => {
   const { readRequest, requestMessage } = mappings[api] as Mapping<ApiName>
   const request: fc.Arbitrary<Apis[ApiName]['request']> = arbitraries[api].request
   const damaged = fc

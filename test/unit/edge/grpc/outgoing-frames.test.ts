@@ -22,7 +22,7 @@ async function echoServer(): ReturnType<typeof serveBytes> {
   })
 }
 
-test("large frames arrive intact and reuse a few slabs, and small frames use none", async () => {
+test('large frames arrive intact and reuse a few slabs, and small frames use none', async () => {
   const { port, server } = await echoServer()
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure(), honestWrites)
   const frames = new OutgoingFrames()

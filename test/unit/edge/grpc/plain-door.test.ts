@@ -22,7 +22,7 @@ import type { Written } from '../../../../src/edge/grpc/messages.ts'
 import { type Listener } from '../../../../src/engine/ports/transport.ts'
 import { type Answers, cluster, handlerOf, plainDoor, surroundings, topic } from './fixture.ts'
 
-test("a subscriber receives the key, value, headers and timestamp of a published record", async () => {
+test('a subscriber receives the key, value, headers and timestamp of a published record', async () => {
   await using house = await open({ leaders: [1] })
   const record = {
     keyText: 'k',
@@ -55,7 +55,7 @@ test("a subscriber receives the key, value, headers and timestamp of a published
   expect(items[1]?.record?.record).not.toHaveProperty('key')
 })
 
-test("keys are partitioned as in Kafka, and records reach the leader on any broker", async () => {
+test('keys are partitioned as in Kafka, and records reach the leader on any broker', async () => {
   await using house = await open({ leaders: [1, 2, 1] })
   const keys = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
   const records = keys.map((keyText) => ({ keyText, valueText: keyText }))
@@ -72,7 +72,7 @@ test("keys are partitioned as in Kafka, and records reach the leader on any brok
   expect(items.map(({ record }) => record?.record?.valueText).sort()).toEqual(keys)
 })
 
-test("a subscription starts at an offset or at the log end, and stops after the requested count", async () => {
+test('a subscription starts at an offset or at the log end, and stops after the requested count', async () => {
   await using house = await open({ leaders: [1] })
   const publish = async (texts: readonly string[]): Promise<unknown> =>
     house.publish({
@@ -89,7 +89,7 @@ test("a subscription starts at an offset or at the log end, and stops after the 
   expect((await fromEnd).map(({ record }) => record?.offset)).toEqual([5])
 })
 
-test("an unknown topic, an unknown partition and an empty request are rejected", async () => {
+test('an unknown topic, an unknown partition and an empty request are rejected', async () => {
   await using house = await open({ leaders: [1] })
   const records = [{ valueText: 'x' }]
   expect((await house.publish({ topic: 'nothing', records })).refusal).toMatchObject({
@@ -107,7 +107,7 @@ test("an unknown topic, an unknown partition and an empty request are rejected",
   expect(item?.refusal?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION')
 })
 
-test("Publish waits for a leader until its deadline", async () => {
+test('Publish waits for a leader until its deadline', async () => {
   await using house = await open({ leaders: [undefined] })
   const patient = house.publish({ topic: 'flights', records: [{ valueText: 'x' }] })
   house.lead(0, 1)
@@ -122,7 +122,7 @@ test("Publish waits for a leader until its deadline", async () => {
   }
 })
 
-test("a subscription ends when the client cancels it or the listener closes", async () => {
+test('a subscription ends when the client cancels it or the listener closes', async () => {
   await using house = await open({ leaders: [1] })
   const left = house.subscription({ topic: 'flights' })
   await house.fetched()

@@ -63,7 +63,7 @@ test.each(versions)('reflection %s lists the services of the listener', async (v
   await listener.close({ graceMs: 0 })
 })
 
-test("reflection describes every served method, and every referenced type is defined", async () => {
+test('reflection describes every served method, and every referenced type is defined', async () => {
   const listener = await serve({})
   for (const api of apiNames) {
     const { service, method } = mappings[api]
@@ -77,7 +77,7 @@ test("reflection describes every served method, and every referenced type is def
   await listener.close({ graceMs: 0 })
 })
 
-test("reflection describes optional fields and maps as protoc does", async () => {
+test('reflection describes optional fields and maps as protoc does', async () => {
   const listener = await serve({})
   const file = fileOf(await reflect(listener, 'v1', { fileContainingSymbol: 'sluice.v1.NewTopic' }))
   const topic = file.messageType.find(({ name }) => name === 'NewTopic')
@@ -89,14 +89,14 @@ test("reflection describes optional fields and maps as protoc does", async () =>
   await listener.close({ graceMs: 0 })
 })
 
-test("reflection returns NOT_FOUND for an unknown symbol", async () => {
+test('reflection returns NOT_FOUND for an unknown symbol', async () => {
   const listener = await serve({})
   const answer = await reflect(listener, 'v1', { fileContainingSymbol: 'sluice.v1.Nothing' })
   expect(answer.errorResponse?.errorCode).toBe(status.NOT_FOUND)
   await listener.close({ graceMs: 0 })
 })
 
-test("health reports SERVING for the node and its services, and NOT_FOUND for others", async () => {
+test('health reports SERVING for the node and its services, and NOT_FOUND for others', async () => {
   const listener = await serve({}, { apis: ['produce'] })
   expect(await check(listener, '')).toBe('SERVING')
   expect(await check(listener, 'sluice.v1.Log')).toBe('SERVING')
@@ -104,7 +104,7 @@ test("health reports SERVING for the node and its services, and NOT_FOUND for ot
   await listener.close({ graceMs: 0 })
 })
 
-test("a health watch reports NOT_SERVING when the listener closes, and does not delay the close", async () => {
+test('a health watch reports NOT_SERVING when the listener closes, and does not delay the close', async () => {
   const listener = await serve({})
   const client = clientOf(listener)
   const states: unknown[] = []
@@ -133,7 +133,7 @@ test("a health watch reports NOT_SERVING when the listener closes, and does not 
   client.close()
 })
 
-test("the generated types are up to date with the .proto files", () => {
+test('the generated types are up to date with the .proto files', () => {
   const root = new URL('../../../../', import.meta.url).pathname
   const out = mkdtempSync(join(tmpdir(), 'sluice-gen-'))
   onTestFinished(() => {

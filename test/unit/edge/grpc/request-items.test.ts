@@ -77,7 +77,7 @@ const cases = serviceFiles.flatMap((file) => {
   })
 })
 
-test("the test cases cover unary, streaming and Publish/Subscribe methods", () => {
+test('the test cases cover unary, streaming and Publish/Subscribe methods', () => {
   expect(cases.map(({ path, field }) => `${path} ${field}`)).toEqual(
     expect.arrayContaining([
       '/sluice.v1.Log/Produce partitions',

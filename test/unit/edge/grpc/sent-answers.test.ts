@@ -6,7 +6,7 @@ import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { lend } from '../../../../src/base/lent-memory.ts'
 import { pair, topic } from './fixture.ts'
 
-test("concurrent large responses arrive intact, and their read buffers are freed", async () => {
+test('concurrent large responses arrive intact, and their read buffers are freed', async () => {
   const place = { topicId: topic, partition: partitionIndex(0) }
   const ends = { highWatermark: offset(9), lastStableOffset: offset(9), logStartOffset: offset(0) }
   const bytesMax = 900_000

@@ -75,7 +75,9 @@ function valueMisfits(
   if (kind.is === 'shape') return misfits(kind, type, types)
   if (kind.is === 'either') return type === 'Acks' ? [] : [`${place} needs a field override`]
   if (kind.is === 'word')
-    return type === 'string' || types[type]?.values !== undefined ? [] : [`${place} is neither a string nor an enum`]
+    return type === 'string' || types[type]?.values !== undefined
+      ? []
+      : [`${place} is neither a string nor an enum`]
   return typesOfKinds[kind.is]?.includes(inside) === true
     ? []
     : [`${place} is ${inside}, and ${kind.is} in its shape`]
@@ -85,11 +87,14 @@ function messageName(api: ApiName, end: 'Request' | 'Response'): string {
   return `${api.replace(/(?:^|-)([a-z])/gu, (_, first: string) => first.toUpperCase())}${end}`
 }
 
-test.each(apiNames)("the protobuf messages of %s have the same fields and types as its shapes", (api) => {
-  const types = wireTypesOf(mappings[api].file)
-  const { request, response } = apis[api]
-  expect([
-    ...misfits(request, messageName(api, 'Request'), types),
-    ...misfits(response, messageName(api, 'Response'), types),
-  ]).toEqual([])
-})
+test.each(apiNames)(
+  'the protobuf messages of %s have the same fields and types as its shapes',
+  (api) => {
+    const types = wireTypesOf(mappings[api].file)
+    const { request, response } = apis[api]
+    expect([
+      ...misfits(request, messageName(api, 'Request'), types),
+      ...misfits(response, messageName(api, 'Response'), types),
+    ]).toEqual([])
+  },
+)

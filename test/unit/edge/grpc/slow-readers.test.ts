@@ -52,7 +52,7 @@ function skippingClock(): { readonly clock: Clock; readonly skip: (ms: number) =
 
 const cases = [{ peer: 'a peer' }, { peer: 'a peer that has half-closed', isDone: true }]
 test.each(cases)(
-  "an unread stream of $peer is reset after the stall timeout, and another stream continues",
+  'an unread stream of $peer is reset after the stall timeout, and another stream continues',
   async ({ isDone }) => {
     const { clock, skip } = skippingClock()
     const answer: Outcome<Apis['fetch']['response']> = {

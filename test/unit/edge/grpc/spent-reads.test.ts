@@ -34,7 +34,7 @@ function isGivenBack(read: Buffer): boolean {
   return read.length === 0
 }
 
-test("read buffers are freed after the event loop turn in which their message completes", async () => {
+test('read buffers are freed after the event loop turn in which their message completes', async () => {
   const { give } = watched()
   const [first, second, third] = [readWith(150_000), readWith(0), readWith(0)]
   give(first, headBytes, 16_393)
@@ -50,7 +50,7 @@ test("read buffers are freed after the event loop turn in which their message co
   expect([first, second, third].map(isGivenBack)).toEqual([true, true, false])
 })
 
-test("a read buffer in which a message starts is kept until that message completes", async () => {
+test('a read buffer in which a message starts is kept until that message completes', async () => {
   const { give } = watched()
   const bodyBytes = 64 * kib - headBytes - 5 - 1
   const read = readWith(bodyBytes)
@@ -78,7 +78,7 @@ test("a read buffer with other data before, between or after the stream's chunks
   }
 })
 
-test("messages on several streams of one connection arrive intact, and read buffers are freed", async () => {
+test('messages on several streams of one connection arrive intact, and read buffers are freed', async () => {
   const { port, server } = await serveBytes((call) => {
     call.on('data', ([fill = 0]: Buffer) => {
       for (let index = 0; index < 40; index++) {

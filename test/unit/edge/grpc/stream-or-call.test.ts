@@ -31,7 +31,7 @@ test("EndTransaction requests share one stream, so more can be in flight than th
   expect(await Promise.all(ends)).toEqual(ends.map(() => ended))
 })
 
-test("a node without the streaming method receives each request once, as a unary call", async () => {
+test('a node without the streaming method receives each request once, as a unary call', async () => {
   const server = new Server()
   onTestFinished(() => {
     server.forceShutdown()
@@ -53,7 +53,7 @@ test("a node without the streaming method receives each request once, as a unary
   expect(callCount).toBe(3)
 })
 
-test("a client that only knows the unary method is still served", async () => {
+test('a client that only knows the unary method is still served', async () => {
   await using both = await pair({ 'end-transaction': async () => Promise.resolve(ended) })
   const client = new Client(
     `127.0.0.1:${both.listener.endpoint.port}`,

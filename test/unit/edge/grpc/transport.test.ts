@@ -35,11 +35,11 @@ import {
 
 const soon = { timeoutMs: 10_000 }
 
-test.each(apiNames)("a %s request and its response cross the transport unchanged", async (api) => {
+test.each(apiNames)('a %s request and its response cross the transport unchanged', async (api) => {
   await travels(api)
 })
 
-test("a rejection arrives as a value, on streams and on unary calls", async () => {
+test('a rejection arrives as a value, on streams and on unary calls', async () => {
   await using both = await pair({
     produce: async () => Promise.resolve(refuse('NOT_LEADER_OR_FOLLOWER', 'node 2 leads')),
     metadata: async () => Promise.resolve(refuse('NOT_READY', 'starting')),
@@ -52,7 +52,7 @@ test("a rejection arrives as a value, on streams and on unary calls", async () =
   )
 })
 
-test("a handler exception becomes UNKNOWN_SERVER_ERROR, and the stream continues", async () => {
+test('a handler exception becomes UNKNOWN_SERVER_ERROR, and the stream continues', async () => {
   let calls = 0
   await using both = await pair({
     produce: async () => {
@@ -70,7 +70,7 @@ test("a handler exception becomes UNKNOWN_SERVER_ERROR, and the stream continues
   expect(await both.channel.request('produce', produceOf(1), soon)).toEqual(producedAt(1))
 })
 
-test("requests reach the handler in order, and responses may arrive in any order", async () => {
+test('requests reach the handler in order, and responses may arrive in any order', async () => {
   const order: number[] = []
   const holds = Array.from({ length: 20 }, () => deferred<undefined>())
   await using both = await pair({
@@ -131,7 +131,7 @@ test("the request context has the caller's identity, the listener and the deadli
   }
 })
 
-test("the channel knows its peer after a stream request or a unary call", async () => {
+test('the channel knows its peer after a stream request or a unary call', async () => {
   for (const api of ['produce', 'metadata'] as const) {
     await using both = await pair({ produce: async () => Promise.resolve(producedAt(1)) })
     expect(both.channel.peer()).toBeUndefined()
@@ -146,7 +146,7 @@ test("the channel knows its peer after a stream request or a unary call", async 
   }
 })
 
-test("a request without a response fails with timeout, and its handler is aborted", async () => {
+test('a request without a response fails with timeout, and its handler is aborted', async () => {
   const aborted = deferred<string>()
   let startedCount = 0
   await using both = await pair(hanging(aborted.resolve, () => (startedCount += 1)))
@@ -158,7 +158,7 @@ test("a request without a response fails with timeout, and its handler is aborte
   expect(await aborted.promise).toBe('metadata')
 })
 
-test("a late response on a stream is dropped, and the stream continues", async () => {
+test('a late response on a stream is dropped, and the stream continues', async () => {
   const hold = deferred<undefined>()
   let calls = 0
   await using both = await pair({
@@ -176,7 +176,7 @@ test("a late response on a stream is dropped, and the stream continues", async (
   expect(await both.channel.request('produce', produceOf(1), soon)).toEqual(producedAt(3))
 })
 
-test("an aborted request fails with cancelled and aborts its handler, on streams and on unary calls", async () => {
+test('an aborted request fails with cancelled and aborts its handler, on streams and on unary calls', async () => {
   for (const api of ['produce', 'metadata'] as const) {
     const started = deferred<undefined>()
     const aborted = deferred<string>()
@@ -206,7 +206,7 @@ test("an aborted request fails with cancelled and aborts its handler, on streams
   }
 })
 
-test("a Hello for another cluster is rejected, on streams and on unary calls", async () => {
+test('a Hello for another cluster is rejected, on streams and on unary calls', async () => {
   const other = { ...clientHello, clusterId: clusterId('ZZZZZZZZZZZZZZZZZZZZZZ') }
   await using both = await pair(
     { produce: async () => Promise.resolve(producedAt(1)) },
@@ -230,7 +230,7 @@ test('a Hello without a common protocol version is rejected with both ranges', a
   )
 })
 
-test("a Hello without a cluster ID is accepted", async () => {
+test('a Hello without a cluster ID is accepted', async () => {
   const anybody: Hello = { protocolMin: 1, protocolMax: 1, clientId: 'test', features: [] }
   await using both = await pair(
     { produce: async () => Promise.resolve(producedAt(1)) },
@@ -239,7 +239,7 @@ test("a Hello without a cluster ID is accepted", async () => {
   expect(await both.channel.request('produce', produceOf(1), soon)).toEqual(producedAt(1))
 })
 
-test("an operation that the listener does not serve is rejected", async () => {
+test('an operation that the listener does not serve is rejected', async () => {
   const listener = await serve({}, { apis: ['produce', 'metadata'] })
   const channel = connect(listener.endpoint.port)
   expect(
@@ -259,7 +259,7 @@ test("an operation that the listener does not serve is rejected", async () => {
   await listener.close({ graceMs: 0 })
 })
 
-test("concurrent 1 MiB frames with many partitions arrive intact in both directions", async () => {
+test('concurrent 1 MiB frames with many partitions arrive intact in both directions', async () => {
   await using both = await pair({
     produce: async (request) => {
       const intact = request.partitions.every(({ records }) =>
@@ -306,14 +306,14 @@ test("concurrent 1 MiB frames with many partitions arrive intact in both directi
   expect(fetched.ok && fetched.value.partitions[0]?.records[0]?.length).toBe(1024 * 1024)
 })
 
-test("an oversized request gets MESSAGE_TOO_LARGE, and later requests succeed", async () => {
+test('an oversized request gets MESSAGE_TOO_LARGE, and later requests succeed', async () => {
   await using both = await pair({ produce: async () => Promise.resolve(producedAt(1)) })
   const answer = await both.channel.request('produce', produceOf(3 * 1024 * 1024), soon)
   expect(answer).toMatchObject({ ok: false, code: 'MESSAGE_TOO_LARGE' })
   expect(await both.channel.request('produce', produceOf(10), soon)).toEqual(producedAt(1))
 })
 
-test("a controller accepts the registration of a broker with 40,000 unclean logs", async () => {
+test('a controller accepts the registration of a broker with 40,000 unclean logs', async () => {
   const id = 'A'.repeat(22)
   const registered = { ok: true, value: { brokerEpoch: brokerEpoch(7) } } as const
   const answers = { 'register-broker': async () => Promise.resolve(registered) }
@@ -343,7 +343,7 @@ test("a controller accepts the registration of a broker with 40,000 unclean logs
   expect(answer).toEqual(registered)
 })
 
-test("requests to a peer that does not read fail with overloaded instead of queueing without limit", async () => {
+test('requests to a peer that does not read fail with overloaded instead of queueing without limit', async () => {
   const stop = createServer(() => undefined)
   const port = await listenOn(stop, 0)
   const channel = connect(port)

@@ -18,7 +18,7 @@ import { cluster, serve, topic } from './fixture.ts'
 const mib = 1024 * 1024
 const partitionCount = 24
 
-test("an unread Subscribe call stays within the memory limit for connections", async () => {
+test('an unread Subscribe call stays within the memory limit for connections', async () => {
   const value = new Uint8Array(mib)
   const plain = encodeBatch({
     records: Array.from({ length: 30 }, () => ({ value, timestampMs: 1 })),

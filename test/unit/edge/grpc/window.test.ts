@@ -17,7 +17,7 @@ import { clientHello, connect, patienceMs, produceOf, serve } from './fixture.ts
 
 const mib = 1024 * 1024
 
-test("the stream window is 64 KiB, and grows to 4 MiB once the connection sends large produce requests", async () => {
+test('the stream window is 64 KiB, and grows to 4 MiB once the connection sends large produce requests', async () => {
   const listener = await serve({})
   const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
   await once(session, 'remoteSettings')
@@ -33,7 +33,7 @@ test("the stream window is 64 KiB, and grows to 4 MiB once the connection sends 
   await listener.close({ graceMs: 0 })
 })
 
-test("all windows shrink as producers are added, and grow again when producers leave", async () => {
+test('all windows shrink as producers are added, and grow again when producers leave', async () => {
   const listener = await serve({}, { heldBytesMax: 80 * mib })
   const sessions: ClientHttp2Session[] = []
   const windows = (): (number | undefined)[] => [
@@ -55,7 +55,7 @@ test("all windows shrink as producers are added, and grow again when producers l
   await listener.close({ graceMs: 0 })
 })
 
-test("only one SETTINGS frame is unacknowledged at a time, and the latest window follows it", () => {
+test('only one SETTINGS frame is unacknowledged at a time, and the latest window follows it', () => {
   const sent: number[] = []
   const acknowledge: (() => void)[] = []
   const settings = ({ initialWindowSize }: Settings, done: () => void): void => {
@@ -76,7 +76,7 @@ test("only one SETTINGS frame is unacknowledged at a time, and the latest window
   ])
 })
 
-test("a client channel has 4 MiB stream and connection windows", async () => {
+test('a client channel has 4 MiB stream and connection windows', async () => {
   const server = createServer()
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')

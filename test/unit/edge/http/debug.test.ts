@@ -38,7 +38,7 @@ const { port, close } = await openHealthServer({
 
 afterAll(close)
 
-test('a CPU profile is a file for the developer tools, taken one at a time', async () => {
+test('a CPU profile is returned as a DevTools file, and only one runs at a time', async () => {
   const take = async (): Promise<Response> =>
     fetch(`http://127.0.0.1:${port}/debug/profile?seconds=1`)
   const [profile, other] = (await Promise.all([take(), take()])).toSorted(

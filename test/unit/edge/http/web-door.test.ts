@@ -1,4 +1,4 @@
-/** The door of the HTTP port on a real socket, before routes that say what they were given. A proxy's header stands for another machine. */
+/** `WebServer` on a real socket, with routes that echo their input. A proxy header simulates a remote client. */
 import { once } from 'node:events'
 import { type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http'
 import { request as secureRequest } from 'node:https'
@@ -23,7 +23,7 @@ interface Asked {
   readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string
-  /** The authority to trust; with it the request is encrypted. */
+  /** The CA to trust. If set, the request uses TLS. */
   readonly ca?: string
 }
 
@@ -36,7 +36,7 @@ interface Answered {
 interface Served extends AsyncDisposable {
   readonly port: number
   readonly passwords: Map<string, string>
-  /** Each ends the check of one login of the user `slow`. */
+  /** Each function completes one pending password check of the user `slow`. */
   readonly slowChecks: readonly (() => void)[]
   readonly logins: WebLogins
   readonly open: (path: string, asked?: Asked) => Promise<IncomingMessage>
@@ -149,7 +149,7 @@ async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<S
   return { port, passwords, slowChecks, logins, open, ask, [Symbol.asyncDispose]: close }
 }
 
-test('a route gets the decoded names of its path and its body, and errors have the form of their family', async () => {
+test('a route receives its decoded path parameters and body, and errors use the format of its family', async () => {
   await using door = await serve()
   const post = async (path: string, body: string, headers = {}): Promise<string> => {
     const answer = await door.ask(path, { method: 'POST', body, headers })
@@ -190,12 +190,12 @@ test.each([
   ['/near', { ...elsewhere, authorization: 'Key made-up' }, 403],
   ['/all', elsewhere, 200],
   ['/metrics', elsewhere, 200],
-])('without logins %s with %j is answered with %d', async (path, headers, status) => {
+])('without authentication, %s with %j gets %d', async (path, headers, status) => {
   await using door = await serve()
   expect((await door.ask(path, { headers })).status).toBe(status)
 })
 
-test('the printed key opens once, and the session that it begins goes on', async () => {
+test('the printed key works once, and its session lasts until it is ended', async () => {
   await using door = await serve()
   const statusWith = async (authorization: string): Promise<number> =>
     (await door.ask('/near', { headers: { ...elsewhere, authorization } })).status
@@ -207,7 +207,7 @@ test('the printed key opens once, and the session that it begins goes on', async
   expect(await statusWith(session)).toBe(403)
 })
 
-test('with logins every family asks for one, other machines need TLS, and a session ends with its password', async () => {
+test('with authentication, API routes require credentials, remote clients require TLS, and a password change ends a session', async () => {
   using authority = new Authority()
   const own = [{ path: authority.issue('node', { subject: '/CN=node' }), password: '' }]
   const certificates = new Certificates({ own }, surroundings)
@@ -231,13 +231,13 @@ test('with logins every family asks for one, other machines need TLS, and a sess
   expect((await door.ask('/near', { headers: session })).status).toBe(401)
 })
 
-test('where the cluster asks for certificates, its own machine is no exception', async () => {
+test('if the cluster requires client certificates, local clients need one too', async () => {
   await using door = await serve({ needsCertificate: true })
   expect((await door.ask('/all')).text).toBe('{"all":"CERTIFICATE_REQUIRED"}')
   expect((await door.ask('/livez')).status).toBe(200)
 })
 
-test('/livez answers however many streams and idle connections there are, and streams stay', async () => {
+test('/livez responds despite many streams and idle connections, and the streams stay open', async () => {
   await using door = await serve()
   const streams: IncomingMessage[] = []
   for (let count = 0; count < 70; count++) streams.push(await door.open('/near/long/events'))
@@ -256,7 +256,7 @@ test('/livez answers however many streams and idle connections there are, and st
   for (const each of [...idle, ...streams]) each.destroy()
 })
 
-test('callers whose login is being checked, or who owe a page its body, take no place of those who have logged in', async () => {
+test('pending password checks and page requests with a missing body do not occupy request slots', async () => {
   await using door = await serve({ needsLogin: true })
   const headers = { authorization: basic('slow:wrong') }
   const wrong = Array.from({ length: 130 }, async () => door.ask('/near', { headers }))
@@ -268,7 +268,7 @@ test('callers whose login is being checked, or who owe a page its body, take no 
   expect(new Set((await Promise.all(wrong)).map(({ status }) => status))).toEqual(new Set([401]))
 })
 
-test('while wrong logins keep all connections busy, a new one lives to send its request', async () => {
+test('while failed authentications keep all connections busy, a new connection survives to send its request', async () => {
   await using door = await serve({ needsLogin: true })
   const headOf = (login: string): string =>
     `GET /near HTTP/1.1\r\nhost: localhost\r\nauthorization: ${basic(login)}\r\n\r\n`

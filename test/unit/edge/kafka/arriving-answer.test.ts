@@ -1,8 +1,9 @@
+/** The assembly of a source broker's responses from arbitrary chunks. */
 import { expect, test } from 'vitest'
 import { MalformedBytesError } from '../../../../src/base/bytes.ts'
 import { ArrivingAnswer } from '../../../../src/edge/kafka/arriving-answer.ts'
 
-test('answers are whole and keep their bytes, wherever the pieces are cut', () => {
+test('responses are assembled intact for any chunk size', () => {
   const bytes = Uint8Array.of(0, 0, 0, 4, 1, 2, 3, 4, 0, 0, 0, 1, 5, 0, 0, 0, 2, 6)
   for (let size = 1; size <= bytes.length; size++) {
     const answers: Uint8Array[] = []
@@ -13,7 +14,7 @@ test('answers are whole and keep their bytes, wherever the pieces are cut', () =
   }
 })
 
-test.each(['HTTP', '\0\0\0\0', '\xff\0\0\0'])('%j is not the length of an answer', (text) => {
+test.each(['HTTP', '\0\0\0\0', '\xff\0\0\0'])('%j is rejected as a response length', (text) => {
   const arriving = new ArrivingAnswer(() => undefined)
   expect(() => {
     arriving.push(Buffer.from(text, 'latin1'))

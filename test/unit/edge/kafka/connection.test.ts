@@ -1,4 +1,4 @@
-/** The Kafka protocol over real sockets, on a listener that speaks gRPC too. */
+/** The Kafka protocol over real sockets, on a listener that also serves gRPC. */
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
@@ -35,7 +35,7 @@ async function open(answers: Answers) {
   return { listener, peer }
 }
 
-test('answers leave in the order of the requests, whichever is ready first', async () => {
+test('responses are sent in request order, whichever is ready first', async () => {
   const first = deferred<undefined>()
   let count = 0
   const { listener, peer } = await open({
@@ -56,7 +56,7 @@ test('answers leave in the order of the requests, whichever is ready first', asy
   await listener.close({ graceMs: 0 })
 })
 
-test('a produce without acks has no answer, and ends the connection when it fails', async () => {
+test('a produce with acks=0 gets no response, and closes the connection if it fails', async () => {
   const { listener, peer } = await open({
     produce: async () => Promise.resolve(producedAt(0)),
   })
@@ -68,7 +68,7 @@ test('a produce without acks has no answer, and ends the connection when it fail
   await listener.close({ graceMs: 0 })
 })
 
-test('ApiVersions tells what is served, and answers in version 0 when asked in one that is too new', async () => {
+test('ApiVersions lists the served APIs, and responds with version 0 to a version that is too new', async () => {
   const { listener, peer } = await open({})
   peer.send(apiVersionsApi, 3, 1, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
   const { apiKeys } = await peer.read(apiVersionsApi, 3)
@@ -82,7 +82,7 @@ test('ApiVersions tells what is served, and answers in version 0 when asked in o
   await listener.close({ graceMs: 0 })
 })
 
-test('ApiVersions tells the levels of features as Kafka names them', async () => {
+test("ApiVersions reports feature levels with Kafka's names and numbers", async () => {
   const features = [
     { name: 'metadata.version', level: 3, min: 1, max: 4 },
     { name: 'transaction.version', level: 2, min: 1, max: 2 },
@@ -117,7 +117,7 @@ test('ApiVersions tells the levels of features as Kafka names them', async () =>
   await listener.close({ graceMs: 0 })
 })
 
-test('who is refused for want of room hears how long to wait, and is read again after it, even if timers are early', async () => {
+test('a throttled client gets a throttle time and is unmuted afterwards, even if timers fire early', async () => {
   let count = 0
   const host = systemClock()
   const early = { ...host, after: (ms: number, work: () => void) => host.after(ms / 2, work) }
@@ -138,12 +138,12 @@ test('who is refused for want of room hears how long to wait, and is read again 
 })
 
 test.each([
-  ['a length that no request has', '7fffffff00000000'],
+  ['an oversized length', '7fffffff00000000'],
   ['a negative length', 'ffffffff00000000'],
-  ['an API that nobody has', '0000000a03e7000000000001ffff'],
-  ['a version that is not served', '0000000a0003006300000001ffff'],
+  ['an unknown API', '0000000a03e7000000000001ffff'],
+  ['an unsupported version', '0000000a0003006300000001ffff'],
   ['a list longer than its frame', '0000000e0003000100000001ffff7fffffff'],
-])('%s ends its connection and no other', async (_, hex) => {
+])('%s closes only its own connection', async (_, hex) => {
   const { listener, peer } = await open({
     produce: async () => Promise.resolve(producedAt(4)),
   })
@@ -159,7 +159,7 @@ test.each([
   await listener.close({ graceMs: 0 })
 })
 
-test('the log names a client once that sends nonsense again and again, and later how often', () => {
+test('repeated rejections of one address are logged once, and later with their count', () => {
   const lines: unknown[] = []
   let nowMs = 0
   const clock = { ...systemClock(), nowMs: () => nowMs }
@@ -176,7 +176,7 @@ test('the log names a client once that sends nonsense again and again, and later
   ])
 })
 
-test('large requests that arrive in pieces wait for room, and all are answered', async () => {
+test('large requests that arrive in chunks wait for memory, and all get a response', async () => {
   const sizes: number[] = []
   const answers: Answers = {
     produce: async ({ partitions }) => {
@@ -195,7 +195,7 @@ test('large requests that arrive in pieces wait for room, and all are answered',
   await listener.close({ graceMs: 0 })
 })
 
-test('a request may have 100 MiB, as with Kafka, and more ends the connection', async () => {
+test('a request may be 100 MiB, as in Kafka, and a larger one closes the connection', async () => {
   const mib = 1024 * 1024
   const { listener, peer } = await open({ produce: async () => Promise.resolve(producedAt(4)) })
   peer.send(produceApi, 9, 1, requestOf(1, 'orders', 100 * mib - 200))
@@ -206,7 +206,7 @@ test('a request may have 100 MiB, as with Kafka, and more ends the connection', 
   await listener.close({ graceMs: 0 })
 })
 
-test('a consumer gets several MiB at once, and 1 MiB while the node has many connections', async () => {
+test('a fetch may return several MiB, but only 1 MiB while the node has many connections', async () => {
   const asked: number[] = []
   const answers: Answers = {
     fetch: async ({ bytesMax }) => {
@@ -238,7 +238,7 @@ test('a consumer gets several MiB at once, and 1 MiB while the node has many con
   await listener.close({ graceMs: 0 })
 })
 
-test('an old client asks for all topics with an empty list, a newer one for none', async () => {
+test('an empty topic list means all topics in Metadata v0, and none in v1', async () => {
   const asked: unknown[] = []
   const { listener, peer } = await open({
     metadata: async ({ topics: named }) => {
@@ -255,7 +255,7 @@ test('an old client asks for all topics with an empty list, a newer one for none
   await listener.close({ graceMs: 0 })
 })
 
-test('frames are the same in whatever pieces they arrive', () => {
+test('frames are decoded identically for any chunk size', () => {
   const bytes = Buffer.from(`0000000a${'01'.repeat(10)}0000000c${'02'.repeat(12)}`, 'hex')
   for (let size = 1; size <= bytes.length; size++) {
     const lengths: number[] = []

@@ -1,4 +1,4 @@
-/** A small Kafka client for tests: it writes requests and reads the answers, frame by frame. */
+/** A minimal Kafka client for tests, which writes requests and reads responses frame by frame. */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { concatBytes } from '../../../../src/base/bytes.ts'
@@ -13,7 +13,6 @@ interface ApiOf<Q extends Fields, R extends Fields> extends Api {
   readonly response: R
 }
 
-/** One connection. */
 export class KafkaPeer implements AsyncDisposable {
   readonly socket: Socket
   readonly #frames: Uint8Array[] = []
@@ -38,12 +37,12 @@ export class KafkaPeer implements AsyncDisposable {
     return new KafkaPeer(socket)
   }
 
-  /** Over a connection that is made already. */
+  /** Wraps an established connection. */
   static over(socket: Socket): KafkaPeer {
     return new KafkaPeer(socket)
   }
 
-  /** Sends a request under a number. */
+  /** Sends a request with this correlation ID. */
   send<Q extends Fields, R extends Fields>(
     api: ApiOf<Q, R>,
     version: number,
@@ -62,7 +61,7 @@ export class KafkaPeer implements AsyncDisposable {
     this.socket.write(concatBytes([...length.finish(), ...to.finish()]))
   }
 
-  /** The bytes of the next answer. */
+  /** Returns the raw bytes of the next response. */
   async frame(): Promise<Uint8Array> {
     return (
       this.#frames.shift() ??
@@ -70,13 +69,13 @@ export class KafkaPeer implements AsyncDisposable {
     )
   }
 
-  /** The next answer's number and the reader of what follows. */
+  /** Returns the correlation ID of the next response, and a reader for the rest. */
   async next(): Promise<{ readonly number: number; readonly body: WireReader }> {
     const body = new WireReader(await this.frame())
     return { number: body.int32(), body }
   }
 
-  /** The next answer, which must be this API's. */
+  /** Decodes the next response, which must belong to this API. */
   async read<Q extends Fields, R extends Fields>(
     api: ApiOf<Q, R>,
     version: number,

@@ -1,4 +1,4 @@
-/** Logins of Kafka clients of every age, over a real socket. */
+/** SASL authentication and reauthentication of old and new Kafka clients, over a real socket. */
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { concatBytes, utf8 } from '../../../../src/base/bytes.ts'
@@ -18,7 +18,7 @@ function textOf(bytes: Uint8Array): string {
   return new TextDecoder().decode(bytes)
 }
 
-/** A mechanism of two messages: `hello` is answered with `secret?`, and `ann` or `eve` is let in. */
+/** A two-step mechanism: the server responds to `hello` with `secret?`, then accepts `ann` or `eve`. */
 const logins: Logins = {
   mechanisms: ['TWO'],
   begin: (mechanism) =>
@@ -41,7 +41,7 @@ const logins: Logins = {
 
 const topics = { idOf: () => undefined, nameOf: () => undefined }
 
-/** Sends a message of the login as clients of this version of SaslHandshake do, and gives the answer. */
+/** Sends a SASL message in the format that follows this SaslHandshake version, and returns the response. */
 async function say(peer: KafkaPeer, version: number, message: string): Promise<string> {
   if (version > 0) {
     peer.send(saslAuthenticateApi, 0, 2, { authBytes: utf8(message) })
@@ -53,36 +53,42 @@ async function say(peer: KafkaPeer, version: number, message: string): Promise<s
   return textOf(await peer.frame())
 }
 
-test.each([0, 1])('a client logs in after SaslHandshake %i, and no other does', async (version) => {
-  const listener = await serve(
-    { produce: async () => Promise.resolve(producedAt(4)) },
-    { logins, topics },
-  )
-  const peer = await KafkaPeer.connect(listener.endpoint.port)
-  peer.send(apiVersionsApi, 0, 1, { clientSoftwareName: 'old', clientSoftwareVersion: '1' })
-  const { apiKeys } = await peer.read(apiVersionsApi, 0)
-  expect(apiKeys.find(({ apiKey }) => apiKey === saslHandshakeApi.key)).toMatchObject({
-    minVersion: 0,
-    maxVersion: 1,
-  })
-  peer.send(saslHandshakeApi, version, 1, { mechanism: 'TWO' })
-  expect(await peer.read(saslHandshakeApi, version)).toEqual({ errorCode: 0, mechanisms: ['TWO'] })
-  expect(await say(peer, version, 'hello')).toBe('secret?')
-  expect(await say(peer, version, 'ann')).toBe('welcome')
-  peer.send(produceApi, 9, 7, { acks: 1, timeoutMs: 1000, topicData: [] })
-  expect((await peer.next()).number).toBe(7)
-  await peer[Symbol.asyncDispose]()
+test.each([0, 1])(
+  'after SaslHandshake v%i, valid credentials are accepted and invalid ones close the connection',
+  async (version) => {
+    const listener = await serve(
+      { produce: async () => Promise.resolve(producedAt(4)) },
+      { logins, topics },
+    )
+    const peer = await KafkaPeer.connect(listener.endpoint.port)
+    peer.send(apiVersionsApi, 0, 1, { clientSoftwareName: 'old', clientSoftwareVersion: '1' })
+    const { apiKeys } = await peer.read(apiVersionsApi, 0)
+    expect(apiKeys.find(({ apiKey }) => apiKey === saslHandshakeApi.key)).toMatchObject({
+      minVersion: 0,
+      maxVersion: 1,
+    })
+    peer.send(saslHandshakeApi, version, 1, { mechanism: 'TWO' })
+    expect(await peer.read(saslHandshakeApi, version)).toEqual({
+      errorCode: 0,
+      mechanisms: ['TWO'],
+    })
+    expect(await say(peer, version, 'hello')).toBe('secret?')
+    expect(await say(peer, version, 'ann')).toBe('welcome')
+    peer.send(produceApi, 9, 7, { acks: 1, timeoutMs: 1000, topicData: [] })
+    expect((await peer.next()).number).toBe(7)
+    await peer[Symbol.asyncDispose]()
 
-  const stranger = await KafkaPeer.connect(listener.endpoint.port)
-  stranger.send(saslHandshakeApi, version, 1, { mechanism: 'TWO' })
-  await stranger.next()
-  const closed = once(stranger.socket, 'close')
-  say(stranger, version, 'bob').catch(() => undefined)
-  await closed
-  await listener.close({ graceMs: 0 })
-})
+    const stranger = await KafkaPeer.connect(listener.endpoint.port)
+    stranger.send(saslHandshakeApi, version, 1, { mechanism: 'TWO' })
+    await stranger.next()
+    const closed = once(stranger.socket, 'close')
+    say(stranger, version, 'bob').catch(() => undefined)
+    await closed
+    await listener.close({ graceMs: 0 })
+  },
+)
 
-/** A listener where a login counts for a second, and a client that has logged in there. */
+/** Opens a listener whose sessions last one second, and authenticates a client on it. */
 async function loggedIn(): Promise<{
   readonly peer: KafkaPeer
   readonly pass: (ms: number) => void
@@ -120,7 +126,7 @@ async function loggedIn(): Promise<{
 
 const produce = { acks: 1, timeoutMs: 1000, topicData: [] }
 
-test('a client keeps its connection by logging in again, and loses it at the first request after its time', async () => {
+test('reauthentication keeps a connection open, and the first request after expiry closes it', async () => {
   await using client = await loggedIn()
   const { peer } = client
   client.pass(999)
@@ -139,9 +145,12 @@ test('a client keeps its connection by logging in again, and loses it at the fir
 test.each([
   ['user', 'eve', 'TWO', 58],
   ['mechanism', 'ann', 'OTHER', 34],
-])('a connection ends when another %s logs in on it', async (_, name, mechanism, code) => {
-  await using client = await loggedIn()
-  const closed = once(client.peer.socket, 'close')
-  expect(await client.logIn(name, mechanism)).toBe(code)
-  await closed
-})
+])(
+  'reauthenticating with a different %s closes the connection',
+  async (_, name, mechanism, code) => {
+    await using client = await loggedIn()
+    const closed = once(client.peer.socket, 'close')
+    expect(await client.logIn(name, mechanism)).toBe(code)
+    await closed
+  },
+)

@@ -16,7 +16,10 @@ import { KafkaPeer } from './kafka-peer.ts'
 
 const topics = { idOf: () => undefined, nameOf: () => undefined }
 const served = new ServedApis(apiNames, topics)
-/** Long enough for any list to be plausible. Its zeros are no valid elements, so the count alone has to cause the rejection. */
+/**
+ * Long enough for any list length to be plausible. Its zeros are not valid elements, so the count alone must cause the
+ * rejection.
+ */
 const padded = new Uint8Array(32 * 1024 * 1024)
 
 const lists = kafkaLists().map((list) => ({

@@ -1,3 +1,4 @@
+/** The node-wide limit on the items of in-flight requests. */
 import { expect, test } from 'vitest'
 import { itemLimitsOf } from '../../../../src/core/config/memory-plan.ts'
 import { ItemBudget } from '../../../../src/edge/listener/item-budget.ts'

@@ -1,4 +1,4 @@
-/** Callers who do not log in, over real sockets on loopback. */
+/** Limits on pending (unauthenticated) connections, mostly tested over real loopback sockets. */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { expect, test } from 'vitest'
@@ -17,7 +17,7 @@ import { type Logins } from '../../../../src/engine/ports/logins.ts'
 import { producedAt, serve } from '../grpc/fixture.ts'
 import { KafkaPeer } from '../kafka/kafka-peer.ts'
 
-/** Lets everybody in who says something. */
+/** A mechanism that accepts any message. */
 const logins: Logins = {
   mechanisms: ['ANY'],
   begin: () => ({
@@ -48,7 +48,7 @@ async function produce(peer: KafkaPeer): Promise<number> {
   return (await peer.next()).number
 }
 
-test('more idle connections than there is room for keep nobody out, and end nobody who has logged in', async () => {
+test('a flood of idle connections neither locks out new clients nor evicts authenticated ones', async () => {
   const told: string[] = []
   const listener = await serve(
     { produce: async () => Promise.resolve(producedAt(4)) },
@@ -77,7 +77,7 @@ test('more idle connections than there is room for keep nobody out, and end nobo
   await listener.close({ graceMs: 0 })
 })
 
-test('callers that stop within a long message before their login take no memory from those who have logged in', async () => {
+test('unauthenticated clients that stall in a large frame take no memory from authenticated ones', async () => {
   const listener = await serve({}, { logins, topics, heldBytesMax: 8 * 1024 * 1024 })
   const { port } = listener.endpoint
   const half = Buffer.alloc(20_000)
@@ -93,13 +93,13 @@ test('callers that stop within a long message before their login take no memory 
   const long = longRequest(900_000)
   known.socket.write(long)
   expect((await known.next()).number).toBe(3)
-  // Had it waited for room, it would have got that of strangers who were ended.
+  // If the request had waited for memory, stalled connections would have been closed to free it.
   expect(strangers.filter(({ socket }) => socket.destroyed)).toEqual([])
   for (const peer of [known, ...strangers]) await peer[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })
 })
 
-test('a caller that has not logged in may send short messages only', async () => {
+test('an unauthenticated client may send only small frames', async () => {
   const listener = await serve({}, { logins, topics })
   const long = longRequest(600_000)
   const stranger = await KafkaPeer.connect(listener.endpoint.port)
@@ -113,7 +113,7 @@ test('a caller that has not logged in may send short messages only', async () =>
   await listener.close({ graceMs: 0 })
 })
 
-test('connections that come faster than their address may are closed after a while, unanswered', async () => {
+test("a connection over its address's rate quota is closed after a delay, without a response", async () => {
   const waits = [0, 20]
   const listener = await serve(
     { produce: async () => Promise.resolve(producedAt(4)) },
@@ -127,7 +127,7 @@ test('connections that come faster than their address may are closed after a whi
   await listener.close({ graceMs: 0 })
 })
 
-/** A room on a clock that a test moves, and the peers that it ended. */
+/** Creates a tracker on a manual clock, and records the peers that it closes. */
 function room(): {
   readonly strangers: Strangers
   readonly ended: string[]
@@ -160,7 +160,7 @@ function room(): {
   }
 }
 
-test('a caller has so long to log in, and longer while it asks what needs no login', () => {
+test('a client must authenticate before a deadline, which calls without authentication extend', () => {
   const { strangers, ended, add, pass } = room()
   for (const peer of ['a:1', 'a:2', '::1:3']) add(peer)
   strangers.remove('a:1')
@@ -172,7 +172,7 @@ test('a caller has so long to log in, and longer while it asks what needs no log
   expect(ended).toEqual(['a:2', '::1:3'])
 })
 
-test('when the room is full, the address with the most strangers loses its oldest', () => {
+test('at the limit, the address with the most pending connections loses its oldest one', () => {
   const { strangers, ended, add } = room()
   add('rare:1')
   for (let port = 1; port < strangerCountMax; port++) add(`busy:${port}`)

@@ -1,4 +1,4 @@
-/** The keys of an issuer of access tokens, while it changes them and while it is away. */
+/** JWT validation while the issuer rotates its keys or is unreachable. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { type AddressInfo } from 'node:net'
@@ -16,7 +16,7 @@ async function keyOf(kid: string): Promise<{ readonly published: object; readonl
   return { published: { ...(await exportJWK(publicKey)), kid }, token }
 }
 
-test('the last keys count while their issuer is away, and a new key as soon as it is back', async () => {
+test('cached keys stay valid while the issuer is down, and a new key is accepted once it is back', async () => {
   const [old, fresh] = [await keyOf('old'), await keyOf('fresh')]
   let keys: readonly object[] | undefined = [old.published]
   let askedCount = 0
@@ -60,7 +60,7 @@ test('the last keys count while their issuer is away, and a new key as soon as i
 
 const refused = 'SASL_AUTHENTICATION_FAILED'
 
-// Without these settings the token is ann's both times.
+// With the default settings, the token authenticates ann both times.
 test.each<[Partial<Settings>, first: string, later: string]>([
   [{}, 'ann', 'ann'],
   [{ 'sasl.oauthbearer.expected.issuer': 'https://other.example' }, refused, refused],
@@ -69,7 +69,7 @@ test.each<[Partial<Settings>, first: string, later: string]>([
   [{ 'sasl.oauthbearer.clock.skew.seconds': 0 }, refused, refused],
   [{ 'sasl.oauthbearer.jwks.endpoint.refresh.ms': 1000 }, 'ann', refused],
 ])(
-  'with %j a token that has just ended gives %s, and after its key is withdrawn %s',
+  'with %j a token that has just expired gives %s, and %s after its key is revoked',
   async (settings, ...ends) => {
     const { publicKey, privateKey } = await generateKeyPair('ES256')
     const token = await new SignJWT({

@@ -1,3 +1,4 @@
+/** The directory lock across real processes, and the mapping of file system errors to storage faults. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import fs from 'node:fs/promises'
@@ -17,7 +18,7 @@ afterAll(async () => {
   await fs.rm(root, { recursive: true, force: true })
 })
 
-/** A process of its own that takes the lock of a directory and then hangs. */
+/** Spawns a process that locks the directory and then waits indefinitely. */
 async function holderOf(directory: string): Promise<ChildProcess> {
   const store = new URL('../../../../src/edge/system/system-file-store.ts', import.meta.url).href
   const program = `
@@ -32,7 +33,7 @@ async function holderOf(directory: string): Promise<ChildProcess> {
   return child
 }
 
-test('a lock of another process is refused, and ends with that process however it ends', async () => {
+test('a lock held by another process is respected, and is released when that process is killed', async () => {
   const directory = path.join(root, 'a')
   await fs.mkdir(directory)
   const child = await holderOf(directory)
@@ -45,7 +46,7 @@ test('a lock of another process is refused, and ends with that process however i
   await (await files.lock(directory)).release()
 })
 
-test('a lock file whose pid now belongs to another process holds nothing', async () => {
+test('a lock file whose PID was reused by another process is stale', async () => {
   const directory = path.join(root, 'b')
   await fs.mkdir(directory)
   await fs.writeFile(path.join(directory, 'LOCK'), `${process.ppid} 12345@an-earlier-boot x\n`)
@@ -55,14 +56,14 @@ test('a lock file whose pid now belongs to another process holds nothing', async
   expect(await fs.readdir(directory)).toEqual([])
 })
 
-test('a garbled lock file holds nothing', async () => {
+test('a corrupt lock file is stale', async () => {
   const directory = path.join(root, 'c')
   await fs.mkdir(directory)
   await fs.writeFile(path.join(directory, 'LOCK'), '')
   await (await files.lock(directory)).release()
 })
 
-test('of many that find a stale lock at once, one takes it', async () => {
+test('exactly one of several concurrent attempts acquires a stale lock', async () => {
   const directory = path.join(root, 'd')
   await fs.mkdir(directory)
   await fs.writeFile(path.join(directory, 'LOCK'), '999999999 1@x y\n')
@@ -72,7 +73,7 @@ test('of many that find a stale lock at once, one takes it', async () => {
   expect(tries.filter(({ status }) => status === 'fulfilled')).toHaveLength(1)
 })
 
-test('a lock on a disk that became read-only is given back all the same', async (context) => {
+test('a lock can be released on a disk that became read-only', async (context) => {
   const directory = path.join(root, 'e')
   await fs.mkdir(directory)
   const mount = (...how: readonly string[]): boolean => spawnSync('mount', how).status === 0
@@ -89,7 +90,7 @@ test('a lock on a disk that became read-only is given back all the same', async 
   }
 })
 
-test('a full file system is no-space, a directory opened as a file is denied', async () => {
+test('a full file system fails with no-space, and opening a directory as a file fails with denied', async () => {
   const full = await files.open('/dev/full', { mode: 'write' })
   await expect(full.write(0, [Uint8Array.of(1)])).rejects.toMatchObject({ code: 'no-space' })
   await full.close()

@@ -1,11 +1,11 @@
-/** Writes of many or large slices take several calls, and every byte is in its place. */
+/** A write of many or large slices is split into several system calls without reordering or losing bytes. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { systemFileStore } from '../../../../src/edge/system/system-file-store.ts'
 
-test('slices are written whole and in order, whatever their number and size', async () => {
+test('slices are written completely and in order, whatever their number and size', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'sluice-writes-'))
   try {
     const path = join(directory, 'file')

@@ -1,8 +1,8 @@
-/** The thread in which a node checks schemas. */
+/** The worker thread in which a node checks schemas. */
 import { expect, test } from 'vitest'
 import { threadJudge } from '../../../../src/edge/system/schema-thread.ts'
 
-test('a check without end is ended while the event loop goes on, and the next one is answered', async () => {
+test('a runaway check is terminated without blocking the event loop, and the next check succeeds', async () => {
   const judge = threadJudge(
     new URL('../../../../src/app/server/schema-thread.ts', import.meta.url),
     2000,

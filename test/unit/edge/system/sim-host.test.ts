@@ -1,4 +1,4 @@
-/** The simulator's host, when V8 drops compiled code between two drains. */
+/** The simulator's microtask checkpoint, including when V8 discards compiled code between two drains. */
 import { spawnSync } from 'node:child_process'
 
 import { expect, test } from 'vitest'
@@ -23,7 +23,7 @@ const program = `
   process.stdout.write(order.join(' '))
 `
 
-test('waiting microtasks still run after V8 has dropped the code that runs them', () => {
+test('pending microtasks still run after V8 has flushed its bytecode', () => {
   const flags = ['--expose-gc', '--stress-flush-code', '--input-type=module', '--eval', program]
   const child = spawnSync(process.execPath, flags, { encoding: 'utf8', timeout: 20_000 })
   expect(child.stderr).toBe('')

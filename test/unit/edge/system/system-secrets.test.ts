@@ -1,3 +1,4 @@
+/** A node resolves a mirror's secret references only within its allowed paths and variable names. */
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

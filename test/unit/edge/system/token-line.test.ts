@@ -1,14 +1,15 @@
+/** Passing a client's token callback to a worker thread. */
 import { expect, test } from 'vitest'
 import { optionsForThread, optionsInThread } from '../../../../src/edge/system/token-line.ts'
 
-/** As options arrive in a worker thread. */
+/** Returns the options as a worker thread receives them. */
 function arrived(given: object): { readonly sasl: { readonly token: () => Promise<string> } } {
   const { options, lines } = optionsForThread(given)
   const over = structuredClone(options, { transfer: [...lines] })
   return optionsInThread(over) as ReturnType<typeof arrived>
 }
 
-test('a thread asks the function of the main thread for each token', async () => {
+test("a worker thread calls the main thread's callback for each token", async () => {
   let count = 0
   const { sasl } = arrived({ bootstrap: 'a:1', sasl: { token: () => `token ${++count}` } })
   expect(await sasl.token()).toBe('token 1')
@@ -17,7 +18,7 @@ test('a thread asks the function of the main thread for each token', async () =>
   await expect(failing.sasl.token()).rejects.toThrow('no issuer')
 })
 
-test('other options go over as they are', () => {
+test('options without a token callback are transferred unchanged', () => {
   for (const options of [
     {},
     { sasl: { token: 'abc' } },

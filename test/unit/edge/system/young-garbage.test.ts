@@ -1,11 +1,11 @@
-/** Answers that a program has read are freed long before V8 would mark its whole heap for them. */
+/** Fetch responses are collected long before they would trigger a full garbage collection. */
 import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { noteReceived } from '../../../../src/edge/system/young-garbage.ts'
 
 const mib = 1_048_576
 
-test('answers that nobody keeps never gather, and the collector is exposed to nobody', () => {
+test('unreferenced responses do not accumulate, and gc is not exposed to other contexts', () => {
   const exposedBefore: unknown = runInNewContext('typeof gc')
   const startBytes = process.memoryUsage().arrayBuffers
   let gatheredBytesMax = 0

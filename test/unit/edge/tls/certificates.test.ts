@@ -1,4 +1,6 @@
-/** Files with certificates as openssl and operators leave them: each is taken, or refused with what to do. */
+/**
+ * Keystore files as OpenSSL and operators produce them. Each is either loaded or rejected with an actionable message.
+ */
 import { execFileSync } from 'node:child_process'
 import { createPrivateKey } from 'node:crypto'
 import { mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -32,7 +34,7 @@ function write(name: string, content: string | Uint8Array): string {
   return path
 }
 
-test('PEM and PKCS12 are taken, also with a password, and authorities from both', () => {
+test('PEM and PKCS12 keystores and truststores are loaded, with or without a password', () => {
   const pass = ['-passout', 'pass:secret']
   const p12 = join(authority.dir, 'node.p12')
   const chain = ['-certfile', authority.file]
@@ -63,18 +65,18 @@ test.each<[string, (text: string) => string | Uint8Array]>([
   ['Notepad', (text) => `\uFEFF${text}`],
   ['PowerShell', (text) => Buffer.from(`\uFEFF${text}`, 'utf16le')],
   ['an editor with comments in Latin-1', (text) => Buffer.from(`René\n${text}`, 'latin1')],
-])('PEM is taken as %s saves it', (_, saved) => {
+])('a PEM file saved by %s is loaded', (_, saved) => {
   const path = write('saved.pem', saved(readFileSync(node, 'utf8').replaceAll('\n', '\r\n')))
   expect(resultOf(path, { trusted: { path, password: '' } })).toBe('cert,key,ca')
 })
 
-test('text that was one line of a properties file is taken', () => {
+test('PEM that a properties file has joined into one line is loaded', () => {
   const text = readFileSync(node, 'utf8').replaceAll('\n', ' ')
   const options = { own: [{ text, name: 'ssl.keystore.key' }] }
   expect(new Certificates(options, surroundings).newest().pem.cert).toContain('\n')
 })
 
-test('files that cannot work are refused with what to do', () => {
+test('unusable files are rejected with an actionable message', () => {
   const java = write('node.jks', Buffer.from('feedfeed00000002', 'hex'))
   expect(resultOf(java)).toMatch(/keytool -importkeystore .*node\.jks .*node\.p12/)
   expect(resultOf(join(authority.dir, 'nowhere.pem'))).toContain('cannot be read')
@@ -86,11 +88,11 @@ test('files that cannot work are refused with what to do', () => {
   expect(resultOf(mixed)).toContain('does not match the first certificate')
 })
 
-test('a node that runs long warns of the end of its certificate each day, and follows a link that is turned', () => {
+test('an expiring certificate is logged daily, and is reloaded when its symbolic link changes', () => {
   let nowMs = 0
   const logged: string[] = []
   const link = join(authority.dir, 'mounted')
-  // As Kubernetes changes a secret: the files are in a new folder, and a link points there.
+  // Update the files as Kubernetes updates a secret: write a new directory, then repoint a symbolic link.
   const mount = (name: string, days: number): void => {
     mkdirSync(join(authority.dir, name))
     authority.issue(`${name}/tls`, { subject: `/CN=${name}`, days })
@@ -114,7 +116,7 @@ test('a node that runs long warns of the end of its certificate each day, and fo
   expect(logged).toEqual(['warn CN=ending', 'warn CN=ending', 'info CN=renewed'])
 })
 
-test('every wrong password of a key is called that', () => {
+test('every wrong key password is reported as a wrong password', () => {
   const text = readFileSync(node, 'utf8')
   const how = { type: 'sec1', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'secret' } as const
   const key = createPrivateKey(text).export(how).toString()

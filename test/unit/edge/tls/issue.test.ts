@@ -1,4 +1,4 @@
-/** OpenSSL judges the certificates that are made here. */
+/** Verifies the certificates that Sluice issues with OpenSSL. */
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -32,18 +32,18 @@ test.each([
   ['1:2:3:4:5:6:7:8', '-verify_ip', '1:2:3:4:5:6:7:8'],
   ['*.example.com', '-verify_hostname', 'node.example.com'],
   ['Bücher.example', '-verify_hostname', 'xn--bcher-kva.example'],
-])('a certificate for %s passes the strict check of a server', (host, ...check) => {
+])('a certificate for %s passes strict server verification', (host, ...check) => {
   expect(
     verify(ours, ['other', host], '-x509_strict', '-purpose', 'sslserver', ...check),
   ).toContain('OK')
 })
 
-test('a certificate without hosts is good for a client, and for no host', () => {
+test('a certificate without hosts is valid for a client, but not for any host', () => {
   expect(verify(ours, [], '-x509_strict', '-purpose', 'sslclient')).toContain('OK')
   expect(() => verify(ours, [], '-verify_ip', '10.0.0.1')).toThrow('mismatch')
 })
 
-test('an authority that OpenSSL made signs too', () => {
+test('a CA created by OpenSSL can also issue certificates', () => {
   const made = ['-keyout', 'rsa.key', '-out', 'rsa.pem', '-subj', '/O=Example/CN=theirs']
   openssl('req', '-x509', '-newkey', 'rsa:2048', '-nodes', ...made)
   const [certificate = '', key = ''] = ['rsa.pem', 'rsa.key'].map((name) =>
@@ -53,7 +53,7 @@ test('an authority that OpenSSL made signs too', () => {
   expect(() => verify({ certificate, key: ours.key }, [])).toThrow('the key does not match it')
 })
 
-test('what cannot become a good certificate is refused', () => {
+test('an invalid host, CA or common name is rejected', () => {
   for (const host of ['', '10.0.0.1:7092', 'a,b', '10.0.1', 'https://a', 'a/b', 'fe80::1%eth0'])
     expect(() => verify(ours, [host]), host).toThrow('is not a valid host')
   const leaf = makeCertificate(ours, { ...wanted, hosts: [] })

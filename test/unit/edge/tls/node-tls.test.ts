@@ -1,4 +1,4 @@
-/** Which listeners of a node are encrypted, in both directions. */
+/** The TLS configuration of a node's listeners, for incoming and outgoing connections. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
@@ -14,7 +14,7 @@ afterAll(() => {
   authority[Symbol.dispose]()
 })
 
-/** In the middle of a change from plain to encrypted, when each listener is there twice. */
+/** A node in the middle of a migration from plaintext to TLS, when each listener exists twice. */
 const halfway = {
   listeners: 'CLIENT://h:1,CONTROLLER://h:2,SECURE://h:3,QUORUM://h:4',
   'listener.security.protocol.map':
@@ -28,7 +28,7 @@ function open(values: Readonly<Record<string, string>>): NodeTls {
   return openNodeTls(settings, { clock: systemClock(), telemetry: { log: () => undefined } })
 }
 
-test('a node calls each listener of others as the map says, and the quorum of a config by its first listener', () => {
+test('outgoing TLS follows the protocol map, and an unknown listener name means the first controller listener', () => {
   const tls = open({ ...halfway, 'ssl.keystore.location': node })
   const names = ['CLIENT', 'CONTROLLER', 'SECURE', 'QUORUM', 'A_FORMER_NAME', undefined]
   const isEncrypted = names.map((name) => tls.caller(name) !== undefined)
@@ -38,7 +38,7 @@ test('a node calls each listener of others as the map says, and the quorum of a 
   expect(tls.entrance('SECURE')?.clientAuth).toBe('none')
 })
 
-test('versions and ciphers of TLS are those of the settings', () => {
+test('TLS versions and cipher suites follow the settings', () => {
   const own = { ...halfway, 'ssl.keystore.location': node }
   const allowedBy = (values: Readonly<Record<string, string>>): unknown =>
     open({ ...own, ...values })
@@ -64,7 +64,7 @@ test('versions and ciphers of TLS are those of the settings', () => {
   expect(() => allowedBy({ 'ssl.principal.mapping.rules': 'x' })).toThrow('a rule is malformed')
 })
 
-/** Each setting that says who gets in, with a value, and the place at which a connection meets it. */
+/** Each access-related TLS setting, with a value, a function that reads its effect, and the expected effect. */
 const effects: readonly (readonly [
   string,
   string,
@@ -100,7 +100,7 @@ function authorityCount(tls: NodeTls, listener: string): number | undefined {
 }
 
 test.each(effects)(
-  '%s counts on all listeners, or on the one that it names',
+  '%s applies to all listeners, or only to the listener in its prefix',
   (key, value, look, effect) => {
     const countsOn = (values: Readonly<Record<string, string>>): readonly string[] => {
       const tls = open({ ...halfway, 'ssl.keystore.location': node, ...values })
@@ -112,13 +112,13 @@ test.each(effects)(
   },
 )
 
-test('an encrypted listener needs a certificate, and calling one does not', () => {
+test('opening a TLS listener requires a certificate, but connecting to one does not', () => {
   expect(() => open(halfway)).toThrow('set ssl.keystore.location')
   const client = { listeners: 'CLIENT://h:1', 'listener.security.protocol.map': 'CONTROLLER:SSL' }
   expect(open(client).caller('CONTROLLER')?.checksHost).toBe(true)
 })
 
-test('a certificate and its key may have a file each', () => {
+test('a certificate and its key may be in separate files', () => {
   const [, certificate = '', key = ''] =
     /^([^]*CERTIFICATE-----)([^]*)$/.exec(readFileSync(node, 'utf8')) ?? []
   writeFileSync(`${node}.crt`, certificate)
