@@ -94,8 +94,8 @@ function runsOf(events: readonly EventView[]): readonly Events[] {
   }
   return [...runs.values()].flatMap((run): readonly Events[] => {
     if (run.length <= 3) return run.map((event) => [event])
-    // Put the root cause first. It is neither a change in a broker's partition count nor a topic event that has a cause
-    // of its own.
+    // Put the root cause first. It is neither a change in a broker's partition count nor a topic event that another
+    // event caused.
     const cause =
       run.find(({ type, what, why }) =>
         type === 'broker' ? !/ (more|fewer) partition/.test(what) : why === null,
