@@ -1,7 +1,8 @@
 /**
- * Turns the batches that a producer sent to `__scheduled` into batches of entries, in the turn of their append.
- * Each record becomes one entry, keyed by the offset that it is about to get, with the sender as the broker knows
- * it. Producers, sequences and transactions stay as they came, so retries and markers work as in every log.
+ * Converts the batches that a producer sends to `__scheduled` into batches of entries. It runs synchronously with the
+ * append, because each entry is keyed by the offset that it is about to get. Each entry records the sender as the
+ * broker authenticated it. Producer IDs, sequences and transactional flags are preserved, so retries and markers work
+ * as in any other log.
  */
 import { ByteWriter, concatBytes, MalformedBytesError } from '../../base/bytes.ts'
 import { epoch, offset, partitionIndex, type Offset } from '../../base/id.ts'
@@ -29,11 +30,14 @@ export interface Admission {
   readonly judge: Judge
   readonly sender: Sender
   readonly now: Stamp
-  /** The offset that the first record gets. */
+  /** The offset that the first record will get. */
   readonly endOffset: Offset
 }
 
-/** The batches to append in place of sound, uncompressed ones; or why one of their records is refused. */
+/**
+ * Returns the batches to append in place of the given valid, uncompressed ones, or the reason that one of their records
+ * is rejected.
+ */
 export function admit(batches: Uint8Array, admission: Admission): Outcome<Uint8Array> {
   try {
     return entryBatches(batches, admission)
@@ -100,7 +104,7 @@ function entryOf(record: RecordView, { judge, sender, now }: Admission): Outcome
     topicId: topic.value.id,
     partition: partitionIndex(wish.partition),
     kind: wish.kind,
-    // The elapsed time is rounded down: one more ms, and no delay is shorter than it says.
+    // The elapsed time is rounded down, so add 1 ms to ensure that no delay is shorter than requested.
     dueMs: wish.kind === 'delay' ? now.elapsedMs + waitMs + 1 : wish.ms,
     topic: wish.topic,
     principal: sender.principal,

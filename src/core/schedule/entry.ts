@@ -1,6 +1,7 @@
 /**
- * An entry is a record for later as `__scheduled` keeps it: the record, where and when it is due, and who sent
- * it. Its bytes begin with its lane and its time, so that the index can place it without reading the rest.
+ * An entry is a scheduled record as `__scheduled` stores it: the record itself, its target partition, its due time and
+ * its sender. The encoding starts with the lane and the due time, so the index can position an entry without decoding
+ * the rest.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { crc32c } from '../../base/crc32c.ts'
@@ -11,16 +12,19 @@ import { type RecordHeader } from '../record/batch-writer.ts'
 
 const kinds = ['at', 'delay', 'dead'] as const
 
-/** `at`: due at a time of day; `delay`: due at an elapsed time (`schedule-clock.ts`); `dead`: a dead letter. */
+/**
+ * `at` is due at a wall-clock time, `delay` is due at an elapsed time (see `schedule-clock.ts`), and `dead` is a dead
+ * letter.
+ */
 export type EntryKind = (typeof kinds)[number]
 
-/** The partition to which records go. */
+/** The partition to which a scheduled record is delivered. */
 export interface Target {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
 }
 
-/** The caller who sent a record, as access control knows callers. */
+/** The client that sent a record, as the authorizer identifies it. */
 export interface Sender {
   readonly principal: string
   readonly peer: string
@@ -28,44 +32,47 @@ export interface Sender {
 
 export interface Entry extends Target, Sender {
   readonly kind: EntryKind
-  /** When it is due, on the clock of its kind; for a dead letter, the time of day at which it became one. */
+  /** The due time, on the clock for its kind. For a dead letter, the wall-clock time at which it was dead-lettered. */
   readonly dueMs: number
   readonly topic: string
-  /** Why it is a dead letter. Empty otherwise, but for the doubt (`isInDoubt`) of a letter that was retried. */
+  /**
+   * Why the entry is a dead letter. Otherwise empty, except that a retried dead letter keeps its in-doubt suffix
+   * (`isInDoubt`).
+   */
   readonly reason: string
-  /** -1: it gets the time of its delivery. */
+  /** -1 means that the record is timestamped at delivery. */
   readonly timestampMs: number
   readonly key: Uint8Array | undefined
   readonly value: Uint8Array | undefined
   readonly headers: readonly RecordHeader[]
 }
 
-/** As much of an entry as the index needs. It keeps none of the entry's memory. */
+/** The fields of an entry that the index needs. They hold no reference to the entry's buffer. */
 export interface Placing {
-  /** Target and kind, as bytes. */
+  /** The encoded target and kind. */
   readonly lane: Uint8Array
   readonly dueMs: number
   readonly topic: string
   readonly entryBytes: number
 }
 
-/** Length of a target and a kind. */
+/** The length of an encoded target and kind. */
 export const laneBytes = 21
 
-/** Stored with dead letters, and read back by `isInDoubt`: the words must stay. */
+/** This text is stored in dead letters and matched by `isInDoubt`, so it must not change. */
 const doubt = ' (an earlier try may have arrived)'
 
-/** Whether an entry's record may be in its topic already: a try to deliver it went without an answer. */
+/** Whether the record may already be in its topic, because a delivery attempt got no response. */
 export function isInDoubt({ reason }: Pick<Entry, 'reason'>): boolean {
   return reason.endsWith(doubt)
 }
 
-/** The reason, ending with the doubt if the record may have arrived. */
+/** Appends the in-doubt suffix to a reason if the record may have been delivered. */
 export function withDoubt(reason: string, mayHaveArrived: boolean): string {
   return mayHaveArrived && !isInDoubt({ reason }) ? reason + doubt : reason
 }
 
-/** The bytes of an entry. Many entries may share one writer, and so one buffer: each gets a view of its part. */
+/** Encodes an entry. Many entries can share one writer and its buffer, and each result is a view of its own range. */
 export function encodeEntry(entry: Entry, writer = new ByteWriter()): Uint8Array {
   const { key, value, headers } = entry
   const from = writer.length
@@ -79,7 +86,7 @@ export function encodeEntry(entry: Entry, writer = new ByteWriter()): Uint8Array
   return bytes
 }
 
-/** Whether an entry has the CRC with which it ends. LevelDB does not check what it reads. */
+/** Verifies an entry's trailing CRC. LevelDB does not verify the data that it reads. */
 export function isSound(bytes: Uint8Array): boolean {
   return bytes.length > 4 && crc32c(bytes.subarray(0, -4)) === uint32At(bytes, bytes.length - 4)
 }
@@ -111,7 +118,7 @@ export function placingOf(bytes: Uint8Array): Placing {
   return { lane, dueMs: reader.int64(), topic: reader.text(), entryBytes: bytes.length }
 }
 
-/** Reads the target and the kind with which an entry begins. */
+/** Reads the target and kind at the start of an entry. */
 export function readLane(reader: ByteReader): Target & { readonly kind: EntryKind } {
   const { topicId: id, partition } = readTarget(reader)
   const kind = kinds[reader.uint8()]
@@ -130,7 +137,7 @@ export function readTarget(reader: ByteReader): Target {
   return { topicId: id, partition: partitionIndex(partition) }
 }
 
-/** A target as the key of a map. */
+/** Returns a string that identifies a target in a map. */
 export function targetKey(target: Target): string {
   return `${target.topicId}/${target.partition}`
 }

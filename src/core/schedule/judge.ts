@@ -1,7 +1,7 @@
 /**
- * Decides whether a record may go to its topic, by one metadata image. The leader asks when a producer sends the
- * record and again when it is due, since topics, settings and rights change meanwhile. It also decides what a
- * caller may do to an entry.
+ * Validates and authorizes scheduled records against one metadata image. The leader checks a record when it is produced
+ * and again when it is due, because topics, configuration and ACLs can change in between. It also authorizes
+ * cancellations and retries.
  */
 import { partitionIndex } from '../../base/id.ts'
 import { type Authorizer } from '../access/authorizer.ts'
@@ -23,7 +23,7 @@ import { isInDoubt, withDoubt, type Entry, type Sender } from './entry.ts'
 export interface JudgeFacts {
   readonly image: MetadataImage
   readonly viewer: ConfigViewer
-  /** Absent: everybody may do everything. */
+  /** Undefined if authorization is disabled. */
   readonly authorizer: Authorizer | undefined
 }
 
@@ -47,7 +47,7 @@ export class Judge {
     return config
   }
 
-  /** Why a caller lacks a right on a topic; undefined when it has it. */
+  /** Returns the denial if the caller lacks this permission on the topic. */
   rightRefusal(caller: Sender, operation: AskedOperation, topic: string): Refusal | undefined {
     const access = this.#facts.authorizer?.accessOf(caller.principal, caller.peer)
     if (access === undefined) return undefined
@@ -56,7 +56,7 @@ export class Judge {
     return access.refusal(operation, { type: 'topic', name: topic })
   }
 
-  /** The topic that has a name now, if the caller may write to it. */
+  /** Resolves a topic name, provided that the caller may write to the topic. */
   writable(caller: Sender, name: string): Outcome<TopicImage> {
     const refusal = this.rightRefusal(caller, 'write', name)
     if (refusal !== undefined) return refusal
@@ -66,13 +66,15 @@ export class Judge {
     const topic = id === undefined ? undefined : this.image.topics.get(id)
     if (topic === undefined)
       return refuse('INVALID_RECORD', `there is no topic ${name}: create it first`)
-    // A copy that is being promoted takes records in a moment, and a delivery waits for that.
+    // A mirror topic that is being promoted will accept records shortly, and the delivery waits for that.
     const copy = refuseCopy(this.image, topic.id)
     if (copy?.code === 'POLICY_VIOLATION') return refuse('INVALID_RECORD', copy.message)
     return { ok: true, value: topic }
   }
 
-  /** Why an entry's topic would not take its record at that time of day; undefined when it would. */
+  /**
+   * Returns the reason that the entry's topic would reject its record at the wall-clock time `atMs`, if there is one.
+   */
   recordRefusal(entry: Entry, atMs: number): Refusal | undefined {
     const { topic, key, timestampMs } = entry
     const config = this.config(topic)
@@ -97,7 +99,7 @@ export class Judge {
     return refuse('INVALID_TIMESTAMP', message)
   }
 
-  /** Why an entry that is due becomes a dead letter; undefined when it is delivered. */
+  /** Returns the reason to dead-letter a due entry, or undefined if it can be delivered. */
   deathOf(entry: Entry, timeOfDayMs: number): string | undefined {
     if (!this.image.topics.has(entry.topicId)) return goneReason(this.image, entry.topic)
     const refusal =
@@ -105,20 +107,26 @@ export class Judge {
     return refusal?.message
   }
 
-  /** Why a caller may not cancel or retry an entry: its sender may, and whoever may delete records of its topic. */
+  /**
+   * Authorizes a cancellation or retry. It is allowed for the entry's sender and for any principal that may delete
+   * records from the topic.
+   */
   changeRefusal(caller: Sender, entry: Entry): Refusal | undefined {
     if (caller.principal === entry.principal) return undefined
     const refusal = this.rightRefusal(caller, 'delete', entry.topic)
     if (refusal === undefined || this.rightRefusal(caller, 'describe', entry.topic) === undefined)
       return refusal
-    // Ids are easy to guess, and the caller may not know that this topic is there.
+    // Do not name the topic: entry IDs are easy to guess, and the caller may not be allowed to know that it exists.
     return refuse(
       refusal.code,
       `${caller.principal} has no permissions on the topic of this record`,
     )
   }
 
-  /** The entry as the caller's own, due now, for the topic that has its topic's name now. */
+  /**
+   * Returns the entry rewritten for a retry: sent by the caller, due now, and addressed to the topic that currently has
+   * its topic name.
+   */
   retried(caller: Sender, entry: Entry, timeOfDayMs: number): Outcome<Entry> {
     const found = this.writable(caller, entry.topic)
     if (!found.ok) return found
@@ -126,7 +134,7 @@ export class Judge {
     if (refusal !== undefined) return refusal
     const { id: topicId, partitions } = found.value
     const { key } = entry
-    // A topic that was made again may have another number of partitions.
+    // A recreated topic may have a different partition count.
     const partition =
       topicId !== entry.topicId && key !== undefined
         ? partitionOfKey(key, partitions.length)
@@ -139,7 +147,10 @@ export class Judge {
   }
 }
 
-/** Whether an id is one of the topic's subject is judged at the delivery, by the target: that takes the registry. */
+/**
+ * Checks only that a schema ID is present. Matching it to the topic's subject needs the registry, so the target does
+ * that on delivery.
+ */
 function sideWithoutSchema(entry: Entry, config: TopicConfig): 'key' | 'value' | undefined {
   const lacksId = (bytes: Uint8Array | undefined): boolean =>
     bytes !== undefined && schemaIdAt(bytes) === undefined
@@ -147,7 +158,7 @@ function sideWithoutSchema(entry: Entry, config: TopicConfig): 'key' | 'value' |
   return config[validationKeys.value] && lacksId(entry.value) ? 'value' : undefined
 }
 
-/** The reason of dead letters whose topic is gone. */
+/** The dead-letter reason for entries whose topic was deleted. */
 export function goneReason(image: MetadataImage, topic: string): string {
   return `the topic ${topic} was deleted${image.topicIds.has(topic) ? ' and recreated' : ''}`
 }

@@ -1,6 +1,6 @@
 /**
- * The records of a partition of `__scheduled`, and their bytes. The log is compacted, so each record is the
- * whole state of its key. The index keeps them as rows under the same keys.
+ * The records of a `__scheduled` partition and their encoding. The log is compacted, so each record holds the complete
+ * state of its key. The index stores them as rows under the same keys.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
 import { setInt64 } from '../../base/fields.ts'
@@ -9,8 +9,8 @@ import { type KeyedRecord, type RecordCodec } from '../term/machine.ts'
 import { readTarget, writeTarget, type Target } from './entry.ts'
 
 /**
- * Entries that go to one target together, as one batch with sequence 0 under this producer and epoch. Whoever
- * sends it again sends it under the same, and the target drops what it has.
+ * Entries that are delivered to one target as a single batch, with sequence 0 under this producer ID and epoch. Any
+ * leader that resends the batch uses the same ID and epoch, so the target discards duplicates.
  */
 export interface Shipment extends Target {
   readonly producerId: number
@@ -18,20 +18,20 @@ export interface Shipment extends Target {
   readonly ids: readonly Offset[]
 }
 
-/** The two clocks of a partition, read at one moment by its leader. */
+/** A simultaneous reading of a partition's two clocks, taken by its leader. */
 export interface Stamp {
   readonly elapsedMs: number
   readonly timeOfDayMs: number
 }
 
 export type ScheduleRecord =
-  /** The id is the offset at which the entry was first written. Without bytes: it was delivered or cancelled. */
+  /** `id` is the offset at which the entry was first written. Without `bytes`, the entry was delivered or cancelled. */
   | { readonly type: 'entry'; readonly id: Offset; readonly bytes: Uint8Array | undefined }
   | { readonly type: 'shipment'; readonly shipment: Shipment }
   | { readonly type: 'shipment-ended'; readonly target: Target }
   | { readonly type: 'stamp'; readonly stamp: Stamp }
 
-/** The first byte of a key. Those from `position` on are in the index alone. */
+/** The first byte of a key. The types from `position` onward exist only in the index. */
 export const keyTypes = { entry: 1, shipment: 2, stamp: 3, position: 4, held: 5, lane: 6 } as const
 
 export function entryKey(id: number): Uint8Array {
@@ -44,7 +44,10 @@ export function entryKey(id: number): Uint8Array {
 let slab = new Uint8Array(0)
 let slabAt = 0
 
-/** Zeroed memory for a key, cut from a larger piece: a buffer of its own for each took a tenth of all time. */
+/**
+ * Allocates zeroed memory for a key from a shared slab. A separate buffer per key cost about a tenth of the total
+ * running time.
+ */
 export function smallBytes(length: number): Uint8Array {
   if (slabAt + length > slab.length) [slab, slabAt] = [new Uint8Array(8192), 0]
   slabAt += length

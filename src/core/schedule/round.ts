@@ -1,12 +1,13 @@
 /**
- * One round of a leader's decisions: which shipments have ended, which entries are cancelled or retried, which go
- * next. The records of a round are one batch, and the next round begins when that is committed and replayed. So
- * every decision is made from committed state alone.
+ * One round of a leader's decisions: which delivery batches have finished, which entries are cancelled or retried, and
+ * which are delivered next. A round's records are appended as one batch, and the next round starts only after that is
+ * committed and replayed. Every decision therefore depends only on committed state.
  *
  * Invariants:
- * - An entry is in one shipment at most, and nobody changes it there: it may be in its topic already.
- * - An entry that may be in its topic stays marked so until it is deleted, through retries and further deaths.
- * - A target has one shipment at most, so the epochs that it sees of a producer only grow.
+ * - An entry is in at most one delivery batch, and cannot be changed there, because it may already be in its topic.
+ * - An entry that may be in its topic stays marked as in doubt until it is deleted, even if it is retried or
+ *   dead-lettered again.
+ * - A target has at most one delivery batch in flight, so the producer epochs that it sees only increase.
  */
 import { assert } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
@@ -26,16 +27,19 @@ import { type ScheduleRecord, type Shipment, type Stamp } from './records.ts'
 import { timeFor } from './schedule-clock.ts'
 import { type Lane, type LaneRow, type Schedule } from './schedule.ts'
 
-/** Most entries in one shipment. */
+/** The maximum number of entries in one delivery batch. */
 export const shipmentCountMax = 1000
-/** A round takes no more work once it has touched so many entries, or bytes of them. */
+/** A round accepts no more work once it has touched this many entries or bytes. */
 const roundCountMax = 4000
 const roundBytesMax = 4 * 1024 * 1024
-/** Shipments are smaller when many are under way, since each is in memory: 16 have 512 KiB each, 256 have 32 KiB. */
+/**
+ * Delivery batches are held in memory, so they shrink as more are in flight: 512 KiB each for 16 batches, 32 KiB each
+ * for 256.
+ */
 const shipmentBytesMax = 512 * 1024
 const shippingBytes = 8 * 1024 * 1024
 
-/** An entry with its id. */
+/** An entry with its ID. */
 export interface Kept {
   readonly id: Offset
   readonly entry: Entry
@@ -43,7 +47,7 @@ export interface Kept {
 
 export class Round {
   readonly records: ScheduleRecord[] = []
-  /** How many entries became dead letters, by reason. */
+  /** The number of entries dead-lettered in this round, by reason. */
   readonly deaths = new Map<string, { readonly topic: string; count: number }>()
   readonly #schedule: Schedule
   readonly #judge: Judge
@@ -62,7 +66,7 @@ export class Round {
     return this.#changed.size >= roundCountMax || this.#entryBytes >= roundBytesMax
   }
 
-  /** Ends a shipment: its entries are deleted or, with a reason, become dead letters. */
+  /** Finishes a delivery batch. Its entries are deleted, or dead-lettered if `reason` is set. */
   end(shipment: Shipment, entries: readonly Kept[], reason: string | undefined): void {
     this.records.push({ type: 'shipment-ended', target: shipment })
     for (const kept of entries) {
@@ -71,7 +75,7 @@ export class Round {
     }
   }
 
-  /** Cancels or retries the entry that the index has under an id. */
+  /** Cancels or retries an entry. `bytes` is what the index holds for `id`. */
   change(
     {
       action,
@@ -98,23 +102,23 @@ export class Round {
     }
     const retried = this.#judge.retried(caller, entry, this.#now.timeOfDayMs)
     if (!retried.ok) return { isDone: false, error: itemErrorOf(retried) }
-    assert(!isInDoubt(entry) || isInDoubt(retried.value), 'a retry hid a possible delivery')
+    assert(!isInDoubt(entry) || isInDoubt(retried.value), 'a retry cleared the in-doubt mark of an entry')
     this.#write(id, retried.value)
     return { isDone: true }
   }
 
-  /** Whether this round has changed an entry: the index does not show that yet. */
+  /** Whether this round has changed an entry. The index does not reflect such a change yet. */
   hasChanged(id: Offset): boolean {
     return this.#changed.has(id)
   }
 
-  /** The lanes that may have entries to ship, the longest overdue first. */
+  /** Returns the lanes that may have due entries, most overdue first. */
   dueLanes(): readonly Lane[] {
     const lanes = [...this.#schedule.lanes.values()].filter((lane) => this.#dueInMs(lane) <= 0)
     return lanes.sort((left, right) => this.#dueInMs(left) - this.#dueInMs(right))
   }
 
-  /** How long it is until a lane may have entries to ship. */
+  /** Returns the time until some lane may have a due entry. */
   nextDueInMs(): number {
     let leastMs = Infinity
     for (const lane of this.#schedule.lanes.values())
@@ -122,12 +126,12 @@ export class Round {
     return leastMs
   }
 
-  /** The ids of the first of a lane's due rows, as many as fit into one shipment. */
+  /** Returns the IDs of as many of the lane's first due rows as fit in one delivery batch. */
   pick(lane: Lane, rows: readonly LaneRow[]): readonly Offset[] {
     if (this.#loaded.has(lane.targetKey)) return []
     const shipmentCount = this.#schedule.shipments.size + this.#loaded.size + 1
     const batchBytesMax = this.#judge.config(lane.topic)['max.message.bytes']
-    // Half of what the topic takes leaves room for the header of the batch, and for a codec that adds bytes.
+    // Use half of `max.message.bytes`, to allow for the batch header and for a codec that expands the data.
     let leftBytes = Math.min(shipmentBytesMax, shippingBytes / shipmentCount, batchBytesMax / 2)
     const ids: Offset[] = []
     for (const { id, entryBytes } of rows) {
@@ -140,7 +144,7 @@ export class Round {
     return ids
   }
 
-  /** Makes a shipment of picked entries. Those that may not go to their topic become dead letters. */
+  /** Creates a delivery batch from the picked entries, and dead-letters those that fail validation. */
   ship(
     lane: Lane,
     entries: readonly Kept[],
@@ -154,7 +158,7 @@ export class Round {
     }
     if (ids.length === 0) return
     const isBusy = this.#schedule.shipments.has(lane.targetKey) || this.#loaded.has(lane.targetKey)
-    assert(!isBusy, 'a target got a second delivery batch')
+    assert(!isBusy, 'a target already has a delivery batch in flight')
     for (const id of ids) this.#changed.add(id)
     this.#loaded.add(lane.targetKey)
     const { topicId, partition } = lane

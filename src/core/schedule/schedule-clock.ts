@@ -1,28 +1,28 @@
 /**
- * The two clocks by which the records of one partition of `__scheduled` fall due, as one replica knows them.
+ * The two clocks that determine when the records of one `__scheduled` partition are due, as tracked by one replica.
  *
- * - The time of day, for `deliverAtMs`. A clock that is set back counts at once. One that jumps ahead counts
- *   after 30 s, since a delivery cannot be taken back.
- * - The elapsed time, for `delayMs`. It runs with the monotonic clock, so no jump moves it. The leader writes it
- *   into the log now and then, and followers set theirs by these stamps. Only a replica that has not seen a stamp
- *   arrive, after a restart, asks the time of day how old the last one is.
+ * - Wall-clock time, for `deliverAtMs`. A backward jump takes effect immediately. A forward jump takes effect only
+ *   after 30 s, because a delivery cannot be undone.
+ * - Elapsed time, for `delayMs`. It follows the monotonic clock, so wall-clock jumps do not affect it. The leader
+ *   periodically writes it to the log as a stamp, and followers synchronize to those stamps. Only a replica that has
+ *   not seen a stamp arrive, such as after a restart, uses the wall clock to estimate the age of the last one.
  */
 import { type Moment } from '../../base/ages.ts'
 import { type Epoch } from '../../base/id.ts'
 import { type EntryKind } from './entry.ts'
 import { type Stamp } from './records.ts'
 
-/** A step of the clock up to this is no jump. */
+/** A clock adjustment up to this size does not count as a jump. */
 export const stepMsMax = 1000
-/** A jump is believed once it has lasted so long. */
+/** A jump is accepted once it has persisted for this long. */
 const doubtMs = 30_000
 
 export class ScheduleClock {
-  /** How far the time of day that is believed, and the elapsed time, are ahead of the monotonic clock. */
+  /** The offsets of the accepted wall-clock time and of the elapsed time from the monotonic clock. */
   #dayLeadMs: number
   #elapsedLeadMs: number
   #jumpedAtMs: number | undefined
-  /** The leader epoch in which this replica saw a stamp arrive, or led. */
+  /** The leader epoch in which this replica saw a stamp arrive, or was the leader. */
   #witnessedEpoch: Epoch | undefined
 
   constructor({ nowMs, wallMs }: Moment) {
@@ -30,13 +30,13 @@ export class ScheduleClock {
     this.#elapsedLeadMs = wallMs - nowMs
   }
 
-  /** Both clocks, for what falls due. To be called every few seconds, so that jumps are noticed. */
+  /** Reads both clocks to decide what is due. Must be called every few seconds to detect jumps. */
   read(moment: Moment): Stamp {
     const { elapsedMs, timeOfDayMs } = this.stamp(moment)
     return { elapsedMs, timeOfDayMs: Math.min(timeOfDayMs, moment.wallMs) }
   }
 
-  /** Both clocks, for the log: a jump back that is still doubted is not in it either. */
+  /** Reads both clocks for the log. Unlike `read`, it also ignores a backward jump that is not yet accepted. */
   stamp({ nowMs, wallMs }: Moment): Stamp {
     const leadMs = wallMs - nowMs
     const hasJumped = Math.abs(leadMs - this.#dayLeadMs) > stepMsMax
@@ -51,12 +51,15 @@ export class ScheduleClock {
     }
   }
 
-  /** This replica leads from now on: its own stamps do not move its elapsed time. */
+  /** Marks this replica as the leader, so that its own stamps do not adjust its elapsed time. */
   lead(epoch: Epoch): void {
     this.#witnessedEpoch = epoch
   }
 
-  /** Sets the elapsed time by a stamp of the leader of `epoch`. A fresh one was written a moment ago. */
+  /**
+   * Synchronizes the elapsed time to a stamp from the leader of `epoch`. `isFresh` means that the stamp was only just
+   * written.
+   */
   learn(
     stamp: Stamp,
     { epoch, isFresh }: { readonly epoch: Epoch | undefined; readonly isFresh: boolean },
@@ -65,7 +68,7 @@ export class ScheduleClock {
     const { timeOfDayMs } = this.stamp(moment)
     const leastMs = stamp.elapsedMs - moment.nowMs
     if (epoch !== undefined && epoch === this.#witnessedEpoch) {
-      // The stamp that came fastest tells a leader's clock best.
+      // The stamp that arrived with the least delay is the best estimate of the leader's clock.
       this.#elapsedLeadMs = Math.max(this.#elapsedLeadMs, leastMs)
       return
     }
@@ -74,7 +77,7 @@ export class ScheduleClock {
   }
 }
 
-/** The time on the clock by which entries of a kind fall due. */
+/** Returns the time on the clock that applies to entries of this kind. */
 export function timeFor(kind: EntryKind, now: Stamp): number {
   return kind === 'delay' ? now.elapsedMs : now.timeOfDayMs
 }

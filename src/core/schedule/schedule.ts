@@ -1,11 +1,11 @@
 /**
- * The state of one partition of `__scheduled`: the replay of its committed records. Entries are rows of an index
- * and not in memory. A lane is the entries of one kind for one target, as rows in the order of their times;
- * memory has a few numbers for each lane. `engine/schedule` reads and writes the rows.
+ * The state of one `__scheduled` partition, built by replaying its committed records. Entries live in an on-disk index,
+ * whose rows `engine/schedule` reads and writes. A lane is the set of entries of one kind for one target, stored as
+ * rows ordered by due time. Memory holds only a few numbers per lane.
  *
  * Invariants:
- * - Each entry is in one lane, or is held: its transaction has no marker yet.
- * - A lane's `count` is the number of its rows, and none of them lies before its `first`.
+ * - Each entry is either in exactly one lane, or held because its transaction has no marker yet.
+ * - A lane's `count` equals its number of rows, and no row sorts before its `first`.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
 import { setInt32, setInt64 } from '../../base/fields.ts'
@@ -37,7 +37,7 @@ export type RowChange =
   | ({ readonly type: 'put' } & Row)
   | { readonly type: 'delete'; readonly key: Uint8Array }
 
-/** The place of an entry in its lane. */
+/** The sort position of an entry in its lane. */
 export interface LanePlace {
   readonly dueMs: number
   readonly id: Offset
@@ -47,24 +47,26 @@ export interface Lane extends Target {
   readonly kind: EntryKind
   readonly topic: string
   readonly targetKey: string
-  /** The key of the row with its count. The keys of its entries' rows begin with it. */
+  /** The key of the row that holds the lane's count. It is also the key prefix of the lane's entry rows. */
   readonly key: Uint8Array
   count: number
-  /** Scans begin here, behind the rows that were deleted: LevelDB would step over each of those. */
+  /** Scans start here to skip deleted rows, which LevelDB would otherwise step over one by one. */
   first: LanePlace
 }
 
-/** The ids of one batch of an open transaction. */
+/** The entry IDs of one batch of an open transaction, from `from` up to but excluding `to`. */
 export interface HeldBatch {
   readonly producerId: number
   readonly from: Offset
   readonly to: Offset
 }
 
-/** The changes of one write to the index. */
+/** Accumulates the changes of one write to the index. */
 export class RowDraft {
   readonly changes: RowChange[] = []
-  /** Entries as the index has them after `changes`. The caller looks up those first that it is about to change. */
+  /**
+   * Entry headers as they will be after `changes`. The caller must first load those of the entries that it will change.
+   */
   readonly placings = new Map<number, Placing | undefined>()
   readonly lanes = new Set<Lane>()
 
@@ -77,11 +79,11 @@ const start: LanePlace = { dueMs: 0, id: offset(0) }
 
 export class Schedule {
   readonly lanes = new Map<string, Lane>()
-  /** By target: each has one at most. */
+  /** In-flight delivery batches by target. A target has at most one. */
   readonly shipments = new Map<string, Shipment>()
   readonly #held = new Map<number, HeldBatch[]>()
 
-  /** Takes the row of a shipment, a held batch or a lane back into memory. */
+  /** Loads the row of a delivery batch, a held batch or a lane into memory. */
   restore({ key, value }: Row): void {
     if (key[0] === keyTypes.lane) {
       const reader = new ByteReader(value)
@@ -96,7 +98,7 @@ export class Schedule {
     }
   }
 
-  /** Holds the entries of a transaction's batch back from their lanes. To be called before they are replayed. */
+  /** Keeps the entries of a transactional batch out of their lanes. Must be called before they are replayed. */
   hold(batch: HeldBatch, draft: RowDraft): void {
     this.#noteHeld(batch)
     draft.put(heldKey(batch), new ByteWriter(8).int64(batch.to).finish())
@@ -117,12 +119,12 @@ export class Schedule {
     if (after !== undefined) this.#enter(id, after, draft)
   }
 
-  /** The oldest batch that a producer's open transaction has written. */
+  /** Returns the oldest batch of the producer's open transaction. */
   firstHeld(producerId: number): HeldBatch | undefined {
     return this.#held.get(producerId)?.[0]
   }
 
-  /** Lets the entries of `firstHeld` into their lanes, or deletes them. */
+  /** Moves the entries of `firstHeld` into their lanes on commit, or deletes them on abort. */
   release(batch: HeldBatch, isCommit: boolean, draft: RowDraft): void {
     const batches = this.#held.get(batch.producerId)
     batches?.shift()
@@ -136,7 +138,7 @@ export class Schedule {
     }
   }
 
-  /** Ends a draft with the counts of the lanes that it changed. */
+  /** Finishes a draft by writing the counts of the lanes that it changed. */
   seal(draft: RowDraft): void {
     for (const lane of draft.lanes) {
       if (lane.count === 0) this.lanes.delete(nameOf(lane.key.subarray(1)))
@@ -194,7 +196,7 @@ export class Schedule {
   }
 }
 
-/** Negative when `left` is delivered first. */
+/** Returns a negative number if `left` is delivered first. */
 export function comparePlaces(left: LanePlace, right: LanePlace): number {
   return left.dueMs === right.dueMs ? left.id - right.id : left.dueMs - right.dueMs
 }
@@ -208,12 +210,12 @@ export function laneRowKey(lane: Pick<Lane, 'key'>, { dueMs, id }: LanePlace): U
   return key
 }
 
-/** A key behind all rows of the lane that has this key. */
+/** Returns a key that sorts after all rows of the lane with this key. */
 export function laneEnd(key: Uint8Array): Uint8Array {
   return Uint8Array.of(...key, 0xff)
 }
 
-/** An entry as its lane has it. */
+/** An entry's row in its lane. */
 export interface LaneRow extends LanePlace {
   readonly entryBytes: number
 }

@@ -1,22 +1,24 @@
 /**
- * The types and helpers of assignors, which decide which member gets which partition of a group's topics. For
- * members of the consumer protocol the coordinator calls an assignor; among members of the classic one the
- * leader does, which is a client. A topic is known by any text: clients use names, the coordinator uses topic
- * ids.
+ * Types and helpers shared by the partition assignors. With the consumer protocol (KIP-848), the coordinator runs the
+ * assignor. With the classic protocol, the group leader runs it on the client. Topics are opaque strings here: clients
+ * pass topic names, and the coordinator passes topic IDs.
  */
 
-/** Partitions by topic, in rising order; topics without partitions are left out. */
+/** Partitions by topic, in ascending order. Topics without partitions are omitted. */
 export type TopicPartitions = ReadonlyMap<string, readonly number[]>
 
 export interface AssignorMember {
   readonly id: string
-  /** Set for a static member, which is sorted by it, so that a restart moves no partition. */
+  /** Set for a static member. Static members are sorted by instance ID, so that a restart moves no partition. */
   readonly instanceId?: string | undefined
-  /** Topics that it subscribes to. One that does not exist is skipped. */
+  /** Subscribed topics. Topics that do not exist are ignored. */
   readonly topics: readonly string[]
-  /** Partitions that it was given before, or still owns. */
+  /** Partitions that the member was previously assigned or still owns. */
   readonly owned?: TopicPartitions
-  /** The generation in which it was given `owned`: an older claim yields to a newer one. 0 when absent. */
+  /**
+   * The generation in which `owned` was assigned; 0 when absent. If two members claim a partition, the newer generation
+   * wins.
+   */
   readonly generation?: number
 }
 
@@ -26,10 +28,12 @@ export interface AssignorInput {
   readonly members: readonly AssignorMember[]
 }
 
-/** Each member's partitions, by member id. Members that get none are in it too. */
+/** The partitions of each member, by member ID. Includes members that get no partitions. */
 export type Assignment = ReadonlyMap<string, TopicPartitions>
 
-/** Static members by instance id, then the others by id, in the order of UTF-16 code units. */
+/**
+ * Sorts static members first, by instance ID, then dynamic members by member ID. Strings compare by UTF-16 code units.
+ */
 export function inAssignorOrder(members: readonly AssignorMember[]): AssignorMember[] {
   return [...members].sort((left, right) => {
     if (left.instanceId !== undefined && right.instanceId !== undefined) {
@@ -41,7 +45,7 @@ export function inAssignorOrder(members: readonly AssignorMember[]): AssignorMem
   })
 }
 
-/** Collects the partitions that each member gets. */
+/** Accumulates an assignment, one partition at a time. */
 export class Shares {
   readonly #byMember = new Map<string, Map<string, number[]>>()
 
@@ -56,7 +60,7 @@ export class Shares {
     else partitions.push(partition)
   }
 
-  /** The collected assignment, with partitions in rising order. */
+  /** Returns the assignment, with partitions in ascending order. */
   assignment(): Assignment {
     for (const share of this.#byMember.values()) {
       for (const partitions of share.values()) partitions.sort((left, right) => left - right)

@@ -1,14 +1,15 @@
 /**
- * Finds the members that would get the partitions of another one if it were gone. The coordinator's sticky
- * assignor decides that by what everybody can know, so members find out in advance: whoever would take a task
- * over keeps a copy of its stores.
+ * Predicts which members would take over a member's partitions if it left. The coordinator's sticky assignor is
+ * deterministic and its inputs are visible to every member, so Streams instances can compute this in advance and keep
+ * standby replicas of the tasks that they would take over.
  */
 import { type AssignorInput } from './assignor.ts'
 import { assignSticky } from './sticky.ts'
 
 /**
- * For each member the partitions of `topic` that it would take over: as the next in line, or with a `depth`
- * of 2 also after that one was gone as well. `owned` of each member is its newest assignment.
+ * Returns, for each member, the partitions of `topic` that it would take over. A `depth` of 1 considers the loss of the
+ * owner; a `depth` of 2 also considers the loss of the owner's successor. Each member's `owned` must be its latest
+ * assignment.
  */
 export function heirsOf(
   input: AssignorInput,

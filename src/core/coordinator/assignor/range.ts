@@ -1,11 +1,11 @@
 /**
- * `range`: each topic is cut into ranges, one for each of its subscribers, in the order of members.
- * Topics with as many partitions are cut alike, so that a member that joins two of them by key gets
- * the same partitions of both. Source: Kafka's RangeAssignor, on both sides of the protocol.
+ * The `range` assignor splits each topic into contiguous ranges, one per subscriber, in member order. Topics with equal
+ * partition counts are split identically, so a member that joins two topics by key gets the same partitions of both. It
+ * follows Kafka's client-side and server-side `RangeAssignor`.
  */
 import { type Assignment, type AssignorInput, inAssignorOrder, Shares } from './assignor.ts'
 
-/** With 7 partitions and 3 subscribers: 0 to 2, 3 and 4, 5 and 6. */
+/** For example, 7 partitions and 3 subscribers give the ranges 0-2, 3-4 and 5-6. */
 export function assignRange({ topics, members }: AssignorInput): Assignment {
   const ordered = inAssignorOrder(members)
   const shares = new Shares(members)

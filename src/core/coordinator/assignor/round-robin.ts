@@ -1,7 +1,10 @@
-/** `roundrobin`: all partitions, topic by topic, are dealt out like cards. Source: Kafka's RoundRobinAssignor. */
+/**
+ * The `roundrobin` assignor hands out all partitions to the members in turn, topic by topic. It follows Kafka's
+ * `RoundRobinAssignor`.
+ */
 import { type Assignment, type AssignorInput, inAssignorOrder, Shares } from './assignor.ts'
 
-/** When a member's turn comes for a partition of a topic to which it does not subscribe, the turn is lost. */
+/** A member that does not subscribe to the current partition's topic skips its turn. */
 export function assignRoundRobin({ topics, members }: AssignorInput): Assignment {
   const ordered = inAssignorOrder(members)
   const shares = new Shares(members)

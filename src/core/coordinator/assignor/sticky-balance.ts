@@ -1,10 +1,10 @@
 /**
- * The arithmetic of sticky assignment. Topics with the same subscribers form a class; a member's
- * partitions are counted by class, since any partition of a class can go to any of its subscribers.
+ * The balancing algorithm behind the sticky assignors. Topics with the same subscribers form a class. A member's
+ * partitions are tracked per class, because any partition of a class can go to any of its subscribers.
  *
- * Sizes are even when no member can hand a partition, directly or by way of others, to one that has
- * at least two fewer. (Harvey et al., Semi-matchings for bipartite graphs: then no other assignment
- * is more even.) Each hand-over prefers a partition that its member did not own before.
+ * An assignment is balanced when no member can transfer a partition, directly or through other members, to a member
+ * with at least two fewer. No other assignment is then more even (Harvey et al., "Semi-matchings for bipartite
+ * graphs"). Each transfer prefers a partition that the member did not previously own.
  */
 import { assert } from '../../../base/assert.ts'
 import { type AssignorInput, type AssignorMember } from './assignor.ts'
@@ -16,7 +16,7 @@ export interface Partition {
   readonly class: TopicClass
 }
 
-/** Topics that the same members subscribe to. */
+/** A set of topics that have the same subscribers. */
 interface TopicClass {
   readonly subscribers: readonly BalancedMember[]
 }
@@ -24,21 +24,21 @@ interface TopicClass {
 interface BalancedMember {
   readonly member: AssignorMember
   size: number
-  /** How many of its partitions it owned before. */
+  /** How many of the member's assigned partitions it previously owned. */
   keptCount: number
-  /** Its partitions by class: those that it owned before come first, those that it was given now last. */
+  /** Assigned partitions by class. Previously owned partitions come first, and newly assigned ones last. */
   readonly held: Map<TopicClass, Partition[]>
   readonly owned: Set<Partition>
 }
 
-/** A way for a partition of `class` to go from `from` to `to`. */
+/** A possible transfer of one partition of `class` from `from` to `to`. */
 interface PartitionTransfer {
   readonly from: BalancedMember
   readonly class: TopicClass
   readonly to: BalancedMember
 }
 
-/** The members and their partitions while an assignment is made. */
+/** The mutable state of one sticky assignment while it is computed. */
 export class StickyBalance {
   readonly #holders: readonly BalancedMember[]
   readonly #holderOf = new Map<AssignorMember, BalancedMember>()
@@ -57,15 +57,12 @@ export class StickyBalance {
     this.#partitions = this.#listPartitions(topics)
   }
 
-  /** All partitions of topics that somebody subscribes to: topic by topic, in order. */
+  /** Returns the partitions of all subscribed topics, sorted by topic and index. */
   partitions(): readonly Partition[] {
     return this.#partitions
   }
 
-  /**
-   * Leaves a partition with a member that owned it; false when the member does not subscribe to the topic any
-   * more.
-   */
+  /** Keeps a partition with its previous owner. Returns false if that member no longer subscribes to the topic. */
   keep(member: AssignorMember, partition: Partition): boolean {
     const holder = this.#holderOf.get(member)
     if (holder === undefined || !member.topics.includes(partition.topic)) return false
@@ -76,8 +73,8 @@ export class StickyBalance {
   }
 
   /**
-   * Gives each partition to its subscriber with the fewest partitions. Partitions with the fewest subscribers
-   * go first.
+   * Assigns each partition to its least loaded subscriber, starting with the partitions that have the fewest
+   * subscribers.
    */
   shareOut(partitions: readonly Partition[]): void {
     const byChoice = [...partitions].sort(
@@ -85,15 +82,15 @@ export class StickyBalance {
     )
     for (const partition of byChoice) {
       const smallest = smallestOf(partition.class.subscribers)
-      assert(smallest !== undefined, 'a partition without subscribers')
+      assert(smallest !== undefined, 'a partition has no subscribers')
       give(smallest, partition)
     }
   }
 
-  /** Moves partitions until sizes are as even as subscriptions allow. */
+  /** Moves partitions until the assignment is as balanced as the subscriptions allow. */
   evenOut(): void {
-    // When the largest member has no way to hand a partition on, it and all members reachable from it are
-    // final: they have as many as it has or one fewer, and no other member has more.
+    // If the most loaded member cannot transfer a partition, it and all members reachable from it are final. Those
+    // members have the same load or one partition fewer, and no other open member has more.
     const open = new Set(this.#holders)
     while (open.size > 0) {
       const largest = largestOf(open)
@@ -103,7 +100,7 @@ export class StickyBalance {
     }
   }
 
-  /** Each partition with its member. */
+  /** Yields each partition together with its assigned member. */
   *owners(): Generator<readonly [AssignorMember, Partition]> {
     for (const { member, held } of this.#holders) {
       for (const partitions of held.values()) {
@@ -152,7 +149,7 @@ function give(holder: BalancedMember, partition: Partition): void {
 
 function move({ from, class: topicClass, to }: PartitionTransfer): void {
   const partition = from.held.get(topicClass)?.pop()
-  assert(partition !== undefined, 'a member hands over what it does not hold')
+  assert(partition !== undefined, 'a member transfers a partition that it does not hold')
   from.size -= 1
   if (from.owned.has(partition)) from.keptCount -= 1
   give(to, partition)
@@ -166,7 +163,7 @@ function smallestOf(holders: readonly BalancedMember[]): BalancedMember | undefi
   return smallest
 }
 
-/** The member with the most partitions; among equals the one that owned most of its partitions before. */
+/** Returns the member with the most partitions. Ties go to the member with the most previously owned partitions. */
 function largestOf(holders: Iterable<BalancedMember>): BalancedMember {
   let largest: BalancedMember | undefined
   for (const holder of holders) {
@@ -179,8 +176,8 @@ function largestOf(holders: Iterable<BalancedMember>): BalancedMember {
 }
 
 /**
- * The step from `from` to the smallest member that can take one of its partitions, if that member has at
- * least two fewer.
+ * Returns the transfer from `from` to the least loaded member that can take one of its partitions, provided that member
+ * has at least two fewer.
  */
 function stepToSmaller(from: BalancedMember): PartitionTransfer | undefined {
   let best: PartitionTransfer | undefined
@@ -193,12 +190,15 @@ function stepToSmaller(from: BalancedMember): PartitionTransfer | undefined {
   return best
 }
 
-/** The shortest way from `start` to a member with at least two fewer, last step first. */
+/**
+ * Finds the shortest chain of transfers from `start` to a member with at least two fewer partitions, by breadth-first
+ * search. The path lists the last transfer first.
+ */
 function findSmaller(start: BalancedMember): {
   readonly reached: ReadonlySet<BalancedMember>
   readonly path?: readonly PartitionTransfer[]
 } {
-  const direct = stepToSmaller(start) // nearly always there is one, and it is found without a search
+  const direct = stepToSmaller(start) // A direct transfer nearly always exists, which avoids the search.
   if (direct !== undefined) return { reached: new Set(), path: [direct] }
   const reached = new Set([start])
   const arrivals = new Map<BalancedMember, PartitionTransfer>()

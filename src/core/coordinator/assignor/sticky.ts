@@ -1,13 +1,12 @@
 /**
- * Two assignors that share partitions out as evenly as subscriptions allow, and move a partition only if that
- * makes shares more even: `uniform` of the coordinator, which is `sticky` in clients, and
- * `cooperative-sticky`, which also holds back a partition that changes hands until its owner has let go of it
- * (KIP-429).
+ * The sticky assignors balance partitions as evenly as the subscriptions allow, and move a partition only if that
+ * improves the balance. The coordinator's `uniform` assignor is the same as the client's `sticky`. `cooperative-sticky`
+ * also withholds a partition that changes owner until the previous owner has revoked it (KIP-429).
  */
 import { type Assignment, type AssignorInput, type AssignorMember, Shares } from './assignor.ts'
 import { type Partition, StickyBalance } from './sticky-balance.ts'
 
-/** Every partition of a topic with subscribers goes to one of them. */
+/** Assigns every partition of a subscribed topic to one of its subscribers. */
 export function assignSticky(input: AssignorInput): Assignment {
   const shares = new Shares(input.members)
   for (const [member, partition] of balance(input).owners()) {
@@ -16,10 +15,7 @@ export function assignSticky(input: AssignorInput): Assignment {
   return shares.assignment()
 }
 
-/**
- * As `assignSticky`, but leaves out partitions that another member still owns: they are given out when all
- * join again.
- */
+/** Like `assignSticky`, but omits partitions that another member still owns. The follow-up rebalance assigns them. */
 export function assignCooperativeSticky(input: AssignorInput): Assignment {
   const shares = new Shares(input.members)
   const newestClaims = newestClaimants(input)
@@ -38,7 +34,7 @@ function balance(input: AssignorInput): StickyBalance {
   for (const partition of balance.partitions()) {
     const claimants = claims.get(`${partition.index}:${partition.topic}`) ?? []
     const [owner] = claimants
-    // Two members that claim it in one generation both may be wrong: neither keeps it.
+    // If two members claim a partition in the same generation, either could be wrong, so neither keeps it.
     if (owner !== undefined && claimants.length === 1 && balance.keep(owner, partition)) continue
     unowned.push(partition)
   }
@@ -47,7 +43,7 @@ function balance(input: AssignorInput): StickyBalance {
   return balance
 }
 
-/** The members that say they own a partition, by partition. Only claims of the newest generation count. */
+/** Returns the members that claim to own each partition. Only claims from the newest generation count. */
 function newestClaimants({ members }: AssignorInput): ReadonlyMap<string, AssignorMember[]> {
   const claims = new Map<string, AssignorMember[]>()
   for (const member of members) {

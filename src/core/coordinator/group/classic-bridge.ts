@@ -1,9 +1,9 @@
 /**
- * Members that speak the classic protocol in a consumer group. They join, sync and send heartbeats as in a
- * classic group, but the coordinator assigns, and their generation is their member epoch. A classic group of
- * consumers becomes a consumer group when the first member joins that speaks the new protocol, and becomes
- * classic again when the last such member has left; consumers go on reading all the while (KIP-848, "Online
- * upgrade").
+ * Supports classic-protocol members in a consumer group (KIP-848, "Online upgrade"). They send JoinGroup, SyncGroup and
+ * Heartbeat as usual, but the coordinator computes the assignment, and their generation is their member epoch.
+ *
+ * A classic group of consumers is upgraded when the first consumer-protocol member joins, and downgraded when the last
+ * one leaves. Consumption continues throughout.
  */
 import {
   type HeartbeatRequest,
@@ -38,7 +38,7 @@ import { waitsForOthers } from './reconcile.ts'
 import { type ClassicMetadata, type GroupRecord, type StoredClassicGroup } from './records.ts'
 import { type GroupDecision, type GroupsView } from './view.ts'
 
-/** A member joins, or joins again to get its new assignment. */
+/** Handles JoinGroup from a member that joins, or that rejoins to get its new assignment. */
 export function decideJoinConsumerGroup(
   view: GroupsView,
   group: ConsumerGroup,
@@ -81,7 +81,7 @@ export function decideJoinConsumerGroup(
   })
 }
 
-/** Answers a member with its assignment. */
+/** Handles SyncGroup by returning the member's assignment. */
 export function decideSyncConsumerGroup(
   view: GroupsView,
   group: ConsumerGroup,
@@ -91,14 +91,14 @@ export function decideSyncConsumerGroup(
   if ('code' in member) return member
   const [protocol] = member.classic.protocols
   if (protocol === undefined) return unknownMember(group.id, request.memberId)
-  // A member that still has to let go of partitions joins again once it has done so.
+  // A member that still has to revoke partitions gets its assignment first, and rejoins after revoking them.
   if (group.epoch > member.epoch && member.state !== 'unrevoked') return joinAgain(group)
   const assignment = writeAssignment(member.assigned, protocol, view.topics)
   const { name } = protocol
   return decided([], { protocolType: consumerProtocolType, protocol: name, assignment })
 }
 
-/** Takes a heartbeat; refuses it with REBALANCE_IN_PROGRESS when the member has to join again. */
+/** Handles Heartbeat. Returns REBALANCE_IN_PROGRESS if the member must rejoin. */
 export function decideHeartbeatConsumerGroup(
   group: ConsumerGroup,
   request: HeartbeatRequest,
@@ -109,8 +109,8 @@ export function decideHeartbeatConsumerGroup(
 }
 
 /**
- * True when a member that speaks the classic protocol has to join again: there is a new epoch, or it has
- * partitions to let go of or to get.
+ * Whether a classic-protocol member must rejoin: the group has a new epoch, or the member has partitions to revoke or
+ * to acquire.
  */
 export function mustJoinAgain(group: ConsumerGroup, member: ConsumerMember): boolean {
   const isReleased =
@@ -118,7 +118,7 @@ export function mustJoinAgain(group: ConsumerGroup, member: ConsumerMember): boo
   return member.epoch < group.epoch || member.state === 'unrevoked' || isReleased
 }
 
-/** Removes members. An administrator may name static ones by their instance id alone. */
+/** Handles LeaveGroup. An administrator may identify a static member by its instance ID alone. */
 export function decideLeaveConsumerGroup(
   view: GroupsView,
   group: ConsumerGroup,
@@ -177,8 +177,8 @@ function classicMember(
 }
 
 /**
- * Makes a consumer group of a classic one, in which all members keep their partitions. Undefined when they
- * are not consumers.
+ * Converts a classic group to a consumer group in which all members keep their partitions. Returns undefined if the
+ * members are not consumers.
  */
 export function upgraded(
   view: GroupsView,
@@ -212,8 +212,8 @@ export function upgraded(
 }
 
 /**
- * The records that make a classic group of a consumer group, once all members left speak the classic
- * protocol; else none.
+ * Returns the records that convert a consumer group to a classic group if all remaining members use the classic
+ * protocol. Returns no records otherwise.
  */
 export function recordsOfDowngrade(group: ConsumerGroup, timeMs: number): readonly GroupRecord[] {
   const members = [...group.members.values()].flatMap(({ classic, ...member }) => {
@@ -228,7 +228,7 @@ export function recordsOfDowngrade(group: ConsumerGroup, timeMs: number): readon
     protocol,
     leaderId: leader.id,
     changedAtMs: timeMs,
-    // The assignment is empty: the leader has to make one, so all members join again.
+    // Empty assignments force a rebalance, in which the leader computes new ones.
     members: members.map((member) => ({
       memberId: member.id,
       instanceId: member.instanceId,

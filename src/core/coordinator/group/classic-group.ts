@@ -1,14 +1,15 @@
 /**
- * A classic group while its coordinator serves it: members join, the leader assigns, all sync. It reads no
- * clock: each request and each tick comes with the time. A request that has to wait is known by its ticket;
- * `take` returns the answers and the states to store that became due.
+ * The rebalance state machine of one classic group: members join, the leader computes the assignment, and all members
+ * sync. It reads no clock, because every request and tick carries the time. A delayed request is identified by a
+ * ticket, and `drain` returns the responses to send and the group metadata to persist.
  *
- * ``` empty ─join▶ joining ─all joined, or time up▶ syncing ─leader's assignment stored▶ stable
- *                 ▲────────────── a member joins, leaves, or falls silent ─────────────┘
+ * ```
+ * empty ─join─▶ joining ─all joined, or timeout─▶ syncing ─assignment persisted─▶ stable
+ *                  ▲─────────── a member joins, leaves or times out ───────────────┘
  * ```
  *
- * Invariants: no member learns of a generation before all its members are known, nor of an assignment before
- * it is stored; the generation only grows.
+ * Invariants: no member learns of a generation before its membership is final, or of an assignment before it is
+ * persisted. The generation never decreases.
  */
 import { equalBytes } from '../../../base/bytes.ts'
 import {
@@ -36,13 +37,13 @@ import {
 import { type StoredClassicGroup } from './records.ts'
 import { type GroupSettings } from './settings.ts'
 
-/** A state of the group to write to the log. `stored` is to be called with the result. */
+/** Group metadata to write to the log. The caller must report the result through `onWritten`. */
 export interface ClassicStore {
   readonly id: number
   readonly group: Omit<StoredClassicGroup, 'changedAtMs'>
 }
 
-/** Answers and stores that became due since the last `take`. */
+/** The responses and writes that became ready since the last `drain`. */
 export interface ClassicOutput {
   readonly joins: readonly (readonly [Ticket, Outcome<JoinGroupResponse>])[]
   readonly syncs: readonly (readonly [Ticket, Outcome<SyncGroupResponse>])[]
@@ -58,7 +59,7 @@ const states: Readonly<Record<Phase, GroupState>> = {
   stable: 'Stable',
 }
 
-/** One classic group. */
+/** The counterpart of Kafka's `ClassicGroup`. */
 export class ClassicGroup {
   readonly id: string
   readonly #settings: GroupSettings
@@ -67,9 +68,9 @@ export class ClassicGroup {
   #generation = 0
   #protocolType = ''
   #protocol: string | undefined
-  /** When the phase ends at the latest: in `joining` for members to join, after it for them to sync. */
+  /** Deadline of the current phase: for JoinGroup requests in `joining`, and for SyncGroup requests afterwards. */
   #phaseEndsAtMs = Infinity
-  /** Set during the first rebalance of a group, which waits for more members: until when at most. */
+  /** The latest end of the initial rebalance delay. Set only during the first rebalance of an empty group. */
   #gathersUntilMs: number | undefined
   #hasNewcomer = false
   #storeCount = 0
@@ -84,7 +85,7 @@ export class ClassicGroup {
     this.#members = new ClassicMembers(id)
   }
 
-  /** Goes on from the newest stored state, whichever coordinator stored it. */
+  /** Restores the latest persisted metadata, which an earlier coordinator may have written. */
   restore(stored: StoredClassicGroup, nowMs: number): void {
     this.#generation = stored.generation
     this.#protocolType = stored.protocolType
@@ -93,7 +94,7 @@ export class ClassicGroup {
     this.#members.restore(stored.members, chosen, nowMs)
     if (stored.members.length === 0) return
     this.#phase = 'stable'
-    // Members of a group that was a consumer group have no assignment yet.
+    // Members of a downgraded consumer group have no assignment yet.
     if (stored.members.some(({ assignment }) => assignment.length === 0)) this.rebalance(nowMs)
   }
 
@@ -102,7 +103,7 @@ export class ClassicGroup {
     return states[this.#phase]
   }
 
-  /** The group as it would be stored now. */
+  /** Returns the current metadata in the form in which it is persisted. */
   snapshot(): ClassicStore['group'] {
     return {
       protocolType: this.#protocolType,
@@ -122,7 +123,7 @@ export class ClassicGroup {
     }
   }
 
-  /** Returns the answers and stores that became due; each is returned once. */
+  /** Returns and clears the responses and writes that are ready. */
   take(): ClassicOutput {
     const output = { joins: this.#joins, syncs: this.#syncs, stores: this.#stores }
     this.#joins = []
@@ -131,12 +132,12 @@ export class ClassicGroup {
     return output
   }
 
-  /** When `tick` is to be called, unless a request comes before. */
+  /** The time at which `tick` must be called, unless a request arrives first. */
   wakeAtMs(): number {
     return Math.min(this.#phaseEndsAtMs, this.#members.wakeAtMs())
   }
 
-  /** A member joins, or joins again; `newMemberId` is for one that has no id. */
+  /** Handles JoinGroup. `newMemberId` is used if the request has no member ID. */
   join(joining: Joining, newMemberId: string, nowMs: number): void {
     const { request, ticket } = joining
     const { memberId, instanceId } = request
@@ -147,7 +148,7 @@ export class ClassicGroup {
     if (refusal !== undefined) this.#joins.push([ticket, refusal])
     else if (lack !== undefined) {
       this.#joins.push([ticket, lack])
-      // The others do not wait for it.
+      // Remove the denied member, so that the rebalance does not wait for it.
       if (member !== undefined) this.leave({ groupId: this.id, members: [{ memberId }] }, nowMs)
       else if (this.#members.unpromise(memberId)) this.tick(nowMs)
     } else if (member !== undefined) this.#joinAgain(member, joining, nowMs)
@@ -163,7 +164,7 @@ export class ClassicGroup {
     }
   }
 
-  /** A member asks for its assignment; the leader's request brings the assignments of all. */
+  /** Handles SyncGroup. The leader's request carries the assignments of all members. */
   sync(request: SyncGroupRequest, ticket: Ticket, nowMs: number): void {
     const member = this.#members.get(request.memberId)
     const refusal = this.#refuseSync(request)
@@ -178,17 +179,20 @@ export class ClassicGroup {
     else if (member.id === this.#members.leaderId) this.#storeAssignments(request)
   }
 
-  /** Takes a heartbeat, which lengthens the member's session. */
+  /** Handles Heartbeat, which extends the member's session. */
   heartbeat(claim: GroupMemberClaim, nowMs: number): Refusal | undefined {
     const stranger = this.#members.refuseStranger(claim)
     const member = this.#members.get(claim.memberId)
     if (stranger !== undefined || member === undefined) return stranger
     member.aliveUntilMs = nowMs + member.sessionTimeoutMs
-    // A member joins the next generation, whatever generation it is in.
+    // During a rebalance, tell the member to rejoin regardless of its generation.
     return this.#phase === 'joining' ? this.#rejoin() : this.#refuseClaim(claim)
   }
 
-  /** Refuses a commit, unless it comes from a member of this generation, or from anybody while the group is empty. */
+  /**
+   * Validates an offset commit. It must come from a member of the current generation, unless the group is empty and the
+   * request names no member.
+   */
   refuseCommit(
     claim: GroupMemberClaim | undefined,
     isTransactional: boolean,
@@ -201,10 +205,10 @@ export class ClassicGroup {
         `Group ${this.id} is active, so only its members can commit offsets. Stop them first.`,
       )
     }
-    // While the others join again, a member still commits the records that it processed in the generation that ends.
+    // During the join phase, a member may still commit what it processed in the generation that is ending.
     this.heartbeat(claim, nowMs)
     const refusal = this.#refuseClaim(claim)
-    // A producer takes “join again” for the end of its transactions.
+    // Never return REBALANCE_IN_PROGRESS to a transactional producer, which would treat it as fatal.
     if (refusal !== undefined || isTransactional) return refusal
     return this.#phase === 'syncing' ? this.#rejoin() : undefined
   }
@@ -213,7 +217,7 @@ export class ClassicGroup {
     const members = request.members.map(({ memberId, instanceId }) => {
       const named = { memberId, ...(instanceId !== undefined && { instanceId }) }
       if (this.#members.unpromise(memberId)) return named
-      // An administrator names a static member by its instance id alone.
+      // An administrator identifies a static member by its instance ID alone.
       const id = memberId === '' ? (this.#members.holderOf(instanceId)?.id ?? '') : memberId
       const refusal = this.#members.refuseStranger({ memberId: id, instanceId })
       if (refusal !== undefined) {
@@ -227,8 +231,8 @@ export class ClassicGroup {
   }
 
   /**
-   * Ends this object: all waiting members are told to join again, since the group is a consumer group from
-   * now on.
+   * Tells all members with a delayed request to rejoin. Called when the group is upgraded to a consumer group, after
+   * which this object is discarded.
    */
   disband(): void {
     for (const member of this.#members.all()) {
@@ -237,14 +241,14 @@ export class ClassicGroup {
     }
   }
 
-  /** Takes the result of a store that `take` returned. */
+  /** Reports the result of a write that `drain` returned. */
   stored(id: number, refusal: Refusal | undefined, nowMs: number): void {
     const whenStored = this.#whenStored.get(id)
     this.#whenStored.delete(id)
     whenStored?.(refusal, nowMs)
   }
 
-  /** Removes members that fell silent, and ends a phase whose time is up. */
+  /** Removes members whose sessions have expired, and ends the current phase if its deadline has passed. */
   tick(nowMs: number): void {
     const silent = this.#members.silent(nowMs)
     for (const { id } of silent) this.#remove(id)
@@ -259,7 +263,7 @@ export class ClassicGroup {
     }
   }
 
-  /** Makes everybody join again. */
+  /** Starts a rebalance, in which all members must rejoin. */
   rebalance(nowMs: number): void {
     for (const member of this.#members.all()) this.#answerSync(member, this.#rejoin(), nowMs)
     const isFirst = this.#phase === 'empty'
@@ -310,7 +314,7 @@ export class ClassicGroup {
   #joinAgain(member: ClassicMember, joining: Joining, nowMs: number): void {
     const { request, ticket } = joining
     member.principal = joining.principal
-    // The member missed an answer, or a follower joins again with the same protocols: no rebalance is needed.
+    // No rebalance is needed if the member only missed a response, or if a follower rejoins with unchanged protocols.
     const isSettled =
       this.#phase === 'syncing' ||
       (this.#phase === 'stable' && member.id !== this.#members.leaderId)
@@ -327,7 +331,10 @@ export class ClassicGroup {
     this.#membersChanged(nowMs)
   }
 
-  /** A static member came back under a new id. In a stable group that keeps its protocol, nothing else changes. */
+  /**
+   * Replaces a static member that rejoined with a new member ID. A stable group does not rebalance unless its protocol
+   * changes (KIP-345).
+   */
   #replace(holder: ClassicMember, member: ClassicMember, nowMs: number): void {
     const refusal = fenced(holder.id, member)
     if (holder.join !== undefined) this.#joins.push([holder.join, refusal])
@@ -366,7 +373,7 @@ export class ClassicGroup {
     if (!isGathering && this.#members.haveAllJoined()) this.#complete(nowMs)
   }
 
-  /** A new group waits a moment for more members, and again as long as some join. */
+  /** Applies the initial rebalance delay (KIP-134), and extends it for as long as new members keep joining. */
   #gatherOrComplete(nowMs: number): void {
     const untilMs = this.#gathersUntilMs ?? nowMs
     const delayMs = this.#settings.initialRebalanceDelayMs
@@ -378,7 +385,7 @@ export class ClassicGroup {
     this.#phaseEndsAtMs = Math.min(nowMs + delayMs, untilMs)
   }
 
-  /** Begins a generation with the members that joined, and with static members that are still expected. */
+  /** Starts a new generation with the members that joined and the static members whose sessions have not expired. */
   #complete(nowMs: number): void {
     this.#gathersUntilMs = undefined
     for (const { id, join, instanceId } of this.#members.all()) {

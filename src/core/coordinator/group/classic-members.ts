@@ -1,6 +1,6 @@
 /**
- * The members of a classic group: adds, replaces and removes them, elects the leader, lets them vote for a
- * protocol, and refuses strangers. `classic-group.ts` takes the group from phase to phase.
+ * The membership of a classic group: adding, replacing and removing members, electing the leader, selecting the
+ * protocol, and validating member IDs. `classic-group.ts` drives the rebalance phases.
  */
 import {
   type ClassicProtocol,
@@ -10,43 +10,42 @@ import {
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { type StoredClassicMember } from './records.ts'
 
-/** Stands for a request that waits for its answer; the coordinator knows which request it is. */
+/** Identifies a delayed request. The coordinator maps the ticket back to the request. */
 export type Ticket = number
 
-/** A member of a classic group. */
 export interface ClassicMember {
   readonly id: string
   readonly instanceId: string | undefined
   readonly clientId: string
   readonly host: string
-  /** Unknown for a member that has not joined at this coordinator yet. */
+  /** Undefined until the member has sent JoinGroup to this coordinator. */
   principal?: string | undefined
   protocols: readonly ClassicProtocol[]
   sessionTimeoutMs: number
   rebalanceTimeoutMs: number
   assignment: Uint8Array
-  /** When its session ends. While a request of it waits, the session does not end. */
+  /** The session does not expire while the member has a delayed request. */
   aliveUntilMs: number
-  /** Its JoinGroup request, while that waits. */
+  /** The member's delayed JoinGroup request. */
   join: Ticket | undefined
-  /** Its SyncGroup request, while that waits. */
+  /** The member's delayed SyncGroup request. */
   sync: Ticket | undefined
-  /** True once it has asked for its assignment in this generation. */
+  /** Whether the member has sent SyncGroup in this generation. */
   hasSynced: boolean
 }
 
-/** A JoinGroup request, the client that sent it, and the ticket for the answer. */
+/** A JoinGroup request, the client that sent it, and the ticket for its response. */
 export interface Joining {
   readonly request: JoinGroupRequest
   readonly clientId: string
   readonly host: string
   readonly principal?: string
-  /** Says which of the topics that it names it may not read. */
+  /** Set if the client is not authorized to read some of the topics in its subscription. */
   readonly lack?: Refusal | undefined
   readonly ticket: Ticket
 }
 
-/** A member that joins. */
+/** Creates a member from its JoinGroup request. */
 export function newMember(id: string, joining: Joining): ClassicMember {
   const { request, clientId, host, principal, ticket } = joining
   const { instanceId, protocols, sessionTimeoutMs, rebalanceTimeoutMs } = request
@@ -59,8 +58,8 @@ export class ClassicMembers {
   readonly #groupId: string
   readonly #byId = new Map<string, ClassicMember>()
   /**
-   * Ids that were given to clients which have not joined with them yet, and until when a rebalance waits for
-   * them.
+   * Member IDs that were issued but not yet used to join (KIP-394), with the time until which a rebalance waits for
+   * each.
    */
   readonly #promisedIds = new Map<string, number>()
   #leaderId: string | undefined
@@ -69,7 +68,7 @@ export class ClassicMembers {
     this.#groupId = groupId
   }
 
-  /** Id of the leader: the first member that joined, or the one that took over from it. */
+  /** The leader is the first member that joined, or its successor. */
   get leaderId(): string | undefined {
     return this.#leaderId
   }
@@ -78,7 +77,7 @@ export class ClassicMembers {
     return this.#byId.size
   }
 
-  /** All members, in the order in which they joined. */
+  /** Returns all members in the order in which they joined. */
   all(): readonly ClassicMember[] {
     return [...this.#byId.values()]
   }
@@ -87,13 +86,13 @@ export class ClassicMembers {
     return this.#byId.get(memberId)
   }
 
-  /** The member with an instance id. */
+  /** Returns the static member with this instance ID. */
   holderOf(instanceId: string | undefined): ClassicMember | undefined {
     if (instanceId === undefined) return undefined
     return this.all().find((member) => member.instanceId === instanceId)
   }
 
-  /** Adds the members that the log has. Each has a whole session to report to this coordinator. */
+  /** Restores the persisted members. Each gets a full session timeout to contact this coordinator. */
   restore(
     members: readonly StoredClassicMember[],
     chosen: { readonly protocol: string; readonly leaderId: string | undefined },
@@ -114,24 +113,24 @@ export class ClassicMembers {
     this.#leaderId = chosen.leaderId
   }
 
-  /** Notes an id that a client was given: a rebalance waits until it joins with that id, at most until `untilMs`. */
+  /** Records an issued member ID. A rebalance waits for the client to join with it, until `untilMs` at the latest. */
   promise(memberId: string, untilMs: number): void {
     this.#promisedIds.set(memberId, untilMs)
   }
 
-  /** Forgets a promised id; false when it was none. */
+  /** Removes a pending member ID. Returns false if the ID was not pending. */
   unpromise(memberId: string): boolean {
     return this.#promisedIds.delete(memberId)
   }
 
-  /** Adds a member; the first one leads. */
+  /** Adds a member. The first member becomes the leader. */
   add(member: ClassicMember): void {
     this.#promisedIds.delete(member.id)
     this.#byId.set(member.id, member)
     this.#leaderId ??= member.id
   }
 
-  /** Puts a static member that came back under a new id in its old place. */
+  /** Replaces a static member that rejoined with a new member ID. It keeps its assignment and its leadership. */
   replace(holder: ClassicMember, member: ClassicMember): void {
     this.#byId.delete(holder.id)
     this.#byId.set(member.id, member)
@@ -139,15 +138,15 @@ export class ClassicMembers {
     if (this.#leaderId === holder.id) this.#leaderId = member.id
   }
 
-  /** Removes a member; if it led, the next one leads. */
+  /** Removes a member. If it was the leader, the oldest remaining member becomes the leader. */
   remove(memberId: string): void {
     this.#byId.delete(memberId)
     if (this.#leaderId === memberId) this.#leaderId = this.all()[0]?.id
   }
 
   /**
-   * Chooses the leader of the generation that begins: the present one if it joined again, else the first
-   * member that did.
+   * Elects the leader of the new generation: the current leader if it has rejoined, otherwise the first member that
+   * has.
    */
   electLeader(): void {
     const leader = this.get(this.#leaderId ?? '')
@@ -155,29 +154,30 @@ export class ClassicMembers {
       this.#leaderId = this.all().find(({ join }) => join !== undefined)?.id
   }
 
-  /** True when no member, and no client that was given an id, has still to join. */
+  /** Whether every member has rejoined and no member ID is pending. */
   haveAllJoined(): boolean {
     return this.#promisedIds.size === 0 && this.all().every(({ join }) => join !== undefined)
   }
 
-  /** The longest time that one of the members may take to join again. */
+  /** The largest rebalance timeout among the members. */
   rebalanceTimeoutMs(): number {
     return Math.max(0, ...this.all().map((member) => member.rebalanceTimeoutMs))
   }
 
-  /** When the first session, or the wait for the first promised id, ends. */
+  /** The earliest time at which a session or a pending member ID expires. */
   wakeAtMs(): number {
     const sessions = this.all().map((member) =>
       isWaiting(member) ? Infinity : member.aliveUntilMs,
     )
-    // Pending member IDs are too many to pass as arguments when a client joins again and again.
+    // Avoid `Math.min(...)`: a client that keeps rejoining can leave more pending member IDs than fit in an argument
+    // list.
     return [...this.#promisedIds.values(), ...sessions].reduce(
       (min, ms) => Math.min(min, ms),
       Infinity,
     )
   }
 
-  /** Forgets promised ids whose time is up, and returns the members whose sessions have ended. */
+  /** Drops expired pending member IDs, and returns the members whose sessions have expired. */
   silent(nowMs: number): readonly ClassicMember[] {
     for (const [id, untilMs] of this.#promisedIds) {
       if (untilMs <= nowMs) this.#promisedIds.delete(id)
@@ -185,7 +185,7 @@ export class ClassicMembers {
     return this.all().filter((member) => !isWaiting(member) && member.aliveUntilMs <= nowMs)
   }
 
-  /** Refuses a caller that is not in the group (any more), or that lost its instance id to another member. */
+  /** Rejects a caller that is not a member, or whose instance ID now belongs to another member. */
   refuseStranger(claim: {
     readonly memberId: string
     readonly instanceId?: string | undefined
@@ -199,10 +199,7 @@ export class ClassicMembers {
     return refuse('UNKNOWN_MEMBER_ID', message)
   }
 
-  /**
-   * Refuses a request to join with an id that the group does not know, or without a protocol that all others
-   * support.
-   */
+  /** Rejects a JoinGroup request with an unknown member ID, or without a protocol that all other members support. */
   refuseJoin(request: JoinGroupRequest, protocolType: string): Refusal | undefined {
     const { memberId, protocols } = request
     const isNew = memberId === '' || this.#promisedIds.has(memberId)
@@ -223,8 +220,9 @@ export class ClassicMembers {
   }
 
   /**
-   * Refuses a member that may not read one of its topics, where it could keep partitions from members of another principal. Among its
-   * equals it joins and hears of the lack when it fetches, as in Kafka: it goes on reading its other topics then.
+   * Rejects a member that may not read one of its topics if the group has members of another principal, because it
+   * could withhold partitions from them. If all members share its principal, it joins and gets the authorization error
+   * on fetch, as in Kafka, so that it can still consume its other topics.
    */
   refuseLack({ request, principal, lack }: Joining): Refusal | undefined {
     if (lack === undefined) return undefined
@@ -242,18 +240,18 @@ export class ClassicMembers {
   }
 }
 
-/** The refusal of a static member whose place another took. */
+/** The error for a static member that another instance has replaced. */
 export function fenced(memberId: string, holder: ClassicMember): Refusal {
   const message = `Member ${memberId} is fenced: instance ID ${holder.instanceId ?? ''} now belongs to member ${holder.id}.`
   return refuse('FENCED_INSTANCE_ID', message)
 }
 
-/** Whether a request of the member waits: then it need not send heartbeats. */
+/** Whether the member has a delayed request. Such a member need not send heartbeats. */
 function isWaiting({ join, sync }: ClassicMember): boolean {
   return join !== undefined || sync !== undefined
 }
 
-/** The metadata that a member sent for a protocol; for its first one if it does not have that protocol. */
+/** Returns the member's metadata for a protocol, or for its first protocol if it does not support that one. */
 export function metadataUnder(
   { protocols }: Pick<ClassicMember, 'protocols'>,
   protocol: string | undefined,
@@ -269,7 +267,7 @@ function commonProtocols(
   return new Set(first?.filter((name) => others.every((names) => names.includes(name))))
 }
 
-/** The protocol with the most votes: each member votes for its first one that all members support. */
+/** Selects the protocol with the most votes. Each member votes for its first protocol that all members support. */
 export function chooseProtocol(
   members: readonly Pick<ClassicMember, 'protocols'>[],
 ): string | undefined {
@@ -286,7 +284,7 @@ export function chooseProtocol(
   return chosen
 }
 
-/** The answer to a first join: it has to be sent again, with this id (KIP-394). */
+/** The response to a first JoinGroup request, which tells the client to rejoin with this member ID (KIP-394). */
 export function memberIdRequired(memberId: string): JoinGroupResponse {
   const error = {
     code: 'MEMBER_ID_REQUIRED',

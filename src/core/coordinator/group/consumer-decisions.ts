@@ -1,4 +1,7 @@
-/** Decides what heartbeats and removals change in a consumer group. */
+/**
+ * The entry points for consumer group decisions: handling a ConsumerGroupHeartbeat request, and removing a member that
+ * has timed out.
+ */
 import {
   type ConsumerGroupHeartbeatRequest,
   type ConsumerGroupHeartbeatResponse,
@@ -16,7 +19,7 @@ import { groupTombstones } from './group-admin.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from './view.ts'
 import { recordsOfShareRemoval, refuseSharedName } from '../share/share-decisions.ts'
 
-/** Takes a heartbeat. The first one makes the group, or makes a consumer group of a classic one. */
+/** Handles ConsumerGroupHeartbeat. The first heartbeat creates the group, or upgrades a classic group. */
 export function decideConsumerGroupHeartbeat(
   view: GroupsView,
   request: ConsumerGroupHeartbeatRequest,
@@ -41,7 +44,10 @@ export function decideConsumerGroupHeartbeat(
   return decided([...ended, ...draft.records, ...next], answer)
 }
 
-/** The group for the decision to build on; undefined when it has members that cannot be in a consumer group. */
+/**
+ * Returns the draft for the decision to build on, or undefined if the group has members that cannot be in a consumer
+ * group.
+ */
 function draftOf(view: GroupsView, groupId: string): ConsumerDraft | undefined {
   const group = view.groups.group(groupId)
   if (group?.type === 'consumer') return new ConsumerDraft(group, view)
@@ -52,7 +58,7 @@ function draftOf(view: GroupsView, groupId: string): ConsumerDraft | undefined {
   return 'epoch' in classic ? undefined : upgraded(view, groupId, classic)
 }
 
-/** Removes a member that fell silent or did not let go of partitions in time. */
+/** Removes a member whose session or rebalance timeout has expired. */
 export function decideRemoveMember(
   view: GroupsView,
   groupId: string,

@@ -1,7 +1,7 @@
 /**
- * One decision about a consumer group while it is made. Each record is replayed at once, by the code that
- * will replay it from the log, so later steps see what earlier ones changed. After the members have changed,
- * `advance` starts a new epoch, assigns partitions anew, and takes one member a step further.
+ * The working copy of a consumer group during one decision. Each new record is applied immediately, by the same code
+ * that later replays it from the log, so later steps see the effects of earlier ones. After a membership change,
+ * `advance` bumps the group epoch, computes the target assignment and reconciles one member.
  */
 import { type Assignment, type AssignorInput, type TopicPartitions } from '../assignor/assignor.ts'
 import { assignRange } from '../assignor/range.ts'
@@ -21,13 +21,13 @@ import { type GroupSettings } from './settings.ts'
 import { type Topics } from './topics.ts'
 import { type GroupsView } from './view.ts'
 
-/** The coordinator's assignors; the first is used when the members ask for none. */
+/** The server-side assignors. The first is the default when no member names one. */
 export const serverAssignors: ReadonlyMap<string, (input: AssignorInput) => Assignment> = new Map([
   ['uniform', assignSticky],
   ['range', assignRange],
 ])
 
-/** A consumer group, and the records that a decision adds to it. */
+/** A consumer group together with the records that the decision has produced so far. */
 export class ConsumerDraft {
   readonly settings: GroupSettings
   readonly #topics: Topics
@@ -43,17 +43,16 @@ export class ConsumerDraft {
     this.settings = view.settings
   }
 
-  /** The group with all records so far. */
+  /** The group with all of `records` applied. */
   get group(): ConsumerGroup {
     return this.#group
   }
 
-  /** All records so far. */
   get records(): readonly ConsumerRecord[] {
     return this.#records
   }
 
-  /** Adds a member, or changes its metadata. */
+  /** Adds a member or updates its metadata. */
   setMember(memberId: string, metadata: MemberMetadata): void {
     const before = this.#group.members.get(memberId)
     if (before !== undefined && isSameMetadata(before, metadata)) return
@@ -61,17 +60,17 @@ export class ConsumerDraft {
     this.#add({ type: 'member', groupId: this.#group.id, memberId, value: metadata })
   }
 
-  /** Sets a member's progress towards its target. */
+  /** Sets a member's current assignment and reconciliation state. */
   setProgress(memberId: string, value: MemberProgress): void {
     this.#add({ type: 'member-progress', groupId: this.#group.id, memberId, value })
   }
 
-  /** Sets the partitions that a member is to have. */
+  /** Sets a member's target assignment. */
   setTarget(memberId: string, value: TopicPartitions): void {
     this.#add({ type: 'member-target', groupId: this.#group.id, memberId, value })
   }
 
-  /** Sets the group's epoch, with the present targets as its assignment. */
+  /** Sets the group epoch, and makes the existing targets the assignment of that epoch. */
   setEpoch(epoch: number): void {
     const value = { epoch, topicsHash: this.#topics.hashOf(this.#group) }
     this.#add({ type: 'consumer-group', groupId: this.#group.id, value })
@@ -79,7 +78,7 @@ export class ConsumerDraft {
     this.#endAssigning()
   }
 
-  /** Removes a member; its partitions are free at once. */
+  /** Removes a member, which releases its partitions immediately. */
   removeMember(memberId: string): void {
     const groupId = this.#group.id
     this.#isEpochDue = true
@@ -88,7 +87,7 @@ export class ConsumerDraft {
     this.#add({ type: 'member', groupId, memberId })
   }
 
-  /** Gives the subscription, target and partitions of a member to the one that takes its place. */
+  /** Transfers a static member's subscription, target assignment and partitions to its replacement. */
   replaceMember(before: ConsumerMember, memberId: string): void {
     const target = this.#group.targets.get(before.id)
     const isEpochDue = this.#isEpochDue
@@ -101,18 +100,21 @@ export class ConsumerDraft {
     this.setProgress(memberId, { ...progress, state: 'stable' })
   }
 
-  /** Starts a new epoch if members, subscriptions or topics changed; the next heartbeat brings its assignment. */
+  /**
+   * Bumps the group epoch if the members, subscriptions or topics changed. The next heartbeat computes the new target
+   * assignment.
+   */
   advanceEpoch(): void {
     const topicsHash = this.#topics.hashOf(this.#group)
     if (!this.#isEpochDue && topicsHash === this.#group.topicsHash) return
     const value = { epoch: this.#group.epoch + 1, topicsHash }
     this.#add({ type: 'consumer-group', groupId: this.#group.id, value })
     this.#isEpochDue = false
-    // An empty group is assigned nothing, and its offsets expire from now on.
+    // An empty group needs no assignment. Its offset retention period starts now.
     if (this.#group.members.size === 0) this.#endAssigning()
   }
 
-  /** Starts a new epoch and assigns partitions, where that is due, and takes a member one step further. */
+  /** Bumps the group epoch and computes the target assignment if needed, then reconciles the member by one step. */
   advance(memberId: string, owned: TopicPartitions | undefined): void {
     this.advanceEpoch()
     if (this.#group.assignmentEpoch < this.#group.epoch) this.#assign()
@@ -155,7 +157,7 @@ export class ConsumerDraft {
   }
 }
 
-/** The assignor that most members ask for. */
+/** Returns the assignor that the most members request. */
 export function preferredAssignor(members: Iterable<MemberMetadata>): string {
   const votes = new Map<string, number>()
   for (const { assignor } of members) {
@@ -169,7 +171,7 @@ export function preferredAssignor(members: Iterable<MemberMetadata>): string {
   return preferred.name
 }
 
-/** A member's metadata without its progress. */
+/** Extracts a member's metadata, without its reconciliation state. */
 function metadataOf(member: ConsumerMember): MemberMetadata {
   const { instanceId, rackId, clientId, host, topicNames, topicPattern, principal } = member
   const { rebalanceTimeoutMs, assignor, classic } = member

@@ -1,10 +1,9 @@
 /**
- * A consumer group (KIP-848) as an immutable value, and the replay of its records. The coordinator moves each
- * member towards its newest target, heartbeat by heartbeat: the member first lets go of partitions, then gets
- * new ones.
+ * The immutable state of a consumer group (KIP-848) and the replay of its records. With each heartbeat, the coordinator
+ * moves a member towards its target assignment: the member first revokes partitions, then acquires new ones.
  *
- * Invariants: a partition has at most one owner, and the owner keeps it until it says that it let go; no
- * member's epoch is above the group's.
+ * Invariants: a partition has at most one owner, which keeps it until it acknowledges the revocation. No member epoch
+ * exceeds the group epoch.
  */
 import { PersistentMap } from '../../../base/persistent-map.ts'
 import { type GroupState } from '../../api/consumer-groups.ts'
@@ -14,7 +13,7 @@ import { type MemberProgress } from './member-progress.ts'
 import { type ConsumerRecord, type MemberMetadata } from './records.ts'
 import { keysOf, noPartitions, partitionKey } from './topic-partitions.ts'
 
-/** A member's metadata and progress. */
+/** A member's metadata and reconciliation state. */
 export interface ConsumerMember extends MemberMetadata, MemberProgress {
   readonly id: string
 }
@@ -22,19 +21,18 @@ export interface ConsumerMember extends MemberMetadata, MemberProgress {
 export interface ConsumerGroup {
   readonly type: 'consumer'
   readonly id: string
-  /** Grows with every change of members, subscriptions or topics. */
+  /** The group epoch. It increases whenever the members, subscriptions or topics change. */
   readonly epoch: number
   readonly topicsHash: number
-  /** Epoch of the newest assignment; below `epoch` a new one is due. */
+  /** Epoch of the latest target assignment. If it is below `epoch`, a new assignment must be computed. */
   readonly assignmentEpoch: number
   readonly assignedAtMs: number
   readonly members: PersistentMap<string, ConsumerMember>
   readonly targets: PersistentMap<string, TopicPartitions>
-  /** The member that owns a partition, by `partitionKey`. */
+  /** The ID of the member that owns each partition, keyed by `partitionKey`. */
   readonly owners: PersistentMap<string, string>
 }
 
-/** A group without members. */
 export function newConsumerGroup(id: string): ConsumerGroup {
   return {
     type: 'consumer',
@@ -49,7 +47,7 @@ export function newConsumerGroup(id: string): ConsumerGroup {
   }
 }
 
-/** The progress of a member that joins: it owns nothing yet. */
+/** The initial state of a joining member, which owns no partitions. */
 export const joiningProgress: MemberProgress = {
   epoch: 0,
   previousEpoch: 0,
@@ -66,8 +64,8 @@ const unknownMetadata: MemberMetadata = {
 }
 
 /**
- * The group after a record; undefined when the record deletes it. Compaction removes replaced records, so a
- * member's progress may come before its metadata.
+ * Applies a record, and returns undefined if it deletes the group. Compaction removes superseded records, so a member's
+ * current assignment may be replayed before its metadata.
  */
 export function replayConsumer(
   group: ConsumerGroup,
@@ -131,7 +129,7 @@ function replayProgress(
   return { ...group, owners, members: group.members.set(memberId, member) }
 }
 
-/** The member that owns a partition, or has still to let go of it. */
+/** Returns the member that owns a partition, including a member that has yet to revoke it. */
 export function ownerOf(
   group: ConsumerGroup,
   topic: string,
@@ -140,7 +138,7 @@ export function ownerOf(
   return group.owners.get(partitionKey(topic, partition))
 }
 
-/** Where a member is to get. */
+/** Returns the target towards which `reconcile` moves the member. */
 export function consumerGoal(group: ConsumerGroup, { id }: ConsumerMember): Goal {
   return {
     target: group.targets.get(id) ?? noPartitions,
@@ -150,7 +148,7 @@ export function consumerGoal(group: ConsumerGroup, { id }: ConsumerMember): Goal
   }
 }
 
-/** The member with an instance id. */
+/** Returns the static member with this instance ID. */
 export function staticMember(group: ConsumerGroup, instanceId: string): ConsumerMember | undefined {
   for (const member of group.members.values()) {
     if (member.instanceId === instanceId) return member

@@ -1,7 +1,7 @@
 /**
- * Decides on the one request of members of consumer groups (KIP-848), by which they join, say what they own,
- * get and give back partitions, and leave. Members that fell silent, or never let go of partitions that they
- * lost, are removed as if they had left.
+ * Handles ConsumerGroupHeartbeat (KIP-848), the one request with which members join, report their owned partitions,
+ * receive assignments and leave. A member that exceeds its session timeout or fails to revoke partitions in time is
+ * removed as if it had left.
  */
 import {
   type ConsumerGroupHeartbeatRequest,
@@ -19,16 +19,16 @@ import { type MemberMetadata } from './records.ts'
 import { parseTopicPattern } from '../../../base/topic-pattern.ts'
 import { areSame, fromList, noPartitions, toList, without } from './topic-partitions.ts'
 
-/** The client that sends the request, and an id for a member that has none. */
+/** The client that sent the request, and a generated ID for a member that has none. */
 export interface Caller {
   readonly clientId: string
   readonly host: string
-  /** Absent where everybody may read everything. */
+  /** Absent if the caller's access is unrestricted. */
   readonly principal?: string
   readonly newMemberId: string
 }
 
-/** Changes the draft as the request asks and returns the answer. After a refusal the draft is not to be used. */
+/** Applies the request to the draft and returns the response. After a rejection, the draft must be discarded. */
 export function heartbeat(
   draft: ConsumerDraft,
   request: ConsumerGroupHeartbeatRequest,
@@ -63,7 +63,7 @@ export function heartbeat(
   }
 }
 
-/** Whether the member sends all fields: then it missed an answer and wants its assignment again. */
+/** A member sends all fields after it has missed a response, and then needs its assignment again. */
 function isFullRequest({ rebalanceTimeoutMs, topicNames, owned }: ConsumerGroupHeartbeatRequest) {
   return rebalanceTimeoutMs !== undefined && topicNames !== undefined && owned !== undefined
 }
@@ -105,7 +105,7 @@ function refuseJoin(request: ConsumerGroupHeartbeatRequest): Refusal | undefined
   return undefined
 }
 
-/** Lets a member join. Returns the member as it was, undefined for a new one. */
+/** Admits a joining member. Returns its existing state, or undefined for a new member. */
 function join(
   draft: ConsumerDraft,
   place: { readonly memberId: string; readonly instanceId?: string | undefined },
@@ -113,14 +113,14 @@ function join(
   const isKnown = draft.group.members.has(place.memberId)
   const refusal = takePlace(draft, { ...place, isClassic: false })
   if (refusal !== undefined) return refusal
-  // A member that starts again owns nothing, so its partitions are free.
+  // A member that rejoins at epoch 0 owns nothing, so its partitions are released.
   if (isKnown) draft.setProgress(place.memberId, joiningProgress)
   return draft.group.members.get(place.memberId)
 }
 
 /**
- * Makes room for a member that joins. A static one takes over from the member that has its instance id, once
- * that one has left, or at once if either of them speaks the classic protocol (KIP-848).
+ * Checks that a joining member can be admitted. A static member replaces the member with the same instance ID once that
+ * member has left, or immediately if either uses the classic protocol (KIP-848).
  */
 export function takePlace(
   draft: ConsumerDraft,
@@ -159,13 +159,14 @@ function findMember(
   return refuseEpoch(member, memberEpoch, owned) ?? member
 }
 
-/** Refuses a member that is not at the epoch that the group has for it. */
+/** Rejects a request whose member epoch differs from the coordinator's. */
 export function refuseEpoch(
   member: MemberProgress & { readonly id: string },
   memberEpoch: number,
   owned: TopicPartitions | undefined,
 ): Refusal | undefined {
-  // The answer with the new epoch may have got lost: then the member owns no partition that it was not given.
+  // The response with the new epoch may have been lost. Accept the previous epoch if the member owns only partitions
+  // that are still assigned to it.
   const isAnswerLost =
     memberEpoch === member.previousEpoch &&
     owned !== undefined &&
@@ -177,7 +178,7 @@ export function refuseEpoch(
   )
 }
 
-/** Refuses a caller that is not in the group, or that lost its instance id to another member. */
+/** Rejects a caller that is not a member, or whose instance ID now belongs to another member. */
 export function refuseStranger(
   group: ConsumerDraft['group'],
   { memberId, instanceId }: { readonly memberId: string; readonly instanceId?: string | undefined },
@@ -194,7 +195,6 @@ export function refuseStranger(
   )
 }
 
-/** The refusal of a caller that is not in the group (any more). */
 export function unknownMember(groupId: string, memberId: string): Refusal {
   return refuse(
     'UNKNOWN_MEMBER_ID',
@@ -203,8 +203,8 @@ export function unknownMember(groupId: string, memberId: string): Refusal {
 }
 
 /**
- * The member's metadata after the request. Absent fields stay as they were; an empty text removes a pattern
- * or an assignor.
+ * Returns the member's metadata after the request. Absent fields keep their values, and an empty string clears the
+ * pattern or the assignor.
  */
 function changedMetadata(
   before: ConsumerMember | undefined,
@@ -226,7 +226,10 @@ function changedMetadata(
   }
 }
 
-/** Removes a member; but a static member may leave for a while, and keeps its partitions until its session ends. */
+/**
+ * Removes a member. A static member may instead leave temporarily, and then keeps its partitions until its session
+ * expires.
+ */
 function leave(
   draft: ConsumerDraft,
   { memberId, memberEpoch, instanceId }: ConsumerGroupHeartbeatRequest,

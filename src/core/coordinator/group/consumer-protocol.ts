@@ -1,6 +1,6 @@
 /**
- * Reads and writes the bytes by which members of classic consumer groups tell each other their subscriptions
- * and assignments. The coordinator needs them where such members are in a consumer group.
+ * Encodes and decodes the subscriptions and assignments that classic consumers exchange (Kafka's `ConsumerProtocol`).
+ * The coordinator must interpret them when classic-protocol members are in a consumer group.
  */
 import { concatBytes, MalformedBytesError } from '../../../base/bytes.ts'
 import { type ClassicProtocol, type JoinGroupRequest } from '../../api/classic-groups.ts'
@@ -12,15 +12,15 @@ import { type Topics } from './topics.ts'
 /** The protocol type of classic groups of consumers. */
 export const consumerProtocolType = 'consumer'
 
-/** The topics that a member wants, and the partitions that it still owns while it joins. */
+/** The topics to which a member subscribes, and the partitions that it still owns while it rejoins. */
 export interface ClassicSubscription {
   readonly topicNames: readonly string[]
   readonly rackId: string | undefined
-  /** Empty for members that let go of all partitions before they join. */
+  /** Empty for eager members, which revoke all partitions before they rejoin. */
   readonly owned: TopicPartitions
 }
 
-/** Reads a member's subscription; undefined when the bytes are not those of a consumer. */
+/** Decodes a member's subscription. Returns undefined if the bytes are not a consumer subscription. */
 export function readSubscription(
   protocol: ClassicProtocol | undefined,
   topics: Topics,
@@ -33,28 +33,28 @@ export function readSubscription(
 }
 
 /**
- * Reads only the topics of a subscription, which stand first in every version. Some clients name a later version and
- * leave out its fields, so the bytes are read as version 0, as Kafka does.
+ * Decodes only the topics of a subscription, which come first in every version. Some clients declare a later version
+ * but omit its fields, so the bytes are decoded as version 0, as Kafka does.
  */
 export function readSubscribedTopics(metadata: Uint8Array): readonly string[] | undefined {
   const asFirst = concatBytes([new Uint8Array(2), metadata.subarray(2)])
   return unlessMalformed(() => decodeVersioned(consumerSubscription, asFirst))?.topics
 }
 
-/** The topics that a member names when it joins; none for a member that is no consumer. */
+/** Returns the topics to which a JoinGroup request subscribes, or none if the member is not a consumer. */
 export function topicsNamedIn({ protocolType, protocols }: JoinGroupRequest): readonly string[] {
   if (protocolType !== consumerProtocolType) return []
   return protocols.flatMap(({ metadata }) => readSubscribedTopics(metadata) ?? [])
 }
 
-/** Reads an assignment that a leader made. Bytes that are not an assignment count as an empty one. */
+/** Decodes an assignment that a group leader computed. Malformed bytes count as an empty assignment. */
 export function readAssignment(assignment: Uint8Array, topics: Topics): TopicPartitions {
   if (assignment.length === 0) return new Map()
   const read = unlessMalformed(() => decodeVersioned(consumerAssignment, assignment))
   return byId(read?.assignedPartitions ?? [], topics)
 }
 
-/** An assignment for a member, in the version in which it subscribed. */
+/** Encodes an assignment in the version of the member's subscription. */
 export function writeAssignment(
   partitions: TopicPartitions,
   { metadata }: ClassicProtocol,

@@ -15,7 +15,7 @@ const versionMax = 3
 /** A member sends its subscription once for each assignor that it supports. */
 export const embeddedItemCountMax = 4 * requestItemCountMax
 
-/** The error when these encoded structures have too many items together; undefined otherwise. */
+/** Returns an error if the encoded structures together contain too many items. */
 export function rejectEmbeddedItems(
   schema: Schema,
   encoded: readonly Uint8Array[],
@@ -31,7 +31,7 @@ export function rejectEmbeddedItems(
       codecOf(schema, schema.fields, version).read(from)
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
-      if (!(cause instanceof TooManyItemsError)) continue // another protocol than the consumer's
+      if (!(cause instanceof TooManyItemsError)) continue // The bytes are not in the consumer protocol.
       const message = `The subscriptions or assignments name more than ${embeddedItemCountMax} topics and partitions: use several groups.`
       return refuse('INVALID_REQUEST', message)
     }

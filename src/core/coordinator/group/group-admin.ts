@@ -1,4 +1,4 @@
-/** Lists, describes and deletes groups, for administrators. */
+/** Handles the administrative requests ListGroups, DescribeGroups and DeleteGroups. */
 import { type ItemError } from '../../api/error-code.ts'
 import {
   type DeleteGroupsRequest,
@@ -23,7 +23,7 @@ import { noPartitions, toList } from './topic-partitions.ts'
 import { type GroupDecision, type GroupsView, hasGroup, hasMembers } from './view.ts'
 import { describeShareGroup, listedShareGroup } from '../share/share-decisions.ts'
 
-/** Lists the groups that pass the filters, ordered by id. */
+/** Lists the groups that match the filters, sorted by ID. */
 export function decideListGroups(
   view: GroupsView,
   { states, types, knowsShareGroups }: ListGroupsRequest,
@@ -54,7 +54,7 @@ function listedGroup({ groups, classic }: GroupsView, groupId: string): ListedGr
   return { groupId, type: 'classic', state: served?.state() ?? restingState(group), protocolType }
 }
 
-/** The state of a group for which no request has come since its coordinator began. */
+/** The state of a classic group that has received no request since this coordinator loaded it. */
 function restingState(group: ClassicRest | undefined): GroupState {
   return (group?.members.length ?? 0) > 0 ? 'Stable' : 'Empty'
 }
@@ -124,7 +124,7 @@ function describeClassic(group: Omit<StoredClassicGroup, 'changedAtMs'>): Detail
   return { epoch, assignmentEpoch: epoch, assignor, members }
 }
 
-/** Deletes groups without members, and their offsets. */
+/** Deletes empty groups and their offsets. */
 export function decideDeleteGroups(
   view: GroupsView,
   { groupIds }: DeleteGroupsRequest,
@@ -150,11 +150,11 @@ function notFound(groupId: string): ItemError {
   return { code: 'GROUP_ID_NOT_FOUND', message: `There is no group ${groupId}.` }
 }
 
-/** The records that delete a group but not its offsets. */
+/** Returns the tombstones that delete a group but keep its offsets. */
 export function groupTombstones(group: Group): readonly GroupRecord[] {
   const groupId = group.id
   if (group.type === 'classic') return [{ type: 'classic-group', groupId }]
-  // A share group is only ever deleted, and then it has no members.
+  // A share group is never converted to another type, and it is deleted only when empty.
   if (group.type === 'share') return [{ type: 'share-group', groupId }]
   const memberIds = [...group.members.keys()]
   if (group.type === 'streams') {

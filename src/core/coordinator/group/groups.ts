@@ -1,7 +1,7 @@
 /**
- * All groups that one partition of `__consumer_offsets` keeps, and their offsets, as its log has them.
- * Requests that wait for an answer, and when each member was last heard of, are not in the log:
- * `engine/coordinator` keeps them, and a new coordinator starts without them.
+ * The replicated state machine of one `__consumer_offsets` partition: its groups and their committed offsets. Delayed
+ * requests and member sessions are not in the log. `engine/coordinator` keeps them in memory, and a new coordinator
+ * starts without them.
  */
 import { type PartitionIndex } from '../../../base/id.ts'
 import { type Machine } from '../../term/machine.ts'
@@ -16,16 +16,16 @@ import {
 } from './records.ts'
 import { isShareRecord, newShareGroup, replayShare, type ShareGroup } from '../share/share-group.ts'
 
-/** A classic group as its newest record says. */
+/** A classic group as of its latest record. */
 export interface ClassicRest extends StoredClassicGroup {
   readonly type: 'classic'
   readonly id: string
 }
 
-/** A group, by the protocol that it follows now. */
+/** A group of any type. The type is the protocol that the group currently uses. */
 export type Group = ConsumerGroup | StreamsGroup | ShareGroup | ClassicRest
 
-/** An offset and the partition that it is for. */
+/** A committed offset with its topic-partition. */
 export interface PlacedOffset extends StoredOffset {
   readonly topic: string
   readonly partition: PartitionIndex
@@ -36,7 +36,7 @@ type OffsetsOfGroup = Map<string, Map<PartitionIndex, StoredOffset>>
 export class Groups implements Machine<GroupRecord> {
   readonly #groups = new Map<string, Group>()
   readonly #offsets = new Map<string, OffsetsOfGroup>()
-  /** Offsets that open transactions will commit, by producer id. */
+  /** Offsets that open transactions will commit, by producer ID. */
   readonly #pending = new Map<number, Map<string, PendingOffsetRecord>>()
 
   replay(record: GroupRecord): void {
@@ -45,39 +45,37 @@ export class Groups implements Machine<GroupRecord> {
     else this.#replayGroup(record)
   }
 
-  /** A group; undefined for an id that has offsets only. */
+  /** Returns undefined for a group ID that has only committed offsets. */
   group(groupId: string): Group | undefined {
     return this.#groups.get(groupId)
   }
 
-  /** Whether `ids` has this one. */
+  /** Whether the ID has a group or committed offsets. */
   has(groupId: string): boolean {
     return this.#groups.has(groupId) || this.#offsets.has(groupId)
   }
 
-  /** Ids of all groups, and of all others that have offsets. */
+  /** Returns every ID that has a group or committed offsets. */
   ids(): ReadonlySet<string> {
     return new Set([...this.#groups.keys(), ...this.#offsets.keys()])
   }
 
-  /** The offset that a group committed for a partition. */
   offset(groupId: string, topic: string, partition: PartitionIndex): StoredOffset | undefined {
     return this.#offsets.get(groupId)?.get(topic)?.get(partition)
   }
 
-  /** All offsets that a group committed. */
   *offsets(groupId: string): Generator<PlacedOffset> {
     for (const [topic, partitions] of this.#offsets.get(groupId) ?? []) {
       for (const [partition, stored] of partitions) yield { topic, partition, ...stored }
     }
   }
 
-  /** The offsets that are committed when the producer's open transaction is. */
+  /** Returns the offsets that the producer's open transaction will commit. */
   pendingOf(producerId: number): readonly PendingOffsetRecord[] {
     return [...(this.#pending.get(producerId)?.values() ?? [])]
   }
 
-  /** The offsets of a group that open transactions are about to change, one record for each partition. */
+  /** Returns a group's pending transactional offsets, one record per partition. */
   pendingIn(groupId: string): readonly PendingOffsetRecord[] {
     const places = new Map<string, PendingOffsetRecord>()
     for (const records of this.#pending.values())
@@ -86,7 +84,7 @@ export class Groups implements Machine<GroupRecord> {
     return [...places.values()]
   }
 
-  /** Whether an open transaction is about to change an offset. */
+  /** Whether an open transaction has a pending commit for this offset. */
   isPending(groupId: string, topic: string, partition: PartitionIndex): boolean {
     if (this.#pending.size === 0) return false
     const key = placeKey({ groupId, topic, partition })
@@ -129,8 +127,8 @@ export class Groups implements Machine<GroupRecord> {
 type GroupsOwnRecord = Exclude<GroupRecord, { readonly type: 'offset' | 'pending-offset' }>
 
 /**
- * A group after a record. The end of a group of one type may be the beginning of one of another type, in the same
- * batch: so a record without a value changes no group of another type, and one with a value begins a new group.
+ * Applies a record to a group. One batch may delete a group and create one of another type with the same ID. A
+ * tombstone therefore never affects a group of another type, and a record with a value replaces such a group.
  */
 function groupAfter(before: Group | undefined, record: GroupsOwnRecord): Group | undefined {
   const { groupId, value } = record

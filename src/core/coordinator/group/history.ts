@@ -1,4 +1,7 @@
-/** Tells what a change did to a group, in words: who joined, who left, and which partitions moved. */
+/**
+ * Describes a change to a group in words, for `sluice why group`: which members joined or left, and which partitions
+ * moved.
+ */
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { counted } from '../../../base/counted.ts'
 import { decodeVersioned } from '../../wire/versioned.ts'
@@ -11,9 +14,9 @@ import { taskName, tasksIn, topicOf } from '../streams/tasks.ts'
 import { noPartitions } from './topic-partitions.ts'
 import { type Topics } from './topics.ts'
 
-/** One thing that happened, without its time. */
+/** One event in a group's history, without its timestamp. */
 export interface GroupChange {
-  /** `cause`: because of it partitions may move. */
+  /** A `cause` can trigger a rebalance. A `move` is a resulting change of assignment. */
   readonly type: 'cause' | 'move'
   readonly what: string
   readonly why?: string
@@ -28,14 +31,17 @@ export interface RedactedEvent {
   readonly why?: string
 }
 
-/** Facts besides the group before and after a change. */
+/** What `changesBetween` needs besides the two states of the group. */
 export interface GroupChangeFacts {
   readonly topics: Topics
-  /** Why a member that is gone left. */
+  /** Returns the reason that a member was removed, if it is known. */
   readonly whyGone: (memberId: string) => string | undefined
 }
 
-/** A classic group does not say which members left by themselves: those that did were heard before. */
+/**
+ * The default reason for a classic member. A voluntary leave has a reason from `removalReason`, so any other removal is
+ * a timeout.
+ */
 const lateOrSilent = 'its session timed out, or it did not rejoin within the rebalance timeout'
 
 interface SeenMember {
@@ -52,7 +58,7 @@ type Assignment = ReadonlyMap<string, string | undefined>
 
 type SeenMembers = ReadonlyMap<string, SeenMember>
 
-/** Lists the changes between two states of a group. Costs nothing when they are the same object. */
+/** Lists the changes between two states of a group. Returns immediately if they are the same object. */
 export function changesBetween(
   before: Group | undefined,
   after: Group | undefined,
@@ -83,7 +89,7 @@ export function changesBetween(
   return [...changes, ...moves(was, is, after?.type === 'streams' ? 'has' : 'reads')]
 }
 
-/** Members of a streams group that get the tasks whose stores they copied for that. */
+/** Reports the members of a streams group whose warm-up tasks have become active in the target assignment. */
 function caughtUp(before: Group | undefined, after: Group | undefined): readonly GroupChange[] {
   if (before?.type !== 'streams' || after?.type !== 'streams') return []
   if (before.targets === after.targets) return []
@@ -119,7 +125,7 @@ function move(prefix: string, moved: Assignment): GroupChange {
   return { type: 'move', what: `${prefix} ${listed(moved.keys())}`, redacted }
 }
 
-/** Members of a classic group look after that themselves. */
+/** Whether the subscribed topics changed. Always false for a classic group, whose members detect this themselves. */
 function hasOtherTopics(before: Group | undefined, after: Group | undefined): boolean {
   if (before === undefined || before.type === 'classic' || before.type !== after?.type) return false
   return before.topicsHash !== after.topicsHash && before.members.size === after.members.size
@@ -166,7 +172,7 @@ function seenConsumer(
   return { name: nameOf(id, clientId), host, partitions }
 }
 
-/** The bytes of an assignment are the members' own in a classic group; only those of consumers can be read. */
+/** Assignments in a classic group are opaque bytes. Only those in the consumer protocol can be decoded. */
 function seenClassic({ memberId, clientId, host, assignment }: StoredClassicMember): SeenMember {
   const name = nameOf(memberId, clientId)
   try {
@@ -181,7 +187,7 @@ function seenClassic({ memberId, clientId, host, assignment }: StoredClassicMemb
   }
 }
 
-/** Client and the beginning of the id, which tells two members of one client apart. */
+/** The client ID and a prefix of the member ID, which distinguishes members with the same client ID. */
 function nameOf(memberId: string, clientId: string): string {
   const own = memberId.startsWith(`${clientId}-`) ? memberId.slice(clientId.length + 1) : memberId
   return `${clientId === '' ? 'member' : clientId} ${own.slice(0, 8)}`

@@ -1,9 +1,9 @@
-/** How far members of consumer groups and of streams groups are, as their records say. */
+/** The reconciliation state of a member of a consumer group or streams group, as it is persisted. */
 import { type TopicPartitions } from '../assignor/assignor.ts'
 
 /**
- * How far a member is on its way to its target. `unrevoked`: it has still to let go of
- * `revoking`. `unreleased`: other members still own partitions of its target.
+ * A member's current assignment (Kafka's `ConsumerGroupCurrentMemberAssignment`). In state `unrevoked`, the member has
+ * yet to revoke `revoking`. In state `unreleased`, other members still own partitions of its target assignment.
  */
 export interface MemberProgress {
   readonly epoch: number
@@ -13,8 +13,8 @@ export interface MemberProgress {
   readonly revoking: TopicPartitions
 }
 
-/** Kafka's number of each state of a member. */
+/** The values of Kafka's `MemberState`. */
 export const memberStateNumbers = { stable: 0, unrevoked: 1, unreleased: 2 } as const
 
-/** The states by these numbers. */
+/** The inverse of `memberStateNumbers`. */
 export const memberStates = ['stable', 'unrevoked', 'unreleased'] as const

@@ -7,10 +7,11 @@ import { type LocalOffset } from '../../api/mirrors.ts'
 import { type GroupsView } from './view.ts'
 
 /**
- * Whether the source's offset replaces the local one; `wanted` is undefined when the source has none.
+ * Whether the source's offset replaces the local one. `sourceOffset` is undefined when the source has none.
  *
- * An offset that the mirror committed follows the source in every direction. An offset that a consumer or an operator committed here
- * only moves forward, and only when the source's offset changes: a migrated group has no members whenever it restarts.
+ * An offset that the mirror committed follows the source in every direction. An offset that a consumer or an operator
+ * committed here only moves forward, and only when the source's offset changes: a migrated group has no members
+ * whenever it restarts.
  */
 export function acceptsMirroredOffset(
   local: { readonly offset: number; readonly mirroredOffset?: number } | undefined,

@@ -1,6 +1,6 @@
 /**
- * Commits, reads and forgets the offsets at which a group goes on. A commit counts for the topic id that it
- * names: a topic that was made again under the same name starts without offsets.
+ * Commits, fetches, deletes and expires the offsets of groups, like Kafka's `OffsetMetadataManager`. A commit is tied
+ * to a topic ID, so a topic that is recreated under the same name starts without offsets.
  */
 import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
 import { type AgeOf } from '../../../base/ages.ts'
@@ -29,12 +29,12 @@ import { type GroupRecord, type StoredOffset } from './records.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from './view.ts'
 import { refuseSharedName } from '../share/share-decisions.ts'
 
-/** Offsets of a topic that this broker does not know are kept so long: it may be behind. */
+/** How long offsets of an unknown topic are kept, in case this broker's metadata is stale. */
 const unknownTopicGraceMs = 600_000
 
 /**
- * Stores offsets. When the caller may not commit, none of them. `coordinatorEpoch`: of the transaction coordinator that
- * verified the request's transaction.
+ * Handles an offset commit. If the caller may not commit for the group, no offset is stored. `coordinatorEpoch` is the
+ * epoch of the transaction coordinator that verified the request's transaction.
  */
 export function decideCommitOffsets(
   view: GroupsView,
@@ -93,16 +93,19 @@ export function decideCommitOffsets(
   return decided(records, { partitions })
 }
 
-/** The end of a producer's transaction. */
+/** The outcome of a producer's transaction, as its marker states it. */
 export interface TransactionEnd {
   readonly producerId: number
   readonly producerEpoch: number
   readonly isCommit: boolean
-  /** The transaction was written in the epoch before. */
+  /**
+   * Set if `producerEpoch` was bumped for the marker (KIP-890), so that the transaction was written in the previous
+   * epoch.
+   */
   readonly hasNewEpoch?: true
 }
 
-/** Rejects the marker of a transaction coordinator if a later one has verified the producer's pending offsets. */
+/** Rejects a transaction coordinator's marker if a newer coordinator has verified the producer's pending offsets. */
 export function refuseStaleEnd(
   { groups, settings, timeMs }: GroupsView,
   end: TransactionEnd & { readonly coordinatorEpoch: number },
@@ -116,9 +119,9 @@ export function refuseStaleEnd(
 }
 
 /**
- * A transaction ended: the offsets that it brought are committed now, or forgotten. An end may come late, or a
- * second time after a fail-over: it leaves the offsets of the producer's next transaction alone. Offsets of an
- * earlier one came after its end, and count for nothing.
+ * Commits or discards the pending offsets of a completed transaction. A marker may arrive late, or again after a
+ * failover, so it must not affect the offsets of the producer's next transaction. Pending offsets of an earlier
+ * transaction arrived after that transaction's marker, and are discarded.
  */
 export function decideEndOffsets(
   { groups }: Pick<GroupsView, 'groups'>,
@@ -159,7 +162,7 @@ function refuseItem(
   return { code: 'OFFSET_METADATA_TOO_LARGE', message }
 }
 
-/** Refuses a commit for a partition that another member owns: it would take the group back. */
+/** Rejects a commit for a partition that another member owns, because it could rewind the group's offset. */
 function refuseOwner(
   { groups }: GroupsView,
   { groupId, member, transaction }: CommitOffsetsRequest,
@@ -173,7 +176,10 @@ function refuseOwner(
   return { code: 'STALE_MEMBER_EPOCH', message }
 }
 
-/** The field that a stored offset of a mirror topic gets, or `ignore` for a mirror's commit that must not take effect. */
+/**
+ * Returns the `mirroredOffset` field to store for a mirror topic, or `ignore` for a mirror's commit that must not take
+ * effect.
+ */
 function mirrorVerdict(
   { groups, topics }: GroupsView,
   { groupId, mirror }: CommitOffsetsRequest,
@@ -190,8 +196,8 @@ function mirrorVerdict(
 }
 
 /**
- * Rejects a commit that a newer one of the same member has overtaken: it would undo a seek, or the work since. The
- * offsets of a transaction are never too late, because they count at its end.
+ * Rejects a commit that a newer commit from the same member has overtaken, because it would undo a seek or later
+ * progress. Transactional offsets are exempt: they take effect when the transaction ends.
  */
 function refuseOvertaken(
   { groups, topics }: GroupsView,
@@ -222,8 +228,8 @@ function unknownTopic(topicId: string): ItemError {
 }
 
 /**
- * Refuses a caller that may not commit for the group. A transactional producer need not say for which member it
- * commits: the requests of old clients have no field for that.
+ * Rejects a caller that may not commit for the group. A transactional producer need not identify a member, because
+ * requests from old clients have no field for it.
  */
 function refuseMember(
   { groups, classic, nowMs }: GroupsView,
@@ -240,8 +246,8 @@ function refuseMember(
 }
 
 /**
- * Refuses a caller that is not in the group, or not at its epoch there. A caller without a claim is
- * refused while the group has members.
+ * Rejects a caller that is not a member or has the wrong member epoch. A caller that identifies no member is rejected
+ * unless the group is empty.
  */
 function refuseCaller(
   group: ConsumerGroup | StreamsGroup,
@@ -271,8 +277,8 @@ function refuseCaller(
 }
 
 /**
- * Reads offsets. The answer waits until the offsets in it are stored safely, so nobody is given one that a
- * failure could take back.
+ * Handles an offset fetch. The response is delayed until the offsets in it are committed to the log, so a failover
+ * cannot roll back an offset that a client has seen.
  */
 export function decideFetchOffsets(
   view: GroupsView,
@@ -333,7 +339,7 @@ function allOffsets(
   return all.map(({ found }) => found)
 }
 
-/** A committed offset with its place. */
+/** A committed offset with its group and topic-partition. */
 export interface CommittedPosition {
   readonly group: string
   readonly topic: string
@@ -344,7 +350,7 @@ export interface CommittedPosition {
   readonly isFromStart?: true
 }
 
-/** The offsets of all groups, of `countMax` partitions at most; those of topics that are gone do not count. */
+/** Returns up to `countMax` committed offsets across all groups, skipping those of deleted topics. */
 export function committedPositions(
   { groups, topics }: GroupsView,
   countMax: number,
@@ -373,7 +379,7 @@ function committedOf(stored: StoredOffset): CommittedOffset {
   }
 }
 
-/** Forgets offsets, except those of topics that a member of the group reads. */
+/** Deletes offsets, except for topics to which a member of the group subscribes. */
 export function decideDeleteOffsets(
   view: GroupsView,
   { groupId, partitions: items }: DeleteOffsetsRequest,
@@ -402,7 +408,7 @@ export function decideDeleteOffsets(
   return decided(records, { partitions })
 }
 
-/** Ids of the topics that members of the group read; undefined when they do not say so. */
+/** Returns the IDs of the topics to which members subscribe, or undefined if the subscriptions cannot be decoded. */
 function topicsRead(view: GroupsView, groupId: string): ReadonlySet<string> | undefined {
   const group = view.groups.group(groupId)
   if (group?.type === 'consumer') return new Set(view.topics.partitionCounts(group).keys())
@@ -429,17 +435,20 @@ function forgetOffset(
   return [{ type: 'offset', groupId, topic, partition }]
 }
 
-/** Forgets offsets of groups that have been empty for long enough, and of topics that are gone. */
+/**
+ * Expires the offsets of an empty group after the retention period, and its offsets for deleted topics after a grace
+ * period.
+ */
 export function decideExpireOffsets(
   view: GroupsView,
   groupId: string,
   ageOf: AgeOf,
 ): GroupDecision<{ readonly expiredCount: number }> {
-  // A group that rebalances has members, though they own nothing for the moment.
+  // A rebalancing group is not empty, even while its members own no partitions.
   if (hasMembers(view, groupId)) return decided([], { expiredCount: 0 })
   const { groups, settings, topics } = view
   const group = groups.group(groupId)
-  // Jobs wait for their workers however long those stay away, so a share group stays until it is deleted.
+  // Queued records must wait for workers indefinitely, so a share group is kept until it is deleted.
   if (group?.type === 'share') return decided([], { expiredCount: 0 })
   const emptySinceMs = (group?.type === 'classic' ? group.changedAtMs : group?.assignedAtMs) ?? 0
   const emptyMs = ageOf(JSON.stringify([groupId]), emptySinceMs)

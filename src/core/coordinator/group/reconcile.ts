@@ -1,32 +1,32 @@
 /**
- * One step of a member towards its target. It first has to let go of partitions that are not in its target.
- * Only then does it move to the newest epoch, and gets those partitions of its target that no other member
- * owns. Source: KIP-848, "Reconciliation of the member". Members of streams groups get their tasks the same
- * way.
+ * Moves a member one step towards its target assignment (KIP-848, "Reconciliation of the member"; Kafka's
+ * `CurrentAssignmentBuilder`). The member must first revoke the partitions that are not in its target. Only then does
+ * it advance to the assignment epoch and acquire the target partitions that no other member owns. Streams groups
+ * reconcile tasks with the same code.
  */
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { type MemberProgress } from './member-progress.ts'
 import { areSame, joined, noPartitions, where, without } from './topic-partitions.ts'
 
-/** The partitions or tasks that a member is to have, and those of them that it may have now. */
+/** A member's target partitions or tasks, and which of them it can acquire now. */
 export interface Goal {
   readonly target: TopicPartitions
-  /** Epoch of the newest assignment. */
+  /** Epoch of the latest target assignment. */
   readonly assignmentEpoch: number
-  /** Above `assignmentEpoch` while a new assignment is due. */
+  /** Exceeds `assignmentEpoch` until a new target assignment is computed. */
   readonly groupEpoch: number
-  /** False while another member stands in the way. */
+  /** False while another member owns the partition. */
   readonly isFree: (topic: string, partition: number) => boolean
   /**
-   * The topics under which the target may have the same thing in another role: a task in place of its copy. The
-   * member keeps the copy until then, and need not let go of it first.
+   * Returns the keys under which the target may contain the same task in another role, such as active instead of
+   * standby. The member keeps the standby task until it is promoted, and need not revoke it first.
    */
   readonly successorsOf?: (topic: string) => readonly string[]
 }
 
 /**
- * The member's progress after this step. `owned`: the partitions that it says it owns; absent when the
- * request does not say.
+ * Returns the member's state after one step. `owned` is what the member reports as owned, or undefined if the request
+ * omits it.
  */
 export function reconcile(
   goal: Goal,
@@ -40,21 +40,21 @@ export function reconcile(
       return towardsTarget(goal, member, owned)
     case 'unrevoked': {
       if (holdsAny(owned, member.revoking)) return member
-      // The member has let go of `revoking`, as its epoch asked for.
+      // The member has revoked `revoking`, which completes its current epoch.
       const epoch = Math.min(member.epoch + 1, goal.assignmentEpoch)
       return { ...towardsTarget(goal, { ...member, epoch }, owned), previousEpoch: member.epoch }
     }
   }
 }
 
-/** True while other members still own something that the member lacks. */
+/** Whether other members still own part of the member's target assignment. */
 export function waitsForOthers({ target, isFree }: Goal, member: MemberProgress): boolean {
   if (member.state !== 'unreleased') return false
   const missing = without(target, member.assigned)
   return where(missing, (topic, partition) => !isFree(topic, partition)).size > 0
 }
 
-/** True when a heartbeat of the member would bring it something that it does not know. */
+/** Whether a heartbeat would change the member's epoch or assignment. */
 export function hasNews(goal: Goal, member: MemberProgress): boolean {
   if (goal.assignmentEpoch < goal.groupEpoch) return true
   switch (member.state) {
@@ -66,11 +66,10 @@ export function hasNews(goal: Goal, member: MemberProgress): boolean {
         where(without(goal.target, member.assigned), goal.isFree).size > 0
       )
     case 'unrevoked':
-      return false // it knows what to let go of
+      return false // The member already knows what to revoke.
   }
 }
 
-/** True when a member is where it was. */
 export function isSameProgress(left: MemberProgress, right: MemberProgress): boolean {
   return (
     left.epoch === right.epoch &&
@@ -111,7 +110,7 @@ function towardsTarget(
   }
 }
 
-/** A member that does not say what it owns may still own everything. */
+/** A member that does not report its owned partitions is assumed to still own all of them. */
 function holdsAny(owned: TopicPartitions | undefined, partitions: TopicPartitions): boolean {
   if (owned === undefined) return true
   return where(partitions, (topic, index) => owned.get(topic)?.includes(index) === true).size > 0

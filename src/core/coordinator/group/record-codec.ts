@@ -1,4 +1,7 @@
-/** The bytes of group records in `__consumer_offsets`: Kafka's own, in the versions that Kafka 4.3 writes. */
+/**
+ * Encodes and decodes the records of `__consumer_offsets`. They use Kafka's schemas, in the versions that Kafka 4.3
+ * writes.
+ */
 import { epoch, offset, partitionIndex, topicId } from '../../../base/id.ts'
 import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
 import {
@@ -18,7 +21,7 @@ import { isShareRecord, type ShareRecord, shareRecordCodec } from '../share/shar
 
 const offsetValue = groupRecords['offset-commit'].value
 
-/** These come last in a record, because tagged fields are written in the order of their tags. */
+/** Sluice's additional fields. They must come last, because tagged fields are written in tag order. */
 const ownOffsetFields = {
   mirroredOffset: ['int64', '4+', { tag: 1000, default: -1 }],
   memberId: ['string', '4+', { tag: 1001 }],
@@ -26,9 +29,9 @@ const ownOffsetFields = {
 } as const
 
 /**
- * Kafka's records, and one of Sluice's own: Kafka keeps offsets of open transactions in transactional batches; here
- * each is a record of type 1000, which Kafka's tools skip. They skip the tagged fields from 1000 on, too, as older
- * builds do.
+ * Kafka's record types, plus type 1000 for a pending transactional offset, which Kafka stores in a transactional batch
+ * instead. Kafka's tools and older Sluice builds skip the tagged fields from 1000 up, and Kafka's tools also skip type
+ * 1000.
  */
 const schemas = {
   ...groupRecords,
@@ -69,10 +72,10 @@ const schemas = {
 type KafkaRecord = CoordinatorRecord<typeof schemas>
 type NewKafkaRecord = NewCoordinatorRecord<typeof schemas>
 
-/** Stands for a missing topic id: brokers before Kafka 4.1 write it in every record. */
+/** Represents a missing topic ID. Brokers before Kafka 4.1 write it in every record. */
 const zeroId = 'AAAAAAAAAAAAAAAAAAAAAA'
 
-/** The only version of an offset's record that says when it is to be forgotten. */
+/** The only version of the offset commit value that has an expiration timestamp. */
 const expiringVersion = 1
 
 function expires(record: GroupRecord): boolean {
@@ -160,8 +163,8 @@ function memberOut(
         principal,
         rebalanceTimeoutMs,
         serverAssignor: assignor ?? null,
-        // If it were left out, readers would take the member for a classic one without protocols and with a
-        // session of 0 ms.
+        // The null must be explicit. If the field were omitted, readers would decode a classic member with no protocols
+        // and a session timeout of 0 ms.
         classicMemberMetadata:
           classic === undefined
             ? null
@@ -193,7 +196,10 @@ function memberOut(
   }
 }
 
-/** Stands in place of a leader epoch. Offset -2, which Kafka writes, would stop brokers of older builds. */
+/**
+ * Stored in the leader epoch field to encode `isFromStart`. Kafka writes offset -2 instead, which would crash brokers
+ * of older builds.
+ */
 const fromStart = -2
 
 function offsetOut(stored: StoredOffset) {
@@ -270,8 +276,8 @@ function fromKafka(record: KafkaRecord): GroupRecord | undefined {
       const { assignmentEpoch, assignmentTimestamp: assignedAtMs } = record.value
       return { type: 'target', groupId, value: { epoch: assignmentEpoch, assignedAtMs } }
     }
-    // Both repeat facts that the metadata image has: the partitions of a group's topics, and the topics that
-    // match its patterns.
+    // Both records duplicate the metadata image: the partitions of a group's topics, and the topics that match its
+    // patterns.
     case 'consumer-group-partition-metadata':
     case 'consumer-group-regular-expression':
       return undefined
@@ -354,7 +360,7 @@ function memberIn(
         ...(value.principal !== '' && { principal: value.principal }),
         rebalanceTimeoutMs: value.rebalanceTimeoutMs,
         assignor: value.serverAssignor ?? undefined,
-        // A member that speaks the classic protocol always has a protocol.
+        // A classic-protocol member always has at least one protocol.
         ...(classic !== null &&
           classic.supportedProtocols.length > 0 && {
             classic: {

@@ -1,6 +1,6 @@
 /**
- * The records of groups that `Groups` replays. In `__consumer_offsets` they have Kafka's own encoding
- * (`record-codec.ts`). A record without a value deletes the value of its key.
+ * The records that `GroupStateMachine` replays. `record-codec.ts` maps them to Kafka's encoding in
+ * `__consumer_offsets`. A record without a value is a tombstone.
  */
 import { type Epoch, type Offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type ClassicProtocol } from '../../api/classic-groups.ts'
@@ -15,19 +15,19 @@ export interface StoredOffset {
   readonly leaderEpoch?: Epoch | undefined
   readonly metadata: string
   readonly committedAtMs: number
-  /** The group begins at the start of the log, wherever that is then; `offset` is 0. */
+  /** The group starts at the log start offset, whatever that is when it begins to consume. `offset` is 0. */
   readonly isFromStart?: true
   /** Set by old clients, which choose their own retention. */
   readonly expiresAtMs?: number
-  /** Id of the topic that the offset is for; absent in records of old Kafka brokers. */
+  /** Absent in records written by old Kafka brokers. */
   readonly topicId?: TopicId
   /** The offset that a mirror committed last. Other commits keep it until the topic is promoted. */
   readonly mirroredOffset?: Offset
-  /** The commit that stored it, if its member numbers its commits. */
+  /** The member and sequence number of the commit, if the member numbers its commits. */
   readonly source?: { readonly memberId: string; readonly commitNumber: number }
 }
 
-/** The fields that a member of a consumer group sends about itself. */
+/** The metadata that a member of a consumer group reports about itself. */
 export interface MemberMetadata {
   readonly instanceId?: string | undefined
   readonly rackId?: string | undefined
@@ -35,15 +35,17 @@ export interface MemberMetadata {
   readonly host: string
   readonly topicNames: readonly string[]
   readonly topicPattern?: string | undefined
-  /** The pattern stands for those topics alone that this principal may read. Absent: for all that match. */
+  /**
+   * Restricts `topicPattern` to the topics that this principal may read. If absent, all matching topics are included.
+   */
   readonly principal?: string | undefined
   readonly rebalanceTimeoutMs: number
   readonly assignor?: string | undefined
-  /** Present when the member speaks the classic protocol. */
+  /** Present if the member uses the classic protocol. */
   readonly classic?: ClassicMetadata | undefined
 }
 
-/** The fields of a JoinGroup request, for a member of a consumer group that speaks the classic protocol. */
+/** The JoinGroup fields of a classic-protocol member in a consumer group. */
 export interface ClassicMetadata {
   readonly sessionTimeoutMs: number
   readonly protocols: readonly ClassicProtocol[]
@@ -55,12 +57,12 @@ export interface StoredClassicGroup {
   readonly generation: number
   readonly protocol?: string | undefined
   readonly leaderId?: string | undefined
-  /** When the group got into this state. Offsets of an empty group expire from then on. */
+  /** When the group entered this state. For an empty group, the offset retention period starts at this time. */
   readonly changedAtMs: number
   readonly members: readonly StoredClassicMember[]
 }
 
-/** A member of a classic group, with its metadata for the protocol that was chosen. */
+/** A member of a classic group, with its metadata for the selected protocol. */
 export interface StoredClassicMember {
   readonly memberId: string
   readonly instanceId?: string | undefined
@@ -77,7 +79,7 @@ export type ConsumerRecord =
   | {
       readonly type: 'consumer-group'
       readonly groupId: string
-      /** `topicsHash` changes when a topic that members subscribe to is made or gets more partitions. */
+      /** `topicsHash` changes when a subscribed topic is created or gains partitions. */
       readonly value?: { readonly epoch: number; readonly topicsHash: number }
     }
   | {
@@ -123,13 +125,15 @@ export type GroupRecord =
     }
   | PendingOffsetRecord
 
-/** An offset that is committed when its producer's transaction is. */
+/** An offset that takes effect when its producer's transaction commits. */
 export interface PendingOffsetRecord {
   readonly type: 'pending-offset'
   readonly producerId: number
-  /** In which the transaction is written; absent in records of older builds, and where there is no value. */
+  /** The producer epoch of the transaction. Absent in tombstones and in records of older builds. */
   readonly producerEpoch?: number
-  /** Epoch of the transaction coordinator that had the transaction open; absent if that one did not report it. */
+  /**
+   * Epoch of the transaction coordinator that verified the transaction. Absent if that coordinator did not report it.
+   */
   readonly coordinatorEpoch?: number
   readonly groupId: string
   readonly topic: string

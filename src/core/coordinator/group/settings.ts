@@ -1,14 +1,14 @@
-/** The settings that decisions about groups depend on; `core/config` has their names and defaults. */
+/** The settings of the group coordinator. `core/config` defines their names and defaults. */
 
-/** One value of each setting holds for all groups of a broker. */
+/** Each setting applies to all groups on a broker. */
 export interface GroupSettings {
-  /** How often members of consumer groups are told to report. */
+  /** The heartbeat interval that the coordinator sends to members of consumer groups. */
   readonly heartbeatIntervalMs: number
   readonly memberCountMax: number
-  /** Bounds of what members of classic groups may ask for. */
+  /** Limits on the session timeout that a member of a classic group may request. */
   readonly classicSessionTimeoutMinMs: number
   readonly classicSessionTimeoutMaxMs: number
-  /** How long the first member of a classic group waits for others before partitions are shared out. */
+  /** How long an empty classic group waits for more members before its first rebalance. */
   readonly initialRebalanceDelayMs: number
   /** How long the offsets of an empty group are kept. */
   readonly offsetsRetentionMs: number

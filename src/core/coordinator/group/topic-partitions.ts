@@ -1,16 +1,19 @@
-/** Sets of partitions by topic id, as plain immutable maps: a topic without partitions is not in them. */
+/**
+ * Set operations on `TopicPartitions`, an immutable map from topic ID to sorted partition indexes. A topic without
+ * partitions has no entry.
+ */
 import { partitionIndex, topicId } from '../../../base/id.ts'
 import { type TopicPartitionList } from '../../api/consumer-groups.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 
 export const noPartitions: TopicPartitions = new Map()
 
-/** The partitions of `left` that are not in `right`. */
+/** Returns the partitions of `left` that are not in `right`. */
 export function without(left: TopicPartitions, right: TopicPartitions): TopicPartitions {
   return where(left, (topic, partition) => right.get(topic)?.includes(partition) !== true)
 }
 
-/** The partitions for which `isWanted` says true. */
+/** Returns the partitions that satisfy the predicate. */
 export function where(
   partitions: TopicPartitions,
   isWanted: (topic: string, partition: number) => boolean,
@@ -23,7 +26,7 @@ export function where(
   return wanted
 }
 
-/** The partitions of both. None may be in both. */
+/** Returns the union of two sets, which must be disjoint. */
 export function joined(left: TopicPartitions, right: TopicPartitions): TopicPartitions {
   const all = new Map(left)
   for (const [topic, partitions] of right) {
@@ -36,7 +39,6 @@ export function joined(left: TopicPartitions, right: TopicPartitions): TopicPart
   return all
 }
 
-/** True when both hold the same partitions. */
 export function areSame(left: TopicPartitions, right: TopicPartitions): boolean {
   if (left.size !== right.size) return false
   for (const [topic, partitions] of left) {
@@ -47,19 +49,19 @@ export function areSame(left: TopicPartitions, right: TopicPartitions): boolean 
   return true
 }
 
-/** A key for each partition, as `partitionKey` makes it. */
+/** Yields the `partitionKey` of each partition. */
 export function* keysOf(partitions: TopicPartitions): Generator<string> {
   for (const [topic, indexes] of partitions) {
     for (const partition of indexes) yield partitionKey(topic, partition)
   }
 }
 
-/** A partition as a key of maps. */
+/** Returns a string that identifies a topic-partition in a map. */
 export function partitionKey(topic: string, partition: number): string {
   return `${partition}:${topic}`
 }
 
-/** The partitions as requests carry them. */
+/** Converts to the list form used in requests and responses. */
 export function toList(partitions: TopicPartitions): TopicPartitionList[] {
   return [...partitions].map(([id, indexes]) => ({
     topicId: topicId(id),
@@ -67,7 +69,7 @@ export function toList(partitions: TopicPartitions): TopicPartitionList[] {
   }))
 }
 
-/** The partitions in a request's list, in order and each once. */
+/** Converts from the list form, sorting partitions and removing duplicates. */
 export function fromList(list: readonly TopicPartitionList[]): TopicPartitions {
   const partitions = new Map<string, readonly number[]>()
   for (const { topicId: id, partitions: indexes } of list) {

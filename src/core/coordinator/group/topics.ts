@@ -1,6 +1,6 @@
 /**
- * The topics of one metadata image, as groups need them: which ones a subscription names, and whether that
- * changed.
+ * Resolves the subscriptions of group members to topics, using one metadata image and the members' ACLs. It also hashes
+ * the result, so that the coordinator can detect when a group needs a new assignment.
  */
 import { utf8 } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
@@ -15,10 +15,10 @@ type TopicsImage = Pick<MetadataImage, 'topics' | 'topicIds'> &
 
 type Subscription = Pick<MemberMetadata, 'topicNames' | 'topicPattern' | 'principal' | 'host'>
 
-/** The client that asks. Without a principal it may read everything. */
+/** The requesting client. Without a principal, its access is unrestricted. */
 type Asker = Pick<Subscription, 'principal' | 'host'>
 
-/** The rights of one principal at one address: the same object for as long as they stay the same. */
+/** The permissions of one principal at one address. The object keeps its identity until those permissions change. */
 interface Reader {
   readonly refusalAt: (operation: 'read', id: TopicId) => object | undefined
   readonly refusal: (
@@ -29,7 +29,7 @@ interface Reader {
 
 /** The part of `core/access/authorizer.ts` that groups need. */
 export interface MemberRights {
-  /** Undefined for a principal who may read everything. */
+  /** Returns undefined for a principal whose access is unrestricted. */
   readonly accessOf: (principal: string, peer: string) => Reader | undefined
 }
 
@@ -39,12 +39,12 @@ interface Subscribers {
   readonly members: { readonly values: () => Iterable<Subscription> }
 }
 
-/** Looks names up, and remembers what patterns match. Made anew for each image. */
+/** Looks up topics and caches pattern matches. The coordinator creates one instance per metadata image. */
 export class Topics {
   readonly #image: TopicsImage
   readonly #matches = new Map<string, readonly TopicId[]>()
   readonly #rights: MemberRights | undefined
-  /** By pattern, the matches that a reader may read. */
+  /** For each reader and pattern, the matching topics that the reader may read. */
   readonly #readable = new WeakMap<Reader, Map<string, readonly TopicId[]>>()
   readonly #hashes = new WeakMap<Subscribers['members'], number>()
 
@@ -53,12 +53,10 @@ export class Topics {
     this.#rights = rights
   }
 
-  /** A topic by its id. */
   byId(id: string): TopicImage | undefined {
     return this.#image.topics.get(topicId(id))
   }
 
-  /** A topic by its name. */
   byName(name: string): TopicImage | undefined {
     const id = this.#image.topicIds.get(name)
     return id === undefined ? undefined : this.#image.topics.get(id)
@@ -70,18 +68,18 @@ export class Topics {
     return mirrored?.phase === 'promoted' ? undefined : mirrored?.sourceId
   }
 
-  /** Ids of the topics that a member subscribes to and that exist. */
+  /** Returns the IDs of the existing topics to which a member subscribes. */
   idsOf(member: Subscription): readonly string[] {
     const named = member.topicNames.flatMap((name) => this.#image.topicIds.get(name) ?? [])
     return [...new Set([...named, ...this.#matchingFor(member)])]
   }
 
-  /** Names of the topics whose whole names match an RE2 expression. */
+  /** Returns the names of the topics that fully match an RE2 expression. */
   namesMatching(pattern: string): readonly string[] {
     return this.#matching(pattern).flatMap((id) => this.byId(id)?.name ?? [])
   }
 
-  /** Refuses a client that may not read one of these topics, whether it exists or not. */
+  /** Denies a client that may not read one of these topics, whether or not the topic exists. */
   refuseNames(asker: Asker, names: readonly string[]): Refusal | undefined {
     const reader = this.#readerOf(asker)
     return names
@@ -89,7 +87,10 @@ export class Topics {
       .find((refusal) => refusal !== undefined)
   }
 
-  /** Refuses a client that may not read all that a pattern matches. The topic is not named: the client may not know of it. */
+  /**
+   * Denies a client that may not read every topic that a pattern matches. The error names no topic, because the client
+   * may not be allowed to know of it.
+   */
   refusePattern(asker: Asker, topicPattern: string): Refusal | undefined {
     const readable = this.#matchingFor({ ...asker, topicPattern })
     if (readable.length === this.#matching(topicPattern).length) return undefined
@@ -97,7 +98,7 @@ export class Topics {
     return refuse('TOPIC_AUTHORIZATION_FAILED', message)
   }
 
-  /** Partition counts, by id, of all that a group's members subscribe to. */
+  /** Returns the partition count, by topic ID, of every topic to which a member of the group subscribes. */
   partitionCounts({ members }: Subscribers): ReadonlyMap<string, number> {
     const counts = new Map<string, number>()
     const seen = new Set<string | readonly TopicId[]>()
@@ -112,7 +113,10 @@ export class Topics {
     return counts
   }
 
-  /** A hash that changes when a topic of the group is made, is deleted or gets more partitions, and when a member may read other topics. */
+  /**
+   * Returns a hash that changes when a subscribed topic is created, is deleted or gains partitions, and when ACLs
+   * change what a member's pattern matches.
+   */
   hashOf(group: Subscribers): number {
     const known = this.#hashes.get(group.members)
     if (known !== undefined) return known
@@ -126,7 +130,10 @@ export class Topics {
     return hash
   }
 
-  /** The topics that a member's pattern stands for. Members with the same pattern and rights get the same array. */
+  /**
+   * Returns the readable topics that match a member's pattern. Members with the same pattern and permissions share one
+   * array.
+   */
   #matchingFor(member: Omit<Subscription, 'topicNames'>): readonly TopicId[] {
     const { topicPattern } = member
     if (topicPattern === undefined) return none

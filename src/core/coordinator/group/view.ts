@@ -1,4 +1,4 @@
-/** The input of decisions about groups. */
+/** The read-only view of a coordinator shard that every group decision takes as input. */
 import { type GroupRecord } from './records.ts'
 import { type Decision } from '../../term/machine.ts'
 import { type StoreReports } from '../streams/store-reports.ts'
@@ -7,30 +7,33 @@ import { type Groups } from './groups.ts'
 import { type GroupSettings } from './settings.ts'
 import { type Topics } from './topics.ts'
 
-/** The state of a coordinator at one moment. */
+/** A shard's replicated and in-memory state at one instant. */
 export interface GroupsView {
   readonly groups: Groups
   readonly topics: Topics
-  /** Classic groups that this coordinator serves now. All others are as they were stored. */
+  /** Classic groups that are active in memory. For all others, the persisted state is current. */
   readonly classic: ReadonlyMap<string, ClassicGroup>
-  /** Positions of stores, as members of streams groups have told them. */
+  /** The changelog offsets that members of streams groups have reported. */
   readonly storeReports: StoreReports
   readonly settings: GroupSettings
-  /** The monotonic time, for deadlines. */
+  /** Monotonic time, for deadlines. */
   readonly nowMs: number
-  /** The wall time, for records. */
+  /** Wall-clock time, for record timestamps. */
   readonly timeMs: number
 }
 
-/** The records to write, and the answer. */
+/** The records to append and the response to send. */
 export type GroupDecision<T> = Decision<GroupRecord, T>
 
-/** Whether there is such a group. A deleted one may still be served, until somebody joins or it is dropped. */
+/**
+ * Whether the group exists. A deleted classic group may linger in `classic` until it is rejoined or dropped, so that
+ * map alone does not decide.
+ */
 export function hasGroup(view: GroupsView, groupId: string): boolean {
   return view.groups.has(groupId) || hasMembers(view, groupId)
 }
 
-/** True when somebody is in the group, or about to be. */
+/** Whether the group has members, including members that are still joining. */
 export function hasMembers({ groups, classic }: GroupsView, groupId: string): boolean {
   const served = classic.get(groupId)
   if (served !== undefined) return served.state() !== 'Empty'

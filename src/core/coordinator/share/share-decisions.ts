@@ -1,6 +1,6 @@
 /**
- * Decides who is in a share group. A name belongs to a share group or to another kind of group until that is deleted:
- * the two keep their progress in different places, so a change of kind would begin anew without a word.
+ * Decides the membership of share groups (KIP-932). A group ID belongs either to a share group or to another type of
+ * group until it is deleted. The two store their progress in different places, so a conversion would silently reset it.
  */
 import { partitionIndex } from '../../../base/id.ts'
 import {
@@ -27,7 +27,7 @@ import {
   type ShareRecord,
 } from './share-group.ts'
 
-/** Takes a heartbeat. The first one makes the group. */
+/** Handles ShareGroupHeartbeat. The first heartbeat creates the group. */
 export function decideShareGroupHeartbeat(
   view: GroupsView,
   request: ShareGroupHeartbeatRequest,
@@ -51,7 +51,7 @@ export function decideShareGroupHeartbeat(
   const change = isSame ? undefined : ({ type: 'share-member', groupId, memberId, value } as const)
   const records = withEpoch(view, group, change)
   const epoch = group.epoch + (records.length > 0 ? 1 : 0)
-  // A member that names its topics again has missed an answer.
+  // A member that resends its subscription has missed a response.
   const isTold = memberEpoch !== epoch || request.topicNames !== undefined
   const assignment = isTold && { assignment: assignmentOf(view.topics, topicNames) }
   return decided(records, { memberId, memberEpoch: epoch, heartbeatIntervalMs, ...assignment })
@@ -75,7 +75,6 @@ function refuseHeartbeat(
   return refuse('GROUP_MAX_SIZE_REACHED', `Group ${groupId} has reached its maximum size.`)
 }
 
-/** The records that remove a member. */
 export function recordsOfShareRemoval(
   view: GroupsView,
   group: ShareGroup,
@@ -84,7 +83,10 @@ export function recordsOfShareRemoval(
   return withEpoch(view, group, { type: 'share-member', groupId: group.id, memberId })
 }
 
-/** A change of a member with the group's next epoch; that alone when only the topics have changed; else nothing. */
+/**
+ * Returns the member change followed by a group epoch bump. Without a change, returns only the bump if the topics
+ * changed, and otherwise nothing.
+ */
 function withEpoch(
   { topics }: GroupsView,
   group: ShareGroup,
@@ -96,7 +98,10 @@ function withEpoch(
   return [...(change ? [change] : []), { type: 'share-group', groupId: group.id, value }]
 }
 
-/** Checks that the offsets of a group may be changed. With `makesIt`, a group that does not exist is made. */
+/**
+ * Checks that a share group is empty, so that its offsets may be altered. With `createIfMissing`, a group that does not
+ * exist is created.
+ */
 export function decideShareGroupIsEmpty(
   view: GroupsView,
   groupId: string,
@@ -111,7 +116,10 @@ export function decideShareGroupIsEmpty(
   return decided([{ type: 'share-group', groupId, value: { epoch: 1, topicsHash: 0 } }], undefined)
 }
 
-/** The share group of this name, a new one if the name is free, or the refusal if another kind of group has it. */
+/**
+ * Returns the share group with this ID, a new one if the ID is unused, or a rejection if a group of another type has
+ * it.
+ */
 function shareGroupOf(view: GroupsView, groupId: string): ShareGroup | Refusal {
   const group = view.groups.group(groupId)
   if (group?.type === 'share') return group
@@ -120,7 +128,7 @@ function shareGroupOf(view: GroupsView, groupId: string): ShareGroup | Refusal {
   return refuse('GROUP_ID_NOT_FOUND', message)
 }
 
-/** Refuses a consumer, a streams application or a commit under the name of a share group. */
+/** Rejects a consumer, a Streams application or an offset commit that uses the ID of a share group. */
 export function refuseSharedName(
   { groups }: Pick<GroupsView, 'groups'>,
   groupId: string,

@@ -1,6 +1,6 @@
 /**
- * A share group as `__consumer_offsets` has it: who is in it, and which topics each member reads. Every member is given
- * all partitions of its topics, so there is no assignment to store, and no partition is left behind with a slow member.
+ * The state of a share group in `__consumer_offsets`: its members and their subscriptions. Every member is assigned all
+ * partitions of its topics, so no assignment is stored, and a slow member cannot hold up a partition.
  */
 import { PersistentMap } from '../../../base/persistent-map.ts'
 import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
@@ -21,13 +21,13 @@ export interface ShareMember extends ShareMetadata {
 export interface ShareGroup {
   readonly type: 'share'
   readonly id: string
-  /** Grows when members come or go, or their topics change. It is each member's epoch, too. */
+  /** Increases when members join or leave, or their topics change. It is also the epoch of every member. */
   readonly epoch: number
   readonly topicsHash: number
   readonly members: PersistentMap<string, ShareMember>
 }
 
-/** Records of a share group. One without a value deletes the value of its key. */
+/** The records of a share group. A record without a value is a tombstone. */
 export type ShareRecord =
   | {
       readonly type: 'share-group'
@@ -41,17 +41,15 @@ export type ShareRecord =
       readonly value?: ShareMetadata
     }
 
-/** Tells records of share groups from the others. */
 export function isShareRecord(record: { readonly type: string }): record is ShareRecord {
   return record.type.startsWith('share-')
 }
 
-/** A group without members. */
 export function newShareGroup(id: string): ShareGroup {
   return { type: 'share', id, epoch: 0, topicsHash: 0, members: PersistentMap.empty() }
 }
 
-/** The group after a record; undefined when the record deletes it. */
+/** Applies a record, and returns undefined if it deletes the group. */
 export function replayShare(group: ShareGroup, record: ShareRecord): ShareGroup | undefined {
   if (record.type === 'share-group') return record.value && { ...group, ...record.value }
   const { memberId: id, value } = record
@@ -59,7 +57,7 @@ export function replayShare(group: ShareGroup, record: ShareRecord): ShareGroup 
   return { ...group, members: value ? members.set(id, { id, ...value }) : members.delete(id) }
 }
 
-/** The bytes of these records are Kafka's own. */
+/** Encodes these records with Kafka's schemas. */
 export const shareRecordCodec: RecordCodec<ShareRecord> = {
   encode: (record) => {
     const { groupId } = record

@@ -1,12 +1,13 @@
 /**
- * The machine of one partition of `__share_group_state`: for each of its groups, the state in each partition that the
- * group reads. Leaders of those partitions claim a state and then save it; the group's coordinator resets it.
+ * The replicated state machine of one `__share_group_state` partition, the counterpart of Kafka's
+ * `ShareCoordinatorShard`. It holds the delivery state of each share-partition. A partition leader first claims a
+ * state, which fences earlier leaders, and then saves updates to it. The group coordinator resets it.
  *
  * Invariants:
- * - A state is saved only under its newest claim, and a claim is never taken from a later leader by an earlier one.
+ * - A state is saved only under its latest claim, and an earlier leader never takes a claim from a later one.
  * - Under one claim, a save never replaces a later one.
  *
- * Decisions assert them. `replay` does not, because a stored log must load whatever it contains.
+ * Decisions assert these invariants. `replay` does not, because a stored log must load whatever it contains.
  */
 import { assert } from '../../../base/assert.ts'
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
@@ -33,15 +34,15 @@ import { decided, type Decision, type Machine, type RecordCodec } from '../../te
 
 interface StoredState {
   readonly leaderEpoch: Epoch
-  /** '' after a reset. */
+  /** Identifies the leader that owns the state. Empty after a reset. */
   readonly claimId: string
   readonly sequence: number
-  /** How many partitions the topic had when the group began here; 0 when an operator said where it begins. */
+  /** The topic's partition count when the group started on this partition, or 0 if an operator set the start offset. */
   readonly partitionCount: number
   readonly state: Uint8Array
 }
 
-/** The whole state of a group in a partition. Without a value it is forgotten. */
+/** The complete state of one share-partition. A record without a value is a tombstone. */
 export interface ShareStateRecord {
   readonly groupId: string
   readonly topicId: TopicId
@@ -61,10 +62,10 @@ export class ShareStates implements Machine<ShareStateRecord> {
   readonly #groups = new Map<string, Map<string, Stored>>()
   readonly #revisions = new Map<string, number>()
   #replayedCount = 0
-  /** The revision of all groups without a state. */
+  /** The revision shared by all groups that have no state. */
   #emptyRevision = 0
 
-  /** A number that changes with every write of a group's states. */
+  /** Returns a number that changes whenever one of the group's states is written. */
   revisionOf(groupId: string): number {
     return this.#revisions.get(groupId) ?? this.#emptyRevision
   }
@@ -138,7 +139,7 @@ export class ShareStates implements Machine<ShareStateRecord> {
     })
   }
 
-  /** Forgets the states in topics that are gone. */
+  /** Deletes the states of deleted topics. */
   decideSweep(isGone: (id: TopicId) => boolean): StateDecision<undefined> {
     const all = [...this.#groups.values()].flatMap((states) => [...states.values()])
     return decided(all.filter((stored) => isGone(stored.topicId)).map(tombstoneOf), undefined)
@@ -148,7 +149,7 @@ export class ShareStates implements Machine<ShareStateRecord> {
     return this.#groups.get(groupId)?.get(partitionKey(place))?.value
   }
 
-  /** The smallest partition count that each topic had when the group began in one of its partitions. */
+  /** Returns, for each topic, the smallest partition count recorded when the group started on one of its partitions. */
   #firstPartitionCounts(groupId: string): ReadonlyMap<TopicId, number> {
     const counts = new Map<TopicId, number>()
     for (const { topicId: id, value } of this.#groups.get(groupId)?.values() ?? [])
@@ -166,7 +167,7 @@ export class ShareStates implements Machine<ShareStateRecord> {
     for (const record of records) {
       const [before, after] = [this.#find(record.groupId, record), record.value]
       if (after === undefined) {
-        assert(kind === 'reset', 'a claim or save deletes no share state')
+        assert(kind === 'reset', 'a claim or save never deletes a share state')
         continue
       }
       assert(
@@ -191,8 +192,8 @@ export class ShareStates implements Machine<ShareStateRecord> {
 }
 
 /**
- * A partition that was added while the group read the topic is read from its start: beginning at its end would skip
- * what was written before the first member heard of it.
+ * A partition that was added while the group was consuming the topic starts at its log start offset. Starting at the
+ * end would skip the records produced before a member discovered the partition.
  */
 function initialState(
   asked: ClaimShareStateRequest['partitions'][number],
@@ -217,7 +218,7 @@ function isState(bytes: Uint8Array): boolean {
   }
 }
 
-/** Begins each key. Kafka's own records in this topic have the types 0 and 1, so its tools pass over these. */
+/** The prefix of every key. Kafka's own records in this topic have types 0 and 1, so its tools skip these. */
 const recordType = 1100
 
 export const shareStateCodec: RecordCodec<ShareStateRecord> = {
@@ -244,7 +245,7 @@ export const shareStateCodec: RecordCodec<ShareStateRecord> = {
       claimId: from.text(),
       sequence: from.varint(),
       partitionCount: from.varint(),
-      // A copy: a view would keep all that was read with it.
+      // Copy the bytes, because a view would keep the whole read buffer alive.
       state: Uint8Array.from(from.bytes(from.remaining)),
     }
     return { ...place, value: stored }

@@ -1,4 +1,7 @@
-/** Describes streams groups for administrators: tasks, and the partitions that are read for them. */
+/**
+ * Builds the DescribeGroups response for a streams group: each member's tasks and the partitions that those tasks
+ * consume.
+ */
 import {
   type DescribedGroup,
   type DescribedMember,
@@ -14,7 +17,7 @@ import { sourceTopicsOf } from './plan-topology.ts'
 import { type StreamsGroup } from './streams-group.ts'
 import { readTopic, toTaskSets } from './tasks.ts'
 
-/** Everything about a streams group that a list of groups does not say. */
+/** Returns the fields of a described group that ListGroups does not include. */
 export function describeStreams(
   { topics, storeReports }: GroupsView,
   group: StreamsGroup,
@@ -52,7 +55,7 @@ export function describeStreams(
   return { ...described, ...(topology !== undefined && { topology }) }
 }
 
-/** The partitions of topics that are read for tasks which are processed. */
+/** Returns the input partitions of the active tasks. */
 function partitionsRead(
   { topology }: StreamsGroup,
   tasks: TopicPartitions,

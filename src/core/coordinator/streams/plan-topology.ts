@@ -1,6 +1,6 @@
 /**
- * Compares the topology of a streams group with the topics of the cluster: which tasks there are, which of
- * the application's own topics are still to be made, and what keeps the tasks from running.
+ * Validates a streams group's topology against the cluster's topics, like Kafka's `InternalTopicManager`. The resulting
+ * plan lists the tasks, the internal topics still to be created, and any problem that prevents the tasks from running.
  */
 import { utf8 } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
@@ -15,32 +15,31 @@ import { TopologyError } from '../../topology/topology-error.ts'
 import { type Topics } from '../group/topics.ts'
 import { type TaskSource } from './task-assignor.ts'
 
-/** A topic of the application that does not exist yet. */
+/** An internal topic that does not exist yet. */
 export interface MissingTopic extends InternalTopicSpec {
   readonly partitionCount: number
 }
 
 export interface TopologyPlan {
-  /** Empty while something is missing, or does not fit and never did. */
+  /** Empty while a topic is missing, or if the partition counts are incompatible and the application has never run. */
   readonly sources: readonly TaskSource[]
-  /** Says which topics are missing or do not fit. */
+  /** Describes the topics that are missing or incorrectly partitioned. */
   readonly problem?: StreamsStatus
   readonly missingTopics: readonly MissingTopic[]
-  /** Changes when one of the topics is made, is deleted or gets more partitions. */
+  /** Changes when one of the topics is created, is deleted or gains partitions. */
   readonly topicsHash: number
 }
 
 interface Sources extends SubtopologySpec {
-  /** All that it reads, patterns resolved. */
+  /** All input topics, with patterns resolved. */
   readonly topics: readonly string[]
   readonly isStateful: boolean
 }
 
-/** Plans the tasks of a topology. */
 export function planTopology(topology: TopologySpec, topics: Topics): TopologyPlan {
   const parts = topology.subtopologies.map((part): Sources => {
     const read = sourceTopicsOf(part, topics)
-    // A table may be restored from the very topic that it reads.
+    // A table's source topic may double as its changelog.
     const changelogTopics = part.changelogTopics.filter(({ name }) => !read.includes(name))
     return { ...part, changelogTopics, topics: read, isStateful: part.changelogTopics.length > 0 }
   })
@@ -78,8 +77,8 @@ export function planTopology(topology: TopologySpec, topics: Topics): TopologyPl
 }
 
 /**
- * The tasks that an application had before its topics grew, by the partitions of its own topics: they go on.
- * None for one that has not run.
+ * Derives the task counts from the existing internal topics, so that an application keeps running its previous tasks
+ * after its source topics have grown. Returns none if the application has never run.
  */
 function sourcesAsMade(parts: readonly Sources[], topics: Topics): readonly TaskSource[] {
   const countOf = (name: string): number => topics.byName(name)?.partitions.length ?? 0
@@ -92,7 +91,7 @@ function sourcesAsMade(parts: readonly Sources[], topics: Topics): readonly Task
   return sources.some(({ taskCount }) => taskCount === 0) ? [] : sources
 }
 
-/** Throws `TopologyError` if topics have other numbers of partitions than they need. */
+/** Throws `TopologyError` if a topic does not have the required partition count. */
 function planTasks(
   parts: readonly Sources[],
   ownNames: ReadonlySet<string>,
@@ -128,7 +127,7 @@ function planTasks(
   return { sources: [], missingTopics, problem: { type: 'missing-internal-topics', detail } }
 }
 
-/** How many partitions each topic has, or needs. */
+/** Returns the actual partition count of each source topic and the required count of each repartition topic. */
 function countPartitions(
   parts: readonly Sources[],
   ownNames: ReadonlySet<string>,
@@ -164,7 +163,7 @@ function countPartitions(
   return new Map([...existing, ...planned])
 }
 
-/** All topics that a subtopology reads: patterns are resolved. */
+/** Returns all input topics of a subtopology, with patterns resolved. */
 export function sourceTopicsOf(part: SubtopologySpec, topics: Topics): readonly string[] {
   const matching = part.sourcePatterns.flatMap((pattern) => topics.namesMatching(pattern))
   const own = part.repartitionSourceTopics.map(({ name }) => name)

@@ -1,4 +1,4 @@
-/** The bytes of the records of streams groups in `__consumer_offsets`: Kafka's own. */
+/** Encodes and decodes the records of streams groups in `__consumer_offsets`, using Kafka's schemas. */
 import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
 import { topologyIn, topologyOut } from '../../wire/apis/streams-topology.ts'
 import {
@@ -20,7 +20,7 @@ type Kafka<T extends KafkaRecord['type']> = NonNullable<
   Extract<KafkaRecord, { readonly type: T }>['value']
 >
 
-/** Kafka's name of the setting in the facts of a group. */
+/** The key under which Kafka stores the standby count in `lastAssignmentConfigs`. */
 const standbyCountKey = 'num.standby.replicas'
 
 export const streamsRecordCodec: RecordCodec<StreamsRecord> = {

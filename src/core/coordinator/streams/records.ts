@@ -1,33 +1,33 @@
-/** The records of streams groups. Those of a member's progress and targets hold tasks as `tasks.ts` writes them. */
+/** The records of streams groups. Current and target assignments hold tasks in the representation of `tasks.ts`. */
 import { type TopologySpec, type UserEndpoint } from '../../api/streams-groups.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { type MemberProgress } from '../group/member-progress.ts'
 
-/** The fields that a member of a streams group sends about itself. */
+/** The metadata that a member of a streams group reports about itself. */
 export interface StreamsMetadata {
   readonly instanceId?: string | undefined
   readonly rackId?: string | undefined
   readonly clientId: string
   readonly host: string
   readonly rebalanceTimeoutMs: number
-  /** Epoch of the topology that it runs. */
+  /** Epoch of the topology that the member runs. */
   readonly topologyEpoch: number
   readonly processId: string
   readonly endpoint?: UserEndpoint | undefined
   readonly clientTags: Readonly<Record<string, string>>
 }
 
-/** The facts of a streams group that its last assignment was made from. */
+/** The group epoch and the inputs from which the latest assignment was computed. */
 export interface StreamsFacts {
   readonly epoch: number
-  /** Changes when a topic of the application is made, is deleted or gets more partitions. */
+  /** Changes when one of the application's topics is created, is deleted or gains partitions. */
   readonly topicsHash: number
-  /** Epoch of the topology whose topics are all there; -1 while some are missing. */
+  /** Epoch of the topology whose topics all exist, or -1 while some are missing. */
   readonly validatedTopologyEpoch: number
   readonly standbyCount: number
 }
 
-/** Records of a streams group. */
+/** The records of a streams group. A record without a value is a tombstone. */
 export type StreamsRecord =
   | { readonly type: 'streams-group'; readonly groupId: string; readonly value?: StreamsFacts }
   | { readonly type: 'streams-topology'; readonly groupId: string; readonly value?: TopologySpec }
@@ -55,7 +55,6 @@ export type StreamsRecord =
       readonly value?: MemberProgress
     }
 
-/** Tells records of streams groups from the others. */
 export function isStreamsRecord(record: { readonly type: string }): record is StreamsRecord {
   return record.type.startsWith('streams-')
 }

@@ -1,18 +1,18 @@
 /**
- * Positions of stores, as members of streams groups have told them. They are in memory alone: members tell it again to
- * the next coordinator.
+ * Tracks the changelog offsets that members of streams groups report for their state stores, so that the task assignor
+ * can compute lags. The reports are kept only in memory, because members resend them to a new coordinator.
  */
 import { type StreamsGroupHeartbeatRequest, type TaskOffset } from '../../api/streams-groups.ts'
 import { type Task, taskName } from './tasks.ts'
 
-/** Offsets by the names of tasks. */
+/** Offsets by task name. */
 type Offsets = ReadonlyMap<string, TaskOffset>
 
-/** The newest report of a member. */
+/** A member's latest report. */
 interface StoreReport {
-  /** How far its stores are. */
+  /** The changelog offsets that the member's stores have reached. */
   readonly offsets: Offsets
-  /** How far the changelogs are, as far as it knows. */
+  /** The changelog end offsets, as far as the member knows them. */
   readonly ends: Offsets
 }
 
@@ -22,7 +22,7 @@ export class StoreReports {
   readonly #groups = new Map<string, Map<string, StoreReport>>()
   readonly #stoppers = new Map<string, string>()
 
-  /** Takes in a heartbeat. */
+  /** Records the offsets and the shutdown request in a heartbeat. */
   note({ groupId, memberId, ...told }: StreamsGroupHeartbeatRequest): void {
     if (told.isShutdown === true) this.#stoppers.set(groupId, memberId)
     const { taskOffsets, taskEndOffsets } = told
@@ -35,7 +35,7 @@ export class StoreReports {
     this.#groups.set(groupId, members)
   }
 
-  /** A member is gone; with the last one, so is its group. */
+  /** Drops a removed member's report, and the group's entry with its last member. */
   forget(groupId: string, memberId: string): void {
     const members = this.#groups.get(groupId)
     members?.delete(memberId)
@@ -48,14 +48,14 @@ export class StoreReports {
     return this.#groups.get(groupId)?.get(memberId) ?? nothing
   }
 
-  /** The member that has asked the whole group to stop. */
+  /** Returns the member that requested a shutdown of the whole application. */
   stopperOf(groupId: string): string | undefined {
     return this.#stoppers.get(groupId)
   }
 
   /**
-   * How many records of a task's changelogs the stores of a member lack; a member without stores lacks all.
-   * Nobody lacks any while nobody has said how far the changelogs are.
+   * Returns a function that gives a member's changelog lag for a task, in records. A member without the task's stores
+   * lags by the whole changelog. Every lag is 0 until some member has reported an offset for the task.
    */
   lagsIn(groupId: string): (memberId: string, task: Task) => number {
     const ends = new Map<string, number>()

@@ -1,6 +1,6 @@
 /**
- * Decides on the one request of members of streams groups (KIP-1071), by which they join, say what they have,
- * get and give back tasks, and leave.
+ * Handles StreamsGroupHeartbeat (KIP-1071), the one request with which members of a streams group join, report their
+ * tasks, receive assignments and leave.
  */
 import { joiningEpoch, pausingEpoch } from '../../api/consumer-groups.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
@@ -23,7 +23,7 @@ import { newStreamsGroup, type StreamsGroup, type StreamsMember } from './stream
 import { fromTaskSets, toTaskSets } from './tasks.ts'
 import { refuseSharedName } from '../share/share-decisions.ts'
 
-/** Takes a heartbeat. The first one makes the group. A group of another type has to be empty for that. */
+/** The first heartbeat creates the group. It can replace a group of another type only if that group is empty. */
 export function decideStreamsGroupHeartbeat(
   view: GroupsView,
   request: StreamsGroupHeartbeatRequest,
@@ -45,7 +45,7 @@ export function decideStreamsGroupHeartbeat(
     const answer = { memberId, memberEpoch, heartbeatIntervalMs, recoveryLagMax, statuses: [] }
     return decided(recordsOfRemoval(view, draft.group, memberId), answer)
   }
-  // All members run the same tasks, so a pattern cannot stand for fewer topics for one of them.
+  // All members share one topology, so a pattern cannot be narrowed to the topics that one member may read.
   const lack = (request.topology ?? draft.group.topology)?.subtopologies
     .flatMap(({ sourcePatterns, copartitionGroups }) => [
       ...sourcePatterns,
@@ -60,7 +60,7 @@ export function decideStreamsGroupHeartbeat(
   return decided([...ended, ...draft.records], heard)
 }
 
-/** The records that remove a member: others may have its tasks at once. */
+/** Returns the records that remove a member, which releases its tasks immediately. */
 export function recordsOfRemoval(
   view: GroupsView,
   group: StreamsGroup,
@@ -72,7 +72,7 @@ export function recordsOfRemoval(
   return draft.records
 }
 
-/** Changes the draft as the request asks. After a refusal the draft is not to be used. */
+/** Applies the request to the draft. After a rejection, the draft must be discarded. */
 function hear(
   draft: StreamsDraft,
   before: StreamsMember | undefined,
@@ -150,7 +150,10 @@ function refuseMember(
   return refuse('INVALID_REQUEST', message)
 }
 
-/** Equal for topologies that have the same tasks. They may differ in stores: all members go on side by side then. */
+/**
+ * Returns a key that is equal for topologies with the same tasks. Such topologies may differ in their stores and still
+ * run side by side.
+ */
 function tasksText({ subtopologies }: TopologySpec): string {
   const parts = subtopologies.map(
     ({ id, sourceTopics, sourcePatterns, repartitionSourceTopics }) => {
@@ -161,7 +164,7 @@ function tasksText({ subtopologies }: TopologySpec): string {
   return JSON.stringify(parts)
 }
 
-/** The member's metadata after the request. Absent fields stay as they were. */
+/** Returns the member's metadata after the request. Absent fields keep their values. */
 function changedMetadata(
   before: StreamsMember | undefined,
   request: StreamsGroupHeartbeatRequest,
@@ -174,7 +177,7 @@ function changedMetadata(
     host,
     rebalanceTimeoutMs: request.rebalanceTimeoutMs ?? before?.rebalanceTimeoutMs ?? 0,
     topologyEpoch: request.topology?.epoch ?? before?.topologyEpoch ?? 0,
-    // A member that does not say where it is, is in a process of its own.
+    // A member that sends no process ID counts as a separate process.
     processId: request.processId ?? before?.processId ?? request.memberId,
     endpoint: request.endpoint ?? before?.endpoint,
     clientTags: request.clientTags ?? before?.clientTags ?? {},

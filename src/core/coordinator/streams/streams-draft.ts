@@ -1,7 +1,7 @@
 /**
- * One decision about a streams group while it is made. Each record is replayed at once, so later steps see
- * what earlier ones changed. After the members have changed, `advance` starts a new epoch, assigns tasks anew,
- * and takes one member a step further.
+ * The working copy of a streams group during one decision. Each new record is applied immediately, so later steps see
+ * the effects of earlier ones. After a membership change, `advance` bumps the group epoch, computes the target
+ * assignment and reconciles one member.
  */
 import { type TopologySpec } from '../../api/streams-groups.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
@@ -16,10 +16,10 @@ import { newStreamsGroup, replayStreams, streamsGoal, type StreamsGroup } from '
 import { assignTasks } from './task-assignor.ts'
 import { taskName, tasksIn } from './tasks.ts'
 
-/** A copy that lacks no more records than Kafka's `acceptable.recovery.lag` has caught up. */
+/** A state store with at most this lag, in records, counts as caught up (Kafka's `acceptable.recovery.lag`). */
 export const recoveryLagMax = 10_000
 
-/** A streams group, and the records that a decision adds to it. */
+/** A streams group together with the records that the decision has produced so far. */
 export class StreamsDraft {
   readonly #view: GroupsView
   readonly #records: StreamsRecord[] = []
@@ -33,17 +33,16 @@ export class StreamsDraft {
     this.#standbyCount = group.standbyCount
   }
 
-  /** The group with all records so far. */
+  /** The group with all of `records` applied. */
   get group(): StreamsGroup {
     return this.#group
   }
 
-  /** All records so far. */
   get records(): readonly StreamsRecord[] {
     return this.#records
   }
 
-  /** The tasks that there are, or what is in their way. */
+  /** Returns the topology's tasks, or the problem that prevents them from running. */
   plan(): TopologyPlan {
     const topology = this.#group.topology ?? { epoch: 0, subtopologies: [] }
     return planTopology(topology, this.#view.topics)
@@ -56,13 +55,13 @@ export class StreamsDraft {
     this.#add({ type: 'streams-topology', groupId: this.#group.id, value })
   }
 
-  /** Sets how many copies of each store there are. */
+  /** Sets the number of standby replicas per stateful task. */
   setStandbyCount(count: number): void {
     this.#isEpochDue ||= count !== this.#standbyCount
     this.#standbyCount = count
   }
 
-  /** Adds a member, or changes its metadata. */
+  /** Adds a member or updates its metadata. */
   setMember(memberId: string, value: StreamsMetadata): void {
     const before = this.#group.members.get(memberId)
     if (before !== undefined && isSameMetadata(before, value)) return
@@ -70,13 +69,13 @@ export class StreamsDraft {
     this.#add({ type: 'streams-member', groupId: this.#group.id, memberId, value })
   }
 
-  /** A member that joins again has no tasks, so those that it had are free. */
+  /** Releases the tasks of a member that rejoins at epoch 0, since it no longer owns them. */
   startAnew(memberId: string): void {
     this.#isEpochDue = true
     this.#setProgress(memberId, joiningProgress)
   }
 
-  /** Removes a member; its tasks are free at once. */
+  /** Removes a member, which releases its tasks immediately. */
   removeMember(memberId: string): void {
     const groupId = this.#group.id
     this.#isEpochDue = true
@@ -85,7 +84,7 @@ export class StreamsDraft {
     this.#add({ type: 'streams-member', groupId, memberId })
   }
 
-  /** Starts a new epoch if tasks may have to move; the next heartbeat brings its assignment. */
+  /** Bumps the group epoch if tasks may have to move. The next heartbeat computes the new target assignment. */
   advanceEpoch(plan: TopologyPlan): void {
     const { id: groupId, epoch, topology, members } = this.#group
     const { topicsHash, sources } = plan
@@ -97,11 +96,11 @@ export class StreamsDraft {
     const facts = { topicsHash, validatedTopologyEpoch, standbyCount: this.#standbyCount }
     this.#add({ type: 'streams-group', groupId, value: { epoch: epoch + 1, ...facts } })
     this.#isEpochDue = false
-    // An empty group is assigned nothing, and its offsets expire from now on.
+    // An empty group needs no assignment. Its offset retention period starts now.
     if (members.size === 0) this.#endAssigning()
   }
 
-  /** Starts a new epoch and assigns tasks, where that is due, and takes a member one step further. */
+  /** Bumps the group epoch and computes the target assignment if needed, then reconciles the member by one step. */
   advance(memberId: string, owned: TopicPartitions | undefined, plan: TopologyPlan): void {
     this.advanceEpoch(plan)
     if (this.#group.assignmentEpoch < this.#group.epoch) this.#assign(plan)
@@ -111,7 +110,7 @@ export class StreamsDraft {
     if (!isSameProgress(progress, member)) this.#setProgress(memberId, progress)
   }
 
-  /** True when a member has caught up with a task that it is to take over, and has said so. */
+  /** Whether a member has reported that one of its warm-up tasks has caught up. */
   #isWarm(): boolean {
     const { storeReports } = this.#view
     const { id, targets } = this.#group

@@ -1,9 +1,9 @@
 /**
- * A streams group (KIP-1071) as an immutable value, and the replay of its records. The coordinator moves each
- * member towards its target as in a consumer group; what members own are tasks.
+ * The immutable state of a streams group (KIP-1071) and the replay of its records. Members are reconciled as in a
+ * consumer group, but they own tasks instead of partitions.
  *
- * Invariants: a task has at most one member that processes it, and that member keeps it until it says that it
- * let go; a process has a task once, in whatever role.
+ * Invariants: a task is active on at most one member, which keeps it until it acknowledges the revocation. A process
+ * holds a task in at most one role.
  */
 import { PersistentMap } from '../../../base/persistent-map.ts'
 import { type GroupState } from '../../api/consumer-groups.ts'
@@ -16,12 +16,12 @@ import { noPartitions, partitionKey } from '../group/topic-partitions.ts'
 import { type StreamsFacts, type StreamsMetadata, type StreamsRecord } from './records.ts'
 import { readTopic, taskRoles, tasksIn, topicOf } from './tasks.ts'
 
-/** A member's metadata and progress. */
+/** A member's metadata and reconciliation state. */
 export interface StreamsMember extends StreamsMetadata, MemberProgress {
   readonly id: string
 }
 
-/** Below `epoch` a new assignment is due: `assignmentEpoch`. */
+/** A new target assignment must be computed while `assignmentEpoch` is below `epoch`. */
 export interface StreamsGroup extends StreamsFacts {
   readonly type: 'streams'
   readonly id: string
@@ -31,11 +31,10 @@ export interface StreamsGroup extends StreamsFacts {
   readonly assignedAtMs: number
   readonly members: PersistentMap<string, StreamsMember>
   readonly targets: PersistentMap<string, TopicPartitions>
-  /** The member that has a task: by the task for the one that processes it, by process and task for each. */
+  /** Member IDs under two kinds of key: by task for the active owner, and by process and task for every role. */
   readonly holders: PersistentMap<string, string>
 }
 
-/** A group without members. */
 export function newStreamsGroup(id: string): StreamsGroup {
   return {
     type: 'streams',
@@ -63,8 +62,8 @@ const unknownMetadata: StreamsMetadata = {
 }
 
 /**
- * The group after a record; undefined when the record deletes it. Compaction removes replaced records, so a
- * member's progress may come before its metadata.
+ * Applies a record, and returns undefined if it deletes the group. Compaction removes superseded records, so a member's
+ * current assignment may be replayed before its metadata.
  */
 export function replayStreams(
   group: StreamsGroup,
@@ -105,7 +104,7 @@ export function replayStreams(
   }
 }
 
-/** Sets or removes a member, and the tasks that it has. */
+/** Sets or removes a member, and updates `holders` to match. */
 function withMember(
   group: StreamsGroup,
   memberId: string,
@@ -121,7 +120,7 @@ function withMember(
   return { ...group, holders, members: after }
 }
 
-/** Keys of `holders` for all that a member has, or has still to let go of. */
+/** Yields the `holders` keys of all tasks that a member owns, including those that it has yet to revoke. */
 function* heldBy(member: StreamsMember | undefined): Generator<string> {
   if (member === undefined) return
   for (const held of [member.assigned, member.revoking]) {
@@ -136,7 +135,10 @@ function processKey(processId: string, subtopologyId: string, partition: number)
   return JSON.stringify([processId, subtopologyId, partition])
 }
 
-/** Where a member is to get. A task is free for it when nobody else processes it, or has it in the same process. */
+/**
+ * Returns the target towards which `reconcile` moves the member. The member can acquire a task if no other member of
+ * its process holds it and, for the active role, if the task is not active elsewhere.
+ */
 export function streamsGoal(group: StreamsGroup, { id, processId }: StreamsMember): Goal {
   const { holders, assignmentEpoch, epoch: groupEpoch } = group
   return {

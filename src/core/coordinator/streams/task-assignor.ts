@@ -1,16 +1,16 @@
 /**
- * Decides which member of a streams group processes which task, and who keeps copies of its stores.
+ * Assigns the active, standby and warm-up tasks of a streams group to its members.
  *
- * Shares are even: first those of tasks with stores, then those of all tasks differ by one at most. A task
- * moves only if that is needed for it, and then to the member whose stores are nearest. While that member
- * still lacks much of a store, the task stays where it is, or where its stores are, and the member warms up:
- * it fills a copy, and gets the task once that has caught up (as in KIP-441).
+ * The assignment is balanced: the members' counts of stateful tasks differ by at most one, and so do their total
+ * counts. A task moves only when balance requires it, and then to the member with the least changelog lag. If that
+ * member is not caught up, the task stays with its owner or with a member that has its state, and the new member gets a
+ * warm-up task. The active task moves once the warm-up has caught up (KIP-441).
  */
 import { assert } from '../../../base/assert.ts'
 import { type Assignment, Shares, type TopicPartitions } from '../assignor/assignor.ts'
 import { type Task, taskName, type TaskRole, tasksIn, topicOf } from './tasks.ts'
 
-/** A subtopology, and how many tasks it has. */
+/** A subtopology and its task count. */
 export interface TaskSource {
   readonly id: string
   readonly taskCount: number
@@ -20,18 +20,18 @@ export interface TaskSource {
 export interface TaskMember {
   readonly id: string
   readonly processId: string
-  /** The tasks that the last assignment gave it. */
+  /** The member's previous target assignment. */
   readonly target: TopicPartitions
 }
 
 export interface TaskAssignorInput {
   readonly sources: readonly TaskSource[]
   readonly members: readonly TaskMember[]
-  /** Copies of each store, besides the one that is worked with. */
+  /** Standby replicas per stateful task, in addition to the active one. */
   readonly standbyCount: number
-  /** How many records of a task's changelogs the stores of a member lack. */
+  /** Returns a member's changelog lag for a task, in records. */
   readonly lagOf: (memberId: string, task: Task) => number
-  /** A copy that lacks no more has caught up. */
+  /** A member with at most this lag counts as caught up. */
   readonly recoveryLagMax: number
 }
 
@@ -39,18 +39,18 @@ interface PlacedTask extends Task {
   readonly source: TaskSource
 }
 
-/** A member while tasks are shared out. */
+/** A member's working state during the assignment. */
 interface AssignedMember {
   readonly member: TaskMember
-  /** The tasks that it processes, or is to process once it has warmed up. */
+  /** The tasks that the member runs, or will run once it has warmed up. */
   readonly tasks: PlacedTask[]
-  /** Its tasks of the kinds that are shared out so far. */
+  /** The member's number of tasks, counting only the kinds (stateful, then stateless) distributed so far. */
   count: number
   quota: number
   copyCount: number
 }
 
-/** Every task goes to one member. Without members, to nobody. */
+/** Assigns every task to exactly one active member, provided that the group has members. */
 export function assignTasks(input: TaskAssignorInput): Assignment {
   const { members } = input
   const shares = new Shares(members)
@@ -85,7 +85,7 @@ export function assignTasks(input: TaskAssignorInput): Assignment {
   return shares.assignment()
 }
 
-/** The member that each task has in one of the roles; the last role counts. */
+/** Maps each task to the member that has it in one of the roles. A later role in the list takes precedence. */
 function membersBy(
   roles: readonly TaskRole[],
   members: readonly TaskMember[],
@@ -117,7 +117,7 @@ function holdersOf(members: readonly TaskMember[], tasks: readonly PlacedTask[])
   return [...holders.values()]
 }
 
-/** Evens out the tasks of one kind, on top of those that were shared out before, and places those that nobody has. */
+/** Balances the tasks of one kind on top of those already distributed, and places the unassigned ones. */
 function shareOut(
   tasks: readonly PlacedTask[],
   holders: readonly AssignedMember[],
@@ -139,7 +139,7 @@ function shareOut(
       open.push(giveUp(holder, holder.tasks.filter(isOfKind), leastLag))
     }
   }
-  // A task for which it matters most where it goes chooses first.
+  // Place first the tasks whose lag differs most between the candidates.
   const gain = (task: PlacedTask): number => Math.max(...(lags.get(task) ?? [])) - leastLag(task)
   for (const task of open.sort((one, other) => gain(other) - gain(one))) {
     const receiver = least(receivers.filter(hasRoom), ({ member, count, quota }) => [
@@ -153,8 +153,9 @@ function shareOut(
 }
 
 /**
- * When tasks cannot be shared out evenly, those who have more keep one more, so that fewer tasks move. Among
- * them the ones whose tasks nobody else has stores of; then whoever has stores of a task that nobody has.
+ * Sets each member's task quota. If the tasks do not divide evenly, the extra ones go to members that already have
+ * more, so that fewer tasks move. Among those, members whose state no receiver has come first. Next come members that
+ * have state for an unassigned task.
  */
 function setQuotas(
   holders: readonly AssignedMember[],
@@ -191,7 +192,10 @@ function setQuotas(
   }
 }
 
-/** Takes the task that others can go on with best, of the subtopology of which the member has most. */
+/**
+ * Removes the task that another member can take over with the least lag. Ties go to the subtopology of which the member
+ * has the most tasks.
+ */
 function giveUp(
   holder: AssignedMember,
   candidates: readonly PlacedTask[],
@@ -204,14 +208,14 @@ function giveUp(
     -(counts.get(task.source) ?? 0),
     -task.partition,
   ])
-  assert(given !== undefined, 'a member that has too many tasks has some')
+  assert(given !== undefined, 'a member over its quota has a task to release')
   holder.tasks.splice(holder.tasks.indexOf(given), 1)
   return given
 }
 
 /**
- * Members that start together join one by one, and one may get a task before the member with its stores is there. Two members that
- * would both have to warm up exchange tasks, if one of them then need not.
+ * Members that start together join one at a time, so one may be assigned a task before the member with its state has
+ * joined. Two members that would both need a warm-up swap tasks if one of them then no longer needs it.
  */
 function swapColdTasks(
   holders: readonly AssignedMember[],
@@ -231,12 +235,15 @@ function swapColdTasks(
     }
     return false
   }
-  // Each exchange leaves one cold task less.
+  // The loop ends, because each swap removes at least one cold task.
   for (let hasSwapped = true; hasSwapped;)
     hasSwapped = holders.some((holder) => holder.tasks.some((task, at) => swap(holder, task, at)))
 }
 
-/** The member that processes a task for now: its holder, or another one while the holder's stores lack much. */
+/**
+ * Returns the member that runs the task for now: its intended owner, or a member with less lag while that owner is not
+ * caught up.
+ */
 function runnerOf(
   task: PlacedTask,
   holder: TaskMember,
@@ -255,8 +262,8 @@ function runnerOf(
 }
 
 /**
- * The members that keep copies of the stores of each task, in other processes than `processes` names. Who has
- * a copy keeps it, unless copies are spread more evenly without it; a new one goes to the nearest stores.
+ * Chooses the standby members of each task, outside the processes listed in `processes`. An existing standby stays
+ * unless moving it improves the balance. A new one goes to the member with the least lag.
  */
 function copiesOf(
   processes: ReadonlyMap<PlacedTask, Set<string>>,
@@ -304,7 +311,7 @@ function copiesOf(
   return copies
 }
 
-/** The item whose numbers come first; of equals, the earlier one. */
+/** Returns the item with the lexicographically smallest key. Ties go to the earlier item. */
 function least<T>(items: readonly T[], order: (item: T) => readonly number[]): T | undefined {
   let found: { readonly item: T; readonly at: readonly number[] } | undefined
   for (const item of items) {

@@ -1,29 +1,28 @@
 /**
- * Sets of tasks. They are `TopicPartitions` whose topic is a role and a subtopology, such as `standby 1`, so
- * that members of streams groups are led to their targets by the same code as those of consumer groups.
+ * Represents sets of tasks as `TopicPartitions` in which the "topic" is a role and a subtopology ID, such as
+ * `standby 1`. This lets streams groups reuse the reconciliation code of consumer groups.
  */
 import { partitionIndex } from '../../../base/id.ts'
 import { type TaskList, type TaskSets } from '../../api/streams-groups.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 
-/** The part that a member has in a task: see `TaskSets`. */
+/** The role in which a member holds a task. See `TaskSets`. */
 export type TaskRole = keyof TaskSets
 
-/** One subtopology for one partition. */
+/** One partition of a subtopology. */
 export interface Task {
   readonly subtopologyId: string
   readonly partition: number
 }
 
-/** Every role. */
 export const taskRoles = ['active', 'standby', 'warmup'] as const satisfies readonly TaskRole[]
 
-/** The tasks of a subtopology in one role, as a topic of `TopicPartitions`. */
+/** Returns the `TopicPartitions` key for a subtopology's tasks in one role. */
 export function topicOf(role: TaskRole, subtopologyId: string): string {
   return `${role} ${subtopologyId}`
 }
 
-/** The role and the subtopology of such a topic. */
+/** The inverse of `roleKey`. */
 export function readTopic(topic: string): {
   readonly role: TaskRole
   readonly subtopologyId: string
@@ -37,7 +36,7 @@ export function taskName({ subtopologyId, partition }: Task): string {
   return `${subtopologyId}_${partition}`
 }
 
-/** Each task with its role. */
+/** Yields each task with its role. */
 export function* tasksIn(
   tasks: TopicPartitions,
 ): Generator<Task & { readonly role: TaskRole; readonly topic: string }> {
@@ -46,7 +45,7 @@ export function* tasksIn(
   }
 }
 
-/** The tasks as requests carry them. */
+/** Converts to the form used in requests and responses. */
 export function toTaskSets(tasks: TopicPartitions): TaskSets {
   const listOf = (wanted: TaskRole): readonly TaskList[] =>
     [...tasks]
@@ -60,7 +59,7 @@ export function toTaskSets(tasks: TopicPartitions): TaskSets {
   return { active: listOf('active'), standby: listOf('standby'), warmup: listOf('warmup') }
 }
 
-/** The tasks of a request, in order and each once. */
+/** Converts from the request form, sorting partitions and removing duplicates. */
 export function fromTaskSets(sets: TaskSets): TopicPartitions {
   const tasks = new Map<string, readonly number[]>()
   for (const role of taskRoles) {

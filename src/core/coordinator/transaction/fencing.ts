@@ -1,9 +1,10 @@
 /**
- * Tells the current instance of a transactional ID from the instances that it has replaced. The epoch alone cannot:
- * a timeout, an operator's abort and a lost response also leave the current instance with an old epoch.
+ * Distinguishes the current producer instance of a transactional ID from the instances that it has replaced. The epoch
+ * alone is not enough: a timeout, an operator's abort or a lost response also leaves the current instance with an old
+ * epoch.
  *
- * Invariant: once the InitProducerId of a newer instance is in the log, no older instance gets an epoch. Sources:
- * KIP-360, KIP-588.
+ * Invariant: once the InitProducerId of a newer instance is in the log, no older instance gets an epoch. See KIP-360
+ * and KIP-588.
  */
 import { refuse, type Refusal } from '../../api/error-code.ts'
 import { type ProducerIdentity } from '../../api/producer-ids.ts'
@@ -23,7 +24,7 @@ export function isCurrentInstance(from: ProducerIdentity, known: Transaction): b
   return oldest.producerEpoch < from.producerEpoch && from.producerEpoch < known.producerEpoch
 }
 
-/** Whether the coordinator aborted the last transaction without its producer asking for that. */
+/** Whether the coordinator aborted the last transaction without a request from its producer. */
 export function isAbortedByCoordinator({ state, hasNewEpoch, raisesEpoch }: Transaction): boolean {
   return (state === 'prepare-abort' || state === 'complete-abort') && hasNewEpoch && !raisesEpoch
 }

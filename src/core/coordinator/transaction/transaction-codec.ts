@@ -1,4 +1,4 @@
-/** Reads and writes the records of transactions in `__transaction_state`, in Kafka's own encoding. */
+/** Encodes and decodes the records of `__transaction_state`, using Kafka's schema. */
 import { partitionIndex } from '../../../base/id.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { producerEpochMax, type ProducerIdentity } from '../../api/producer-ids.ts'
@@ -11,7 +11,7 @@ import { type TransactionRecord } from './transaction.ts'
 
 const kafkaLog = transactionRecords['transaction-log']
 
-/** Kafka's record with three tagged fields of Sluice's own, which Kafka's tools and older releases skip. */
+/** Kafka's record plus three Sluice-specific tagged fields, which Kafka's tools and older releases skip. */
 const schemas = {
   'transaction-log': {
     ...kafkaLog,
@@ -54,12 +54,12 @@ export const transactionCodec: RecordCodec<TransactionRecord> = {
       }),
     }),
   decode: ({ key, value }) => {
-    if (key === undefined) throw new MalformedBytesError('a record of a transaction without a key')
+    if (key === undefined) throw new MalformedBytesError('a transaction state record has no key')
     const record = decodeRecord(schemas, { key, ...(value && { value }) })
     if (record === undefined) return undefined
     const { transactionalId } = record.key
     if (record.value === undefined) return { transactionalId }
-    // 6 and 7 are states that other brokers never leave in the log.
+    // States 6 and 7 (`Dead` and `PrepareEpochFence` in Kafka) never remain in the log.
     const state = transactionStates[record.value.transactionStatus]
     if (state === undefined) return undefined
     return {
@@ -86,7 +86,9 @@ export const transactionCodec: RecordCodec<TransactionRecord> = {
   },
 }
 
-/** In a record without the tagged fields, only the last rise of the epoch is known to be of the current instance. */
+/**
+ * For a record without the tagged fields, only the most recent epoch bump can be attributed to the current instance.
+ */
 function resumableFromOf(
   value: ProducerIdentity & {
     readonly resumableProducerId: number

@@ -1,41 +1,41 @@
 /**
- * The state of one transactional id, and the record that keeps it. Each record holds the whole state, so a
- * new coordinator needs only the newest one.
+ * The state of one transactional ID (Kafka's `TransactionMetadata`) and the record that persists it. Each record holds
+ * the complete state, so a new coordinator needs only the latest one.
  */
 import { type ProducerIdentity } from '../../api/producer-ids.ts'
 import { type TopicWithPartitions, type TransactionState } from '../../api/transactions.ts'
 
-/** The state of a transactional id: its producer, and its open or last transaction. */
+/** A transactional ID's producer, and its open or most recent transaction. */
 export interface Transaction {
   readonly producerId: number
   readonly producerEpoch: number
-  /** The producer id before this one, whose epochs are used up: a last retry may still name it. -1: none. */
+  /** The previous producer ID, whose epochs are exhausted, or -1. A final retry may still carry it. */
   readonly previousProducerId: number
   /**
-   * The producer id that follows when the transaction is complete, because the epochs of the present one are
-   * used up. -1: none.
+   * The producer ID that takes effect when the transaction completes, because the current one's epochs are exhausted.
+   * Otherwise -1.
    */
   readonly nextProducerId: number
-  /** After how long an open transaction is aborted. */
+  /** The coordinator aborts a transaction that stays open for this long. */
   readonly timeoutMs: number
   readonly state: TransactionState
   /**
-   * The partitions of the transaction. Once each of them got its marker there are none, unless the producer's next
-   * transaction may have begun in them.
+   * The partitions in the transaction. The list is cleared once all markers are written, unless the producer's next
+   * transaction may already have begun in these partitions.
    */
   readonly topics: readonly TopicWithPartitions[]
   /** -1 before the first transaction. */
   readonly startedAtMs: number
   readonly updatedAtMs: number
-  /** Whether the producer's epoch grows with each transaction (KIP-890). */
+  /** Whether the producer epoch is bumped with every transaction (KIP-890). */
   readonly raisesEpoch: boolean
   /**
-   * Whether the decided end raised the epoch: then the records of the transaction are of the epoch before. In `empty`:
-   * whether the producer of the epoch before asked for this one itself.
+   * Whether ending the transaction bumped the epoch, in which case its records carry the previous epoch. In state
+   * `empty`, whether the producer of the previous epoch requested the bump itself.
    */
   readonly hasNewEpoch: boolean
   /**
-   * The oldest producer ID and epoch that the current instance may still hold, because it has not used a later one.
+   * The oldest producer ID and epoch that the current instance may still hold, because it has not yet used a later one.
    * Anything older is fenced permanently.
    */
   readonly resumableFrom: ProducerIdentity
@@ -43,26 +43,26 @@ export interface Transaction {
   readonly incarnationId?: string | undefined
 }
 
-/** The newest record of a transactional id; without a value it is forgotten. */
+/** The latest state of a transactional ID. A record without a value is a tombstone. */
 export interface TransactionRecord {
   readonly transactionalId: string
   readonly value?: Transaction
 }
 
-/** True once the end is decided, until all partitions have their marker. */
+/** True from the commit or abort decision until all markers are written. */
 export function isEnding({ state }: Transaction): boolean {
   return state === 'prepare-commit' || state === 'prepare-abort'
 }
 
 /**
- * True while partitions may have records of a transaction whose end is not decided. After a change of the
- * coordinator that is also so when the last transaction is complete and keeps its partitions.
+ * Whether partitions may hold records of an undecided transaction. After a coordinator failover, this includes a
+ * completed transaction that still lists its partitions, because the next one may have begun in them.
  */
 export function isOpen(transaction: Transaction): boolean {
   return !isEnding(transaction) && transaction.topics.length > 0
 }
 
-/** The partitions of both lists, each once; undefined when `added` has no new one. */
+/** Returns the union of both lists, or undefined if `added` contains no new partition. */
 export function mergeTopics(
   topics: readonly TopicWithPartitions[],
   added: readonly TopicWithPartitions[],

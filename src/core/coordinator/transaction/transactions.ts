@@ -1,18 +1,20 @@
 /**
- * The transactions that one partition of `__transaction_state` keeps: decides on requests and replays the
- * records of those decisions. A transaction ends in two steps, and each is in the log before anybody hears of
- * it: the decision (`prepare-…`), after which the outcome cannot change, and `complete-…` once every
- * partition has its marker.
+ * The replicated state machine of one `__transaction_state` partition. It decides how to handle each request and
+ * replays the resulting records. A transaction ends in two steps, and each is in the log before it is acted on:
+ * `prepare-…` fixes the outcome, and `complete-…` follows once every partition has its marker.
  *
- *   init ─▶ empty ─ add ─▶ ongoing ─ end ─▶ prepare-commit ─ markers ─▶ complete-commit ─ add ─▶ ongoing …
- *                             └─ end, time-out, another init ─▶ prepare-abort ─ markers ─▶ complete-abort
+ * ```
+ * init ─▶ empty ─ add ─▶ ongoing ─ end ─▶ prepare-commit ─ markers ─▶ complete-commit ─ add ─▶ …
+ *                           └─ end, timeout, new init ─▶ prepare-abort ─ markers ─▶ complete-abort
+ * ```
  *
- * A producer's next transaction may begin in the partitions of the last one as soon as they have their markers,
- * before the log has either. Should the coordinator be lost then, the next one finds `prepare-…` and cannot
- * tell: it counts those partitions to the next transaction, until they say that it has not begun.
+ * A producer's next transaction may begin in the partitions of the previous one as soon as their markers are written,
+ * before the log records either event. If the coordinator fails at that point, its successor finds `prepare-…` and
+ * cannot tell whether a new transaction began. It treats those partitions as part of a new transaction until they
+ * report otherwise.
  *
- * Invariants: a producer's epoch never falls; a request with an older one is refused. Sources: KIP-98,
- * KIP-360, KIP-588, KIP-890.
+ * Invariants: a producer's epoch never decreases, and a request with an older epoch is rejected. See KIP-98, KIP-360,
+ * KIP-588 and KIP-890.
  */
 import { type AgeOf } from '../../../base/ages.ts'
 import { refuse, type Refusal } from '../../api/error-code.ts'
@@ -35,36 +37,33 @@ import {
   type TransactionRecord,
 } from './transaction.ts'
 
-/** The request of a producer that begins, or begins anew, under a transactional id. */
+/** An InitProducerId request for a transactional ID. */
 export interface InitTransactions {
   readonly transactionalId: string
   readonly timeoutMs: number
   /**
-   * Sent by a producer that goes on after an error. The request is refused if another producer has taken the
-   * id over since.
+   * Sent by a producer that is recovering from an error (KIP-360). The request is rejected if another instance has
+   * since taken over the transactional ID.
    */
   readonly current?: ProducerIdentity
-  /** The same in all requests of one instance. */
+  /** Identical in all requests from one producer instance. */
   readonly incarnationId?: string
-  /**
-   * A producer id that nobody has. It is used for a new transactional id, and when the epochs of the old
-   * producer id are used up.
-   */
+  /** An unused producer ID, for a new transactional ID or for when the old producer ID's epochs are exhausted. */
   readonly newProducerId: number
 }
 
-/** A transaction whose end is decided, and the partitions that are to get its marker. */
+/** A transaction in `prepare-commit` or `prepare-abort`, and the partitions that need its marker. */
 export interface EndingTransaction extends ProducerIdentity {
   readonly transactionalId: string
   readonly isCommit: boolean
   readonly topics: Transaction['topics']
-  /** The records of the transaction are of the epoch before. */
+  /** Set if the transaction's records carry the epoch before `producerEpoch`. */
   readonly hasNewEpoch?: true
 }
 
 /**
- * The transaction that follows one that is complete: its partitions so far, or `unknown` when another
- * coordinator may have let it begin.
+ * The transaction that follows a completed one: its partitions so far, or `unknown` if another coordinator may have
+ * allowed it to begin.
  */
 export type NextTransaction =
   | 'unknown'
@@ -72,7 +71,7 @@ export type NextTransaction =
 
 type TransactionDecision<T> = Decision<TransactionRecord, T>
 
-/** All transactional ids that one partition keeps. */
+/** The state of all transactional IDs that map to one partition. */
 export class Transactions implements Machine<TransactionRecord> {
   readonly #transactions = new Map<string, Transaction>()
 
@@ -82,8 +81,8 @@ export class Transactions implements Machine<TransactionRecord> {
   }
 
   /**
-   * Gives the producer a new epoch. Without `current` it is a new instance, which fences all earlier ones. If a
-   * transaction is open, it is aborted first, and the caller has to ask again.
+   * Handles InitProducerId by granting a new epoch. A request without `current` comes from a new instance, which fences
+   * all earlier ones. An open transaction is aborted first, and the caller must then retry.
    */
   decideInit(
     request: InitTransactions,
@@ -116,7 +115,7 @@ export class Transactions implements Machine<TransactionRecord> {
       : grant({ producerId: known.producerId, producerEpoch: known.producerEpoch + 1 })
   }
 
-  /** Adds partitions to the producer's transaction; the first ones begin it. */
+  /** Handles AddPartitionsToTxn. The first partitions added begin the transaction. */
   decideAdd(
     request: AddPartitionsToTransactionRequest,
     nowMs: number,
@@ -144,7 +143,7 @@ export class Transactions implements Machine<TransactionRecord> {
     return decided([{ transactionalId, value }], {})
   }
 
-  /** Decides how the transaction ends. A producer that missed the answer and asks again gets the same one. */
+  /** Handles EndTxn. A producer that retries after a lost response gets the same response. */
   decideEnd(
     request: EndTransactionRequest & { readonly newProducerId: number },
     nowMs: number,
@@ -155,9 +154,9 @@ export class Transactions implements Machine<TransactionRecord> {
     const found = this.#find(request)
     if (!found.ok) return found
     const { value: known } = found
-    // A producer may abort before its first record arrived: under the next epoch, that record comes too late.
+    // A producer may abort before its first record has arrived. The epoch bump fences that record.
     const mayHaveSent = !isCommit && raisesEpoch
-    // The next transaction may have begun under another coordinator: its end waits for that of the last one.
+    // The next transaction may have begun under another coordinator. It cannot end until the previous one completes.
     if (isEnding(known) && (mayHaveSent || known.raisesEpoch)) return stillEnding(transactionalId)
     if (isOpen(known) || mayHaveSent) {
       const epoch = raisesEpoch ? 'next' : 'same'
@@ -174,8 +173,8 @@ export class Transactions implements Machine<TransactionRecord> {
   }
 
   /**
-   * Ends the transaction, all of whose partitions have their marker. False when it is not (any more) the one
-   * that was ending. `next`: the producer's next one, if that has begun or may have.
+   * Completes a transaction whose markers are all written. Returns false if it is no longer the prepared transaction of
+   * this ID. `next` is the producer's next transaction, if that has or may have begun.
    */
   decideComplete(
     { transactionalId, ...ended }: TransactionOf,
@@ -204,8 +203,8 @@ export class Transactions implements Machine<TransactionRecord> {
   }
 
   /**
-   * The transaction that may have begun after this one has not, as its partitions say. False when that is known
-   * already.
+   * Records that the transaction which might have followed this one has not begun, as its partitions have confirmed.
+   * Returns false if that is no longer in question.
    */
   decideNotBegun({ transactionalId, ...last }: TransactionOf): TransactionDecision<boolean> {
     const known = this.#transactions.get(transactionalId)
@@ -214,7 +213,7 @@ export class Transactions implements Machine<TransactionRecord> {
     return decided([{ transactionalId, value: { ...known, topics: [] } }], true)
   }
 
-  /** Aborts transactions that were open for longer than their producers allowed, and raises their epochs. */
+  /** Aborts the transactions that have exceeded their timeout, and bumps their producer epochs. */
   decideTimeouts(ageOf: AgeOf, nowMs: number): TransactionDecision<readonly string[]> {
     const late = [...this.#transactions].filter(
       ([id, known]) => isOpen(known) && ageOf(id, known.startedAtMs) >= known.timeoutMs,
@@ -229,7 +228,9 @@ export class Transactions implements Machine<TransactionRecord> {
     )
   }
 
-  /** Aborts an open transaction for an operator, and raises its producer's epoch. False when none is open. */
+  /**
+   * Aborts an open transaction at an operator's request, and bumps the producer epoch. Returns false if none is open.
+   */
   decideAbort(transactionalId: string, nowMs: number): TransactionDecision<boolean> {
     const known = this.#transactions.get(transactionalId)
     if (known === undefined || !isOpen(known)) return decided([], false)
@@ -237,7 +238,7 @@ export class Transactions implements Machine<TransactionRecord> {
     return decided([{ transactionalId, value }], true)
   }
 
-  /** Forgets transactional ids that were not used for `idleMsMax`. */
+  /** Deletes transactional IDs that have been idle for `idleMsMax`. */
   decideExpire(idleMsMax: number, ageOf: AgeOf): TransactionDecision<number> {
     const idle = [...this.#transactions].filter(
       ([id, known]) =>
@@ -247,12 +248,12 @@ export class Transactions implements Machine<TransactionRecord> {
     return decided(records, idle.length)
   }
 
-  /** Transactions whose end is decided and not complete. */
+  /** Returns the transactions that are prepared but not complete. */
   ending(): readonly EndingTransaction[] {
     return [...this.#transactions.keys()].flatMap((id) => this.endingOf(id) ?? [])
   }
 
-  /** The transaction of one id, if its end is decided and not complete. */
+  /** Returns this ID's transaction if it is prepared but not complete. */
   endingOf(transactionalId: string): EndingTransaction | undefined {
     const known = this.#transactions.get(transactionalId)
     if (known === undefined || !isEnding(known)) return undefined
@@ -261,12 +262,12 @@ export class Transactions implements Machine<TransactionRecord> {
     return { transactionalId, isCommit, topics: known.topics, ...identityOf(known), ...hasNewEpoch }
   }
 
-  /** A transactional id as the machine keeps it. */
+  /** Returns the stored state of a transactional ID. */
   last(transactionalId: string): Transaction | undefined {
     return this.#transactions.get(transactionalId)
   }
 
-  /** A transactional id as operators see it. */
+  /** Describes a transactional ID for operators. */
   describe(transactionalId: string): DescribedTransaction | undefined {
     const known = this.#transactions.get(transactionalId)
     if (known === undefined) return undefined
@@ -282,7 +283,7 @@ export class Transactions implements Machine<TransactionRecord> {
     }
   }
 
-  /** All transactional ids, as operators see them. */
+  /** Describes all transactional IDs for operators. */
   all(): readonly DescribedTransaction[] {
     return [...this.#transactions.keys()].flatMap((id) => this.describe(id) ?? [])
   }
@@ -301,7 +302,7 @@ export class Transactions implements Machine<TransactionRecord> {
     return isSame(from, known) ? { ok: true, value: known } : refuseFenced(from, known)
   }
 
-  /** Repeats the answer when the producer asks again for an end that raised its epoch. */
+  /** Returns the original response if the request is a retry of an EndTxn that bumped the epoch. */
   #repeated(
     request: EndTransactionRequest,
   ): TransactionDecision<EndTransactionResponse> | undefined {
@@ -314,7 +315,7 @@ export class Transactions implements Machine<TransactionRecord> {
     return states.includes(known.state) ? decided([], nextIdentityOf(known)) : undefined
   }
 
-  /** Grants the abort of a transaction that the coordinator has already aborted, and returns the new epoch. */
+  /** Accepts an abort of a transaction that the coordinator has already aborted, and returns the new epoch. */
   #abortedEarlier(
     request: EndTransactionRequest,
   ): TransactionDecision<EndTransactionResponse> | undefined {
@@ -322,7 +323,7 @@ export class Transactions implements Machine<TransactionRecord> {
     if (request.acceptsEarlierAbort !== true || request.isCommit) return undefined
     if (known === undefined || !isAbortedByCoordinator(known)) return undefined
     if (isSame(request, known) || !isCurrentInstance(request, known)) return undefined
-    if (known.producerEpoch >= producerEpochMax) return undefined // only InitProducerId replaces the producer ID
+    if (known.producerEpoch >= producerEpochMax) return undefined // Only InitProducerId replaces the producer ID.
     return isEnding(known) ? stillEnding(request.transactionalId) : decided([], identityOf(known))
   }
 }
@@ -331,17 +332,17 @@ interface RequestedEnd {
   readonly isCommit: boolean
   readonly nowMs: number
   /**
-   * `next`: the producer goes on under the next epoch and is told so. `fence`: the epoch grows and nobody is
-   * told, so the producer needs InitProducerId to continue. `same`: the producer is of a version that keeps its epoch.
+   * `next`: bump the epoch and return it to the producer (KIP-890). `fence`: bump it without notifying the producer,
+   * which needs InitProducerId to continue. `same`: keep it, for producers of older versions.
    */
   readonly epoch: 'next' | 'fence' | 'same'
-  /** The producer id to go on with, for `next` when the epochs are used up. */
+  /** The producer ID to continue with if `next` exhausts the epochs. */
   readonly newProducerId?: number
 }
 
 /**
- * The transaction once its end is decided. Markers carry the new epoch, so that partitions refuse records
- * that come late.
+ * Returns the state in `prepare-commit` or `prepare-abort`. Markers carry the new epoch, so that partitions reject late
+ * records.
  */
 function ending(
   known: Transaction,
@@ -386,17 +387,14 @@ function identityOf({ producerId, producerEpoch }: Transaction): ProducerIdentit
   return { producerId, producerEpoch }
 }
 
-/** The id and epoch that the producer uses after this end. */
+/** Returns the producer ID and epoch that the producer uses for its next transaction. */
 function nextIdentityOf(known: Transaction): ProducerIdentity {
   return known.nextProducerId < 0
     ? identityOf(known)
     : { producerId: known.nextProducerId, producerEpoch: 0 }
 }
 
-/**
- * Whether the request comes from the last epoch of the producer id before this one, which ended with the last
- * transaction.
- */
+/** Whether the request carries the final epoch of the previous producer ID, which the last transaction exhausted. */
 function isOfPrevious(from: ProducerIdentity, known: Transaction): boolean {
   return known.previousProducerId === from.producerId && from.producerEpoch === producerEpochMax - 1
 }
