@@ -1,7 +1,7 @@
 /**
- * Runs the `ClassicGroup` of each classic group of one partition: calls its `tick` in time, writes the states
- * that it wants stored, and answers the requests that wait. A group is served from its first request on, or
- * from when its coordinator began if it had members then.
+ * Runs the `ClassicGroup` state machines of one coordinator shard: it calls `tick` on time, persists their metadata and
+ * completes their delayed requests. A group becomes active with its first request, or when the shard loads if it has
+ * members.
  */
 import {
   type HeartbeatRequest,
@@ -26,7 +26,7 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
 import { Parking } from './parking.ts'
 
-/** A member ID is the client ID, a dash and a UUID, and has to fit in a string of Kafka's protocol. */
+/** A member ID is the client ID, a dash and a UUID, and must fit in a Kafka protocol string. */
 const memberIdPrefixBytesMax = stringBytesMax - 64
 
 export interface ClassicDeskParts {
@@ -34,9 +34,9 @@ export interface ClassicDeskParts {
   readonly wheel: TimerWheel
   readonly background: Lifecycle
   readonly settings: GroupSettings
-  /** The topics of the newest image. */
+  /** Returns the topics of the latest metadata image. */
   readonly topics: () => Topics
-  /** Writes a group's state. Undefined once it is committed, else why it is not. */
+  /** Persists a group's metadata. Resolves with undefined once it is committed, or with the error. */
   readonly store: (groupId: string, group: ClassicStore['group']) => Promise<Refusal | undefined>
 }
 
@@ -53,12 +53,12 @@ export class ClassicDesk {
     this.#syncs = new Parking(parts.wheel)
   }
 
-  /** The groups that are served. */
+  /** The groups that are active in memory. */
   get served(): ReadonlyMap<string, ClassicGroup> {
     return this.#served
   }
 
-  /** Serves a group from now on, beginning with its newest stored state. */
+  /** Returns the active group, first restoring it from its persisted state if necessary. */
   serve(groupId: string, stored: StoredClassicGroup | undefined): ClassicGroup {
     const before = this.#served.get(groupId)
     if (before !== undefined) return before
@@ -69,7 +69,7 @@ export class ClassicDesk {
     return group
   }
 
-  /** Ends a classic group that is a consumer group from now on. */
+  /** Drops a classic group that was upgraded or deleted. */
   end(groupId: string): void {
     const group = this.#served.get(groupId)
     if (group === undefined) return
@@ -80,7 +80,7 @@ export class ClassicDesk {
     this.#wakes.delete(groupId)
   }
 
-  /** Resolves when all members have joined. */
+  /** Resolves when the join phase completes. */
   async join(
     group: ClassicGroup,
     request: JoinGroupRequest,
@@ -95,7 +95,7 @@ export class ClassicDesk {
     })
   }
 
-  /** Resolves when the leader's assignment is stored. */
+  /** Resolves when the leader's assignment is persisted. */
   async sync(
     group: ClassicGroup,
     request: SyncGroupRequest,
@@ -118,7 +118,7 @@ export class ClassicDesk {
     return { ok: true, value }
   }
 
-  /** Ends the sessions of a group that are over by now; its timer may fire a few ms later. */
+  /** Expires the group's overdue sessions now, because its timer may fire a few milliseconds late. */
   catchUp(groupId: string): void {
     const group = this.#served.get(groupId)
     if (group === undefined || group.wakeAtMs() > this.#nowMs()) return
@@ -126,7 +126,7 @@ export class ClassicDesk {
     this.#follow(group)
   }
 
-  /** Refuses all requests that wait. */
+  /** Rejects all delayed requests. */
   close(refusal: Refusal): void {
     for (const { entry } of this.#wakes.values()) entry.cancel()
     this.#wakes.clear()
@@ -139,7 +139,7 @@ export class ClassicDesk {
     return this.#parts.ports.clock.nowMs()
   }
 
-  /** Sends the answers and stores the states that the group has ready, and sets the timer for its next `tick`. */
+  /** Sends the group's ready responses, starts its pending writes and schedules its next `tick`. */
   #follow(group: ClassicGroup): void {
     const { joins, syncs, stores } = group.take()
     for (const [ticket, outcome] of joins) this.#joins.call(ticket, outcome)
@@ -157,7 +157,7 @@ export class ClassicDesk {
   #wakeInTime(group: ClassicGroup): void {
     const atMs = group.wakeAtMs()
     const armed = this.#wakes.get(group.id)
-    // If the timer fires before a tick is due, `tick` does nothing and the timer is set again.
+    // An earlier timer can stay: if it fires too soon, `tick` does nothing and the timer is set again.
     if (atMs === Infinity || (armed !== undefined && armed.atMs <= atMs)) return
     armed?.entry.cancel()
     const entry = this.#parts.wheel.at(atMs, () => {
@@ -169,7 +169,7 @@ export class ClassicDesk {
   }
 }
 
-/** The answer to all requests that wait when the group's coordinator moves. */
+/** The response to all delayed requests when this broker stops being the coordinator. */
 export const movedAway: Refusal = refuse(
   'NOT_COORDINATOR',
   'The group coordinator has changed: find the new coordinator and retry.',

@@ -1,4 +1,4 @@
-/** The parts of the node that the desks of all partitions share. */
+/** The dependencies that the group services of all coordinator shards on a broker share. */
 import { type ItemError } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type GroupConfig } from '../../core/config/group-settings.ts'
@@ -13,19 +13,19 @@ import { type GroupHistory } from './group-history.ts'
 
 export interface DeskParts {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
-  /** Committed offsets grow old by it. */
+  /** Clock used to expire committed offsets. */
   readonly time: SteadyTime
   readonly wheel: TimerWheel
   readonly background: Lifecycle
   readonly settings: GroupSettings
-  /** The settings in force for a group. */
+  /** Returns a group's effective configuration. */
   readonly configOf: (groupId: string) => GroupConfig
-  /** The topics of the newest image. */
+  /** Returns the topics of the latest metadata image. */
   readonly topics: () => Topics
-  /** Absent: everybody may read everything. */
+  /** Undefined if authorization is disabled. */
   readonly authorizer: MemberRights | undefined
   readonly history: GroupHistory
-  /** Makes topics for a streams group. Topics that exist are no failure. */
+  /** Creates the internal topics of a streams group. A topic that already exists is not an error. */
   readonly makeTopics: (
     topics: readonly MissingTopic[],
     context: RequestContext,

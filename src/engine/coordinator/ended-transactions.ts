@@ -1,30 +1,33 @@
 /**
- * Remembers for a while which transactions ended in a partition of `__consumer_offsets`. A commit of offsets
- * that was under way meanwhile must not add one to a transaction that nobody would end any more. Kept in
- * memory: another coordinator has the transaction's own coordinator look at the request anew.
+ * Remembers which transactions recently ended in a `__consumer_offsets` partition. An offset commit that was in flight
+ * at the time must not add an offset to such a transaction, because no marker would ever follow. Memory is enough: a
+ * new group coordinator verifies the request with the transaction coordinator again.
  */
 import { type TransactionEnd } from '../../core/coordinator/group/offsets.ts'
 import { type Clock } from '../ports/clock.ts'
 
 interface Ended {
-  /** In which the transaction was written. */
+  /** The producer epoch in which the transaction was written. */
   readonly epoch: number
   readonly atMs: number
 }
 
-/** Longer than any request is under way. */
+/** Longer than any request can be in flight. */
 const rememberedMs = 120_000
 
 export class EndedTransactions {
   readonly #clock: Clock
-  /** By producer, in the order of their last ends. */
+  /** By producer ID, ordered by the time of the producer's last marker. */
   readonly #ended = new Map<number, Ended>()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** The end is being decided: no offset is added any more. A producer that keeps its epoch may go on in it. */
+  /**
+   * Records a marker, after which the transaction accepts no more offsets. Producers that keep their epoch are not
+   * tracked, because their next transaction reuses it.
+   */
   decided({ producerId, producerEpoch, hasNewEpoch }: TransactionEnd): void {
     const epoch = producerEpoch - 1
     if (hasNewEpoch !== true || this.isOver(producerId, epoch)) return
@@ -37,7 +40,7 @@ export class EndedTransactions {
     }
   }
 
-  /** Whether the transaction that a producer wrote in this epoch has ended here. */
+  /** Whether the producer's transaction in this epoch has ended in this partition. */
   isOver(producerId: number, producerEpoch: number): boolean {
     return (this.#ended.get(producerId)?.epoch ?? -1) >= producerEpoch
   }

@@ -1,7 +1,7 @@
 /**
- * The group coordinator of a broker: answers requests for the groups whose partition of `__consumer_offsets`
- * this broker leads. Each such partition has a `GroupDesk`, from when its log is loaded until the leadership
- * ends.
+ * A broker's group coordinator, the counterpart of Kafka's `GroupCoordinatorService`. It handles requests for the
+ * groups whose `__consumer_offsets` partition this broker leads. Each such partition has a `GroupShardService` from the
+ * time its log is loaded until the leadership ends.
  */
 import { type PartitionIndex } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -55,19 +55,19 @@ import { GroupDesk } from './group-desk.ts'
 import { GroupHistory } from './group-history.ts'
 import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
 
-/** The machine that runs on each partition of that topic. */
+/** The state machine that runs on each partition of `__consumer_offsets`. */
 export const groupPlan: MachinePlan<Groups, GroupRecord> = {
   topic: offsetsTopic,
   newMachine: () => new Groups(),
   codec: groupRecordCodec,
 }
 
-/** How long ListGroups waits for partitions whose groups are still being loaded, in ms. */
+/** How long ListGroups waits for shards that are still loading. */
 export const loadMsMax = 1000
-/** The coordinator asks at most this many of its partitions at once; each read waits for a round trip to the followers. */
+/** The most shards that are queried concurrently. Each read waits for a round trip to the followers. */
 const seatsAtOnceMax = 64
 
-/** Operations that a group's coordinator answers. */
+/** The APIs that the group coordinator handles. */
 export type GroupApi = AnsweredBy<'group-coordinator'>
 
 type Handler<A extends GroupApi> = (
@@ -86,7 +86,7 @@ export interface GroupCoordinatorOptions {
   readonly authorizer: Authorizer | undefined
   /** Adds a partition to a producer's transaction. */
   readonly enlist: Enlist
-  /** Makes topics for a streams group. */
+  /** Creates the internal topics of a streams group. */
   readonly makeTopics: DeskParts['makeTopics']
   readonly configOf: DeskParts['configOf']
   readonly shareStorage: ShareStorage
@@ -152,7 +152,7 @@ export class GroupCoordinator {
     'list-groups': async (request, context) => this.#list(request, context),
   }
 
-  /** Commits of offsets that are under way. */
+  /** Offset commits in flight. */
   readonly #committing = new Set<CommitOffsetsRequest>()
 
   constructor(options: GroupCoordinatorOptions) {
@@ -168,7 +168,7 @@ export class GroupCoordinator {
     })
   }
 
-  /** Answers a request, if this broker is the group's coordinator. */
+  /** Handles a request, provided that this broker is the group's coordinator. */
   async handle<A extends GroupApi>(
     api: A,
     request: Apis[A]['request'],
@@ -177,12 +177,12 @@ export class GroupCoordinator {
     return this.#handlers[api](request, context)
   }
 
-  /** The committed offsets of this coordinator's groups, for at most `countMax` partitions. */
+  /** Returns up to `countMax` committed offsets of this coordinator's groups. */
   async positions(countMax: number, timeoutMs: number): Promise<readonly CommittedPosition[]> {
     return [...(await this.positionsBySeat(countMax, timeoutMs)).values()].flat()
   }
 
-  /** As `positions`, by partition of `__consumer_offsets`; one that did not answer is left out. */
+  /** Like `positions`, but grouped by `__consumer_offsets` partition. A shard that does not respond is omitted. */
   async positionsBySeat(
     countMax: number,
     timeoutMs: number,
@@ -206,7 +206,10 @@ export class GroupCoordinator {
     return found
   }
 
-  /** `GroupDesk.fenceMirror` for each partition of `__consumer_offsets` led here. One that does not respond in time is omitted. */
+  /**
+   * Calls `GroupShardService.fenceMirror` on each shard of this broker. A shard that does not respond in time is
+   * omitted.
+   */
   async fenceMirror(sourceId: string, deadlineAtMs: number): Promise<readonly OffsetShard[]> {
     const { coordinator } = this.#options
     await coordinator.loaded(loadMsMax)
@@ -219,7 +222,7 @@ export class GroupCoordinator {
     return shards
   }
 
-  /** The events of a group since this broker has been its coordinator. */
+  /** Returns the events of a group since this broker became its coordinator. */
   async explain(groupId: string, context: RequestContext): Promise<Outcome<ExplainResponse>> {
     const described = await this.handle('describe-groups', { groupIds: [groupId] }, context)
     const access = this.#options.authorizer?.accessOf(context.principal, context.peer)
@@ -234,8 +237,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * A transaction ended: the offsets that it brought to the groups of a partition are committed, or forgotten.
-   * `hasNext`: the producer's next one has brought some, or is about to.
+   * Applies a transaction marker to a shard, which commits or discards the transaction's pending offsets. `hasNext` is
+   * true if the producer's next transaction has added offsets or is about to.
    */
   async endTransaction(
     partition: PartitionIndex,
@@ -262,8 +265,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * Adds the group's partition to the transaction, or checks that the producer did so itself, before an offset is
-   * stored: then the end of the transaction reaches this partition too.
+   * Adds the group's partition to the transaction, or verifies that the producer has done so, before any offset is
+   * stored. This ensures that the partition receives the transaction's marker.
    */
   async #enter(
     { groupId, transaction }: CommitOffsetsRequest,
@@ -277,7 +280,7 @@ export class GroupCoordinator {
     return this.#options.enlist(request, deadlineAtMs)
   }
 
-  /** Opens a desk for each partition as soon as this broker leads it, and regularly forgets old offsets. */
+  /** Opens a service for each shard as soon as it is loaded, and expires offsets periodically. */
   async run(signal: AbortSignal): Promise<void> {
     const { coordinator, background } = this.#options
     background.spawn('expire-offsets', async () => this.#expireOffsets(signal))
@@ -302,7 +305,7 @@ export class GroupCoordinator {
     }
   }
 
-  /** The desk of a seat. It is opened once; after a failure, again. */
+  /** Returns the service of a shard, opening it on first use. A failed open is retried by the next call. */
   async #deskOf(seat: Seat<Groups, GroupRecord>): Promise<Outcome<GroupDesk>> {
     const known = this.#desks.get(seat)
     if (known !== undefined) return known
@@ -362,7 +365,9 @@ export class GroupCoordinator {
     return this.#at(request, async (desk) => desk.ask(decide, deadlineAtMs))
   }
 
-  /** Asks the desk of each group. The answer for a group that could not be asked about has the reason. */
+  /**
+   * Runs a decision on the shard of each group. If a shard fails, the result for each of its groups carries the error.
+   */
   async #decideEach<G extends { readonly groupId: string; readonly error?: ItemError }>(
     groupIds: readonly string[],
     { deadlineAtMs }: RequestContext,

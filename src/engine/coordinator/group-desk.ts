@@ -1,10 +1,10 @@
 /**
- * Serves the groups of one partition of `__consumer_offsets` while this broker leads it.
- * `core/coordinator/group` decides; this file keeps what ends with the leadership: the sessions of members,
- * and classic groups that rebalance.
+ * Serves the groups of one `__consumer_offsets` partition while this broker leads it, like Kafka's
+ * `GroupCoordinatorShard`. `core/coordinator/group` makes the decisions. This class holds the state that ends with the
+ * leadership: member sessions and the rebalances of classic groups.
  *
- * Invariants: no answer tells anything before its record is committed; when the leadership ends, all requests
- * that wait are refused with NOT_COORDINATOR.
+ * Invariants: no response reveals a record before it is committed. When the leadership ends, all delayed requests are
+ * rejected with NOT_COORDINATOR.
  */
 import { Ages } from '../../base/ages.ts'
 import {
@@ -75,10 +75,7 @@ import {
   type ShareGroupHeartbeatResponse,
 } from '../../core/api/share-groups.ts'
 
-/**
- * How long the coordinator waits for the commit of a record that no request asked for; Kafka's
- * `offsets.commit.timeout.ms`.
- */
+/** The commit timeout for writes that have no request deadline, like Kafka's `offsets.commit.timeout.ms`. */
 const storeTimeoutMs = 5000
 
 const endings: Readonly<Record<SessionEnd, string>> = {
@@ -94,7 +91,7 @@ export class GroupDesk {
   readonly #sessions: Sessions
   readonly #ended: EndedTransactions
   readonly #heartbeats: Heartbeats
-  /** Tells how old committed offsets are. */
+  /** Tracks the age of committed offsets. */
   readonly #ages = new Ages()
   /** By source cluster: the token that a mirror's commits must carry. A new coordinator has none, and so rejects all older commits. */
   readonly #mirrorFences = new Map<string, string>()
@@ -129,7 +126,7 @@ export class GroupDesk {
     })
   }
 
-  /** Begins to serve. Each member of a group has a whole session to report. */
+  /** Starts serving a shard. Every member gets a full session timeout to contact the new coordinator. */
   static async open(
     seat: Seat<Groups, GroupRecord>,
     parts: DeskParts,
@@ -152,7 +149,7 @@ export class GroupDesk {
     return { ok: true, value: desk }
   }
 
-  /** Makes a decision about groups and answers when its records are committed. */
+  /** Runs a decision and resolves once its records are committed. */
   async ask<T>(
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
@@ -160,7 +157,10 @@ export class GroupDesk {
     return this.#seat.ask((groups) => decide(this.#view(groups)), { deadlineAtMs })
   }
 
-  /** As `ask`, for the talk with members, lists and metrics: a decision without records waits for no follower. */
+  /**
+   * Like `execute`, but a decision without records does not wait for the followers to confirm the leadership. Used for
+   * membership requests, listings and metrics.
+   */
   async askUnconfirmed<T>(
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
@@ -168,7 +168,7 @@ export class GroupDesk {
     return this.#seat.ask((groups) => decide(this.#view(groups)), { deadlineAtMs, mayBeOld: true })
   }
 
-  /** Commits offsets; those of a transaction wait for its end. */
+  /** Commits offsets. Transactional offsets stay pending until the transaction ends. */
   async commitOffsets(
     request: CommitOffsetsRequest,
     { deadlineAtMs }: RequestContext,
@@ -198,7 +198,7 @@ export class GroupDesk {
     }, deadlineAtMs)
   }
 
-  /** The offsets that a transaction brought are committed, or forgotten. */
+  /** Commits or discards a transaction's pending offsets. */
   async endTransaction(
     end: TransactionEnd & CoordinatorMarker,
     deadlineAtMs: number,
@@ -209,7 +209,6 @@ export class GroupDesk {
     }, deadlineAtMs)
   }
 
-  /** Answers a heartbeat of the consumer protocol. */
   async consumerGroupHeartbeat(
     request: ConsumerGroupHeartbeatRequest,
     context: RequestContext,
@@ -217,7 +216,6 @@ export class GroupDesk {
     return this.#heartbeats.ofConsumer(request, this.#callerOf(context), context)
   }
 
-  /** Answers a heartbeat of the streams protocol. */
   async streamsGroupHeartbeat(
     request: StreamsGroupHeartbeatRequest,
     context: RequestContext,
@@ -225,7 +223,6 @@ export class GroupDesk {
     return this.#heartbeats.ofStreams(request, this.#callerOf(context), context)
   }
 
-  /** Answers a heartbeat of a share group. */
   async shareGroupHeartbeat(
     request: ShareGroupHeartbeatRequest,
     context: RequestContext,
@@ -303,12 +300,15 @@ export class GroupDesk {
     return outcome
   }
 
-  /** Called before a question about these groups: who waited for the end of a session finds its member gone. */
+  /**
+   * Called before these groups are described or deleted, so that a caller who waited out a session timeout finds the
+   * member gone.
+   */
   catchUp(groupIds: readonly string[]): void {
     for (const groupId of groupIds) this.#classic.catchUp(groupId)
   }
 
-  /** Forgets offsets that have expired, and classic groups that are gone. */
+  /** Deletes expired offsets, and drops deleted classic groups from memory. */
   async expireOffsets(): Promise<void> {
     for (const groupId of this.#classic.served.keys()) {
       if (!hasGroup(this.#view(this.#groups), groupId)) this.#classic.end(groupId)
@@ -344,14 +344,15 @@ export class GroupDesk {
   }
 
   /**
-   * The group, while all its members speak the classic protocol: its rebalances are in memory alone (`classic-desk.ts`).
-   * As soon as one speaks the consumer protocol, the group is in the log, and its classic members are served from there, too.
+   * Returns the group if all its members use the classic protocol, in which case it rebalances in memory
+   * (`classic-group-service.ts`). Once one member uses the consumer protocol, all members are served from the
+   * replicated state.
    */
   #inMemory(groupId: string): ClassicGroup | undefined {
     return this.#consumers(groupId) === undefined ? this.#classic.served.get(groupId) : undefined
   }
 
-  /** The group, if the log has it as a consumer group with members. */
+  /** Returns the group if the replicated state has it as a non-empty consumer group. */
   #consumers(groupId: string): ConsumerGroup | undefined {
     const group = this.#groups.group(groupId)
     return group?.type === 'consumer' && group.members.size > 0 ? group : undefined
@@ -374,8 +375,8 @@ export class GroupDesk {
   }
 
   /**
-   * As `ask`, and remembers what it did to the members of a group. Whoever joined by a change whose answer
-   * comes too late has a session all the same: nobody may keep partitions without one.
+   * Runs a decision that may change a group's membership, and records the change in the group's history. A member whose
+   * join timed out still gets a session, because no member may hold partitions without one.
    */
   async #change<T>(
     groupId: string,
@@ -400,7 +401,7 @@ export class GroupDesk {
     const decide = ({ groups, timeMs }: GroupsView): GroupDecision<undefined> => {
       const before = groups.group(groupId)
       const isOther = before !== undefined && before.type !== 'classic'
-      // The group was a classic one when this was asked for, and its members are in another group now.
+      // The group was classic when this write was requested, but has since been converted.
       if (isOther && (before.members.size > 0 || before.type === 'share')) {
         return refuse('REBALANCE_IN_PROGRESS', `Group ${groupId} is a ${before.type} group now.`)
       }
@@ -413,8 +414,8 @@ export class GroupDesk {
   }
 
   /**
-   * After a change: ends the classic group if it is a consumer group now, and notes that the member reported,
-   * or forgets its session.
+   * Updates the in-memory state after a decision about a member: wakes waiting heartbeats, drops the classic group if
+   * it was converted, and renews or deletes the member's session.
    */
   #follow(groupId: string, memberId: string): void {
     this.#heartbeats.changed(groupId)
@@ -472,7 +473,7 @@ export class GroupDesk {
     })
   }
 
-  /** Removes a member, unless it was only silent and speaks again before that could be written. */
+  /** Removes a member, unless its session expired and it sends a heartbeat before the removal is decided. */
   async #remove(groupId: string, memberId: string, why: SessionEnd): Promise<void> {
     const { clock, telemetry } = this.#parts.ports
     const mayStay = (): boolean => why === 'silent' && !this.#sessions.isSilent(groupId, memberId)

@@ -1,6 +1,6 @@
 /**
- * Remembers what happened to the groups of a broker, for whoever asks why:
- * `core/coordinator/group/history.ts` finds the words.
+ * Keeps a recent history of the groups on a broker, for `sluice why group`. `core/coordinator/group/history.ts`
+ * produces the text of the events.
  */
 import { RecentMap } from '../../base/recent-map.ts'
 import { type PastEvent } from '../../core/api/explain.ts'
@@ -14,17 +14,17 @@ const keyCountMax = 1000
 
 interface SeenGroup {
   readonly group: Group | undefined
-  /** The member that joined or left last, which is why partitions move. */
+  /** The most recent event that can cause a rebalance. It is given as the reason for subsequent partition moves. */
   readonly cause: string | undefined
 }
 
-/** Shared by the desks of a broker. */
+/** Shared by all shards on a broker. */
 export class GroupHistory {
   readonly #clock: Clock
   readonly #topics: () => Topics
   readonly #events = new PastEvents<PastEvent & { readonly redacted: RedactedEvent | undefined }>()
   readonly #seen = new RecentMap<string, SeenGroup>(keyCountMax)
-  /** The reasons of members that are about to leave, by group and member. */
+  /** The reasons for upcoming member removals, by group and member. */
   readonly #reasons = new RecentMap<string, string>(keyCountMax)
 
   constructor(of: { readonly clock: Clock; readonly topics: () => Topics }) {
@@ -32,14 +32,14 @@ export class GroupHistory {
     this.#topics = of.topics
   }
 
-  /** A member is about to be gone, for this reason. */
+  /** Records the reason that a member is about to be removed. */
   leaves(groupId: string, memberId: string, why: string): void {
     this.#reasons.set(`${groupId}/${memberId}`, why)
   }
 
   /**
-   * The group after a request; `before` it counts only where nothing was seen yet, since several requests may
-   * share a batch.
+   * Records the changes that a request made to a group. Several requests may share a batch, so the baseline is the last
+   * observed state, and `before` is used only if there is none.
    */
   saw(groupId: string, before: Group | undefined, after: Group | undefined): void {
     if (before === after) return
@@ -65,13 +65,13 @@ export class GroupHistory {
     this.#seen.set(groupId, { group: after, cause })
   }
 
-  /** Remembers something that happened to a group besides a change of its members. Pass `redacted` if the text names topics. */
+  /** Records an event other than a membership change. Pass `redacted` if the text names topics. */
   note(groupId: string, what: string, why?: string, redacted?: RedactedEvent): void {
     const event = { atMs: this.#clock.wallMs(), what, ...(why !== undefined && { why }) }
     this.#events.add(groupId, { ...event, redacted })
   }
 
-  /** The events of a group, the newest last, without the names of topics that the caller may not describe. */
+  /** Returns a group's events, oldest first, without the names of topics that the caller may not describe. */
   of(groupId: string, mayDescribe: (topic: string) => boolean): readonly PastEvent[] {
     return this.#events.of(groupId).map(({ redacted, ...event }) => {
       if (redacted === undefined) return event

@@ -1,6 +1,6 @@
 /**
- * The heartbeats of consumer groups, streams groups and share groups, for the groups of one partition of
- * `__consumer_offsets`. A member may wait for news: then its connection is its sign of life.
+ * Handles the heartbeats of the consumer, streams and share groups of one coordinator shard. A heartbeat may long-poll
+ * for an assignment change, and the member's connection then serves as its liveness signal.
  */
 import {
   type ConsumerGroupHeartbeatRequest,
@@ -33,21 +33,21 @@ import {
   type ShareGroupHeartbeatResponse,
 } from '../../core/api/share-groups.ts'
 
-/** A request that waited for news keeps so much of its time for the answer. */
+/** The part of a long poll's deadline that is reserved for sending the response. */
 const answerMs = 500
-/** A member whose connection broke while it waited for news is removed unless it reports within this time. */
+/** A long-polling member whose connection closes is removed unless it sends a heartbeat within this time. */
 export const comeBackMs = 700
-/** How long a streams group that lacks topics waits until it looks again. */
+/** How long a long poll waits before it checks again for the missing topics of a streams group. */
 const topicsPauseMs = 200
 
-/** The fields of a heartbeat that says nothing new. */
+/** The fields of a heartbeat that reports no changes. */
 interface Bare {
   readonly groupId: string
   readonly memberId: string
   readonly memberEpoch: number
 }
 
-/** The fields that heartbeats of consumers and of streams groups share. */
+/** The fields common to the heartbeats of all three group types. */
 interface Report extends Bare {
   readonly waitMsMax?: number
   readonly reportNumber?: number
@@ -64,11 +64,11 @@ interface GroupHeartbeatAnswer extends Omit<Bare, 'groupId'> {
 interface HeartbeatParts extends DeskParts {
   readonly groups: Groups
   readonly sessions: Sessions
-  /** The epoch of this coordinator. */
+  /** The coordinator epoch. */
   readonly epoch: number
   /** Aborts when another coordinator takes over. */
   readonly signal: AbortSignal
-  /** Makes a decision that may change a group. */
+  /** Runs a decision that may change a group. */
   readonly change: <T>(
     groupId: string,
     decide: (view: GroupsView) => GroupDecision<T>,
@@ -79,29 +79,29 @@ interface HeartbeatParts extends DeskParts {
 }
 
 export class Heartbeats {
-  /** Positions of stores, as members of streams groups have told them. */
+  /** The changelog offsets that members of streams groups have reported. */
   readonly storeReports = new StoreReports()
   readonly #parts: HeartbeatParts
-  /** Rings after each change of a group, for the heartbeats that wait for news of it. */
+  /** One notifier per group that has long-polling heartbeats. It fires after each change to the group. */
   readonly #changed = new Map<string, Bell>()
-  /** Streams groups whose topics are being made. */
+  /** Streams groups whose internal topics are being created. */
   readonly #makingTopics = new Set<string>()
 
   constructor(parts: HeartbeatParts) {
     this.#parts = parts
   }
 
-  /** Wakes the heartbeats that wait for news of a group. */
+  /** Wakes the long-polling heartbeats of a group. */
   changed(groupId: string): void {
     this.#changed.get(groupId)?.ring()
   }
 
-  /** Wakes all heartbeats, after `signal` has aborted. */
+  /** Wakes all long-polling heartbeats. Must be called after `signal` has aborted. */
   close(): void {
     for (const changed of this.#changed.values()) changed.ring()
   }
 
-  /** Answers a heartbeat of the consumer protocol. */
+  /** Handles ConsumerGroupHeartbeat. */
   async ofConsumer(
     request: ConsumerGroupHeartbeatRequest,
     caller: Caller,
@@ -115,7 +115,7 @@ export class Heartbeats {
     return this.#withSession(request.groupId, outcome)
   }
 
-  /** Answers a heartbeat of the streams protocol. */
+  /** Handles StreamsGroupHeartbeat. */
   async ofStreams(
     request: StreamsGroupHeartbeatRequest,
     caller: Caller,
@@ -136,7 +136,7 @@ export class Heartbeats {
     return this.#withSession(request.groupId, outcome)
   }
 
-  /** Answers a heartbeat of a share group. */
+  /** Handles ShareGroupHeartbeat. */
   async ofShare(
     request: ShareGroupHeartbeatRequest,
     caller: Caller,
@@ -152,8 +152,8 @@ export class Heartbeats {
   }
 
   /**
-   * The answer to a heartbeat whose account of what the member owns may be older than what an earlier coordinator has given it.
-   * One that names this coordinator's epoch was made after all that.
+   * Returns a response that makes the member resend its heartbeat, if its owned partitions may predate an assignment
+   * from an earlier coordinator. A heartbeat that carries this coordinator's epoch was sent after any such assignment.
    */
   #doubt(report: Report): Omit<ConsumerGroupHeartbeatResponse, 'assignment'> | undefined {
     const { sessions, epoch } = this.#parts
@@ -169,7 +169,10 @@ export class Heartbeats {
     return outcome.ok ? { ok: true, value: { ...outcome.value, sessionTimeoutMs } } : outcome
   }
 
-  /** Makes a decision about a heartbeat. If the member may wait, and there is no news, it waits for that. */
+  /**
+   * Runs the decision for a heartbeat. If the request allows long polling and there is nothing to report, waits for a
+   * change and decides again.
+   */
   async #hear<A extends GroupHeartbeatAnswer>(
     report: Report,
     context: RequestContext,
@@ -199,10 +202,10 @@ export class Heartbeats {
     sessions.follow(groupId, memberId, { connection, withinMs: comeBackMs })
     const answer = { ...outcome.value, heartbeatIntervalMs: 0 }
     const again = { groupId, memberId, memberEpoch: epoch }
-    // A member that waits is silent, so it is answered well before its session ends.
+    // A long-polling member sends no heartbeats, so respond well before its session expires.
     const sessionMs = this.#parts.configOf(groupId)['consumer.session.timeout.ms']
     const silentMs = Math.min(waitMsMax, sessionMs / 2)
-    // Nobody rings when a topic is there that the group lacked.
+    // Nothing notifies the group when a missing topic is created, so poll for it.
     const waitMs = statuses.length > 0 ? Math.min(silentMs, topicsPauseMs) : silentMs
     const isToldNow = assignment !== undefined && statuses.length === 0
     if (isToldNow || !(await this.#hasNews(again, waitMs, context))) return { ok: true, value: answer } // prettier-ignore
@@ -211,8 +214,8 @@ export class Heartbeats {
   }
 
   /**
-   * Waits until the member has to be told something. If its connection breaks meanwhile, it has `comeBackMs`
-   * to report again.
+   * Waits until there is an update for the member. If its connection closes meanwhile, it has `reconnectGraceMs` to
+   * send another heartbeat.
    */
   async #hasNews(
     { groupId, memberId }: Bare,
@@ -235,7 +238,9 @@ export class Heartbeats {
     return isChanged
   }
 
-  /** Makes the topics that a streams group needs for itself. Its members hear of it by their next heartbeats. */
+  /**
+   * Creates a streams group's internal topics in the background. Members learn of them through their next heartbeats.
+   */
   #makeTopics(groupId: string, context: RequestContext): void {
     const group = this.#parts.groups.group(groupId)
     if (group?.type !== 'streams' || group.topology === undefined) return

@@ -1,7 +1,7 @@
 /**
- * Writes the marker of an ended transaction into all its partitions, through their leaders. Where a leader
- * did not take it, it is sent again to the leader that the partition has then. Partitions of a deleted topic
- * need no marker.
+ * Writes the markers of a prepared transaction to all its partitions through their leaders, like Kafka's
+ * `TransactionMarkerChannelManager`. A marker that fails is resent to the partition's current leader. Partitions of
+ * deleted topics need no marker.
  */
 import { type NodeId, type PartitionIndex } from '../../base/id.ts'
 import { type ItemError, type Outcome } from '../../core/api/error-code.ts'
@@ -27,7 +27,7 @@ export interface MarkersParts {
 
 type MarkerToWrite = WriteTransactionMarkersRequest['markers'][number]
 
-/** A request that takes more markers until this turn ends. */
+/** A request that collects further markers until it is sent in the next microtask. */
 interface Leaving {
   readonly markers: MarkerToWrite[]
   readonly outcome: Promise<Outcome<WriteTransactionMarkersResponse> | undefined>
@@ -40,8 +40,8 @@ interface MarkedPartition {
 }
 
 /**
- * How the writing ended. `followed`: each partition has its marker, and in one of them the producer's next
- * transaction has begun, or is about to.
+ * The result of writing markers. `followed` means that all markers are written, and that the producer's next
+ * transaction has begun or is about to begin in one of the partitions.
  */
 export type MarkersEnd = 'written' | 'followed' | 'stopped'
 
@@ -55,7 +55,7 @@ export class Markers {
     this.#refusals = new RefusalWatch(parts, 'write-transaction-markers')
   }
 
-  /** Resolves once each partition has its marker, with `stopped` when `signal` aborted before. */
+  /** Resolves once every partition has its marker, or with `stopped` if `signal` aborts first. */
   async write(
     ending: EndingTransaction,
     by: { readonly coordinatorEpoch: number; readonly signal: AbortSignal },
@@ -110,7 +110,7 @@ export class Markers {
     return outcome.value.failed.filter((failed) => failed.producerId === producerId)
   }
 
-  /** Markers for one leader that are decided in one turn go in one request. */
+  /** Markers for the same leader that are submitted in the same turn of the event loop share one request. */
   async #send(to: NodeId, marker: MarkerToWrite): Promise<Awaited<Leaving['outcome']>> {
     const leaving = this.#leaving.get(to)
     if (leaving !== undefined) {
@@ -146,7 +146,7 @@ export class Markers {
       const topicId = topicIds.get(place.topic)
       const partition =
         topicId === undefined ? undefined : topics.get(topicId)?.partitions[place.partition]
-      if (partition === undefined) continue // deleted: nobody reads it any more
+      if (partition === undefined) continue // The topic was deleted.
       const known = byLeader.get(partition.leader)
       if (known === undefined) byLeader.set(partition.leader, [place])
       else known.push(place)

@@ -1,13 +1,13 @@
 /**
- * Keeps requests whose answers depend on others. Each is answered once: when its ticket is called, or when
- * its time is over.
+ * Holds JoinGroup and SyncGroup requests whose responses depend on other members, like Kafka's purgatory. Each request
+ * completes exactly once: through its ticket, or at its deadline.
  */
 import { type Outcome, refuse } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Ticket } from '../../core/coordinator/group/classic-members.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 
-/** Requests that wait for one kind of answer. */
+/** Delayed requests that share a response type. */
 export class Parking<T> {
   readonly #wheel: TimerWheel
   readonly #waiting = new Map<Ticket, (outcome: Outcome<T>) => void>()
@@ -17,7 +17,7 @@ export class Parking<T> {
     this.#wheel = wheel
   }
 
-  /** Gives `begin` a ticket and resolves when that ticket is called. */
+  /** Passes a new ticket to `begin`, and resolves when that ticket is completed. */
   async park(
     { deadlineAtMs, signal }: Pick<RequestContext, 'deadlineAtMs' | 'signal'>,
     begin: (ticket: Ticket) => void,
@@ -41,14 +41,13 @@ export class Parking<T> {
     })
   }
 
-  /** Answers the request with this ticket, unless it was answered before. */
+  /** Completes the request with this ticket, unless it has already completed. */
   call(ticket: Ticket, outcome: Outcome<T>): void {
     const answer = this.#waiting.get(ticket)
     this.#waiting.delete(ticket)
     answer?.(outcome)
   }
 
-  /** Answers all requests that wait. */
   callAll(outcome: Outcome<never>): void {
     for (const ticket of [...this.#waiting.keys()]) this.call(ticket, outcome)
   }

@@ -1,7 +1,6 @@
 /**
- * Remembers what happened lately to the groups, or the transactional ids, that this broker coordinates. Their
- * logs are compacted and say how things are, not how they came to be, so a coordinator remembers that while
- * it lives.
+ * Keeps the recent events of the groups or transactional IDs that this broker coordinates. The coordinator logs are
+ * compacted and hold only current state, so this history exists only in memory.
  */
 import { RecentMap } from '../../base/recent-map.ts'
 import { type PastEvent } from '../../core/api/explain.ts'
@@ -9,11 +8,11 @@ import { type PastEvent } from '../../core/api/explain.ts'
 const eventCountMax = 50
 const keyCountMax = 1000
 
-/** The newest events of the latest keys: some megabytes at most. */
+/** The latest events of the most recently used keys, a few megabytes at most. */
 export class PastEvents<Event extends PastEvent = PastEvent> {
   readonly #events = new RecentMap<string, readonly Event[]>(keyCountMax)
 
-  /** Remembers what happened; the same once more in a row only moves its time. */
+  /** Records an event. An immediate repeat only updates the timestamp. */
   add(key: string, event: Event): void {
     const events = this.of(key)
     const last = events.at(-1)
@@ -22,7 +21,7 @@ export class PastEvents<Event extends PastEvent = PastEvent> {
     this.#events.set(key, [...before, event])
   }
 
-  /** The events of a key, the newest last. */
+  /** Returns the events of a key, oldest first. */
   of(key: string): readonly Event[] {
     return this.#events.get(key) ?? []
   }

@@ -1,22 +1,21 @@
 /**
- * Knows when each member of a consumer group last reported, and until when it has to take a step that it
- * owes. This is kept in memory only: with a new coordinator every member has a whole session again.
- * (`ClassicGroup` watches the members of classic groups.)
+ * Tracks the session and rebalance timeouts of the members of consumer, streams and share groups. The state is kept
+ * only in memory, so a new coordinator gives every member a full session timeout. `ClassicGroup` tracks the members of
+ * classic groups.
  */
 import { type Clock } from '../ports/clock.ts'
 import { type TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
 
-/** Why a member is removed: it did not report in time, or did not take its step in time. */
+/** Why a member is removed: `silent` for its session timeout, `late` for its rebalance timeout. */
 export type SessionEnd = 'silent' | 'late'
 
-/** A member at the moment when it reported. */
+/** A member's state at the time of a heartbeat. */
 export interface Sighting {
   readonly groupId: string
   readonly memberId: string
   readonly sessionTimeoutMs: number
   /**
-   * Set while the member owes a step, to let go of partitions or to join again: the epoch in which it began
-   * to owe that.
+   * The member epoch at which the member was told to revoke partitions or to rejoin. Undefined if nothing is pending.
    */
   readonly owedSinceEpoch: number | undefined
   readonly rebalanceTimeoutMs: number
@@ -29,11 +28,11 @@ interface MemberSession {
   aliveUntilMs: number
   owedSinceEpoch: number | undefined
   owedUntilMs: number
-  /** The connection over which the member reported last, if that is followed. */
+  /** The connection of the member's last heartbeat, if it is being watched. */
   connection: AbortSignal | undefined
-  /** The number of the member's newest heartbeat; 0 if the member does not number its heartbeats. */
+  /** The sequence number of the member's latest heartbeat, or 0 if the member does not number them. */
   reportNumber: number
-  /** The member was in the group before this coordinator, which does not know the numbers that it had reached. */
+  /** The member joined under an earlier coordinator, so its latest sequence number is unknown. */
   isInherited: boolean
   wake: WheelEntry
 }
@@ -43,9 +42,9 @@ export class Sessions {
   readonly #wheel: TimerWheel
   readonly #ended: (groupId: string, memberId: string, why: SessionEnd) => void
   readonly #sessions = new Map<string, MemberSession>()
-  /** Members that were silent for a session, and still are. */
+  /** Members whose sessions have expired and that have not sent a heartbeat since. */
   readonly #silent = new Set<string>()
-  /** The newest number of each member whose join waits for its commit, and has no session yet. */
+  /** The latest sequence number of each member whose join is not yet committed, and which therefore has no session. */
   readonly #joining = new Map<string, number>()
 
   constructor(options: {
@@ -58,17 +57,17 @@ export class Sessions {
     this.#ended = options.ended
   }
 
-  /** All members that have a session by now were taken over from the coordinator before. */
+  /** Marks all current sessions as inherited from the previous coordinator. */
   inheritAll(): void {
     for (const session of this.#sessions.values()) session.isInherited = true
   }
 
-  /** True for a member that `inheritAll` has met, as long as its session lasts. */
+  /** Whether `inheritAll` marked the member's current session. */
   isInherited(groupId: string, memberId: string): boolean {
     return this.#sessions.get(keyOf(groupId, memberId))?.isInherited === true
   }
 
-  /** A request of a member is being decided: its session must not end while the commit of the answer takes long. */
+  /** Extends a session when a request is being decided, so that a slow commit does not expire it. */
   heard(groupId: string, memberId: string): void {
     const key = keyOf(groupId, memberId)
     this.#silent.delete(key)
@@ -77,7 +76,7 @@ export class Sessions {
     session.aliveUntilMs = this.#clock.nowMs() + session.sessionTimeoutMs
   }
 
-  /** Notes the number of a heartbeat, and says whether a newer one has been here. */
+  /** Records a heartbeat's sequence number, and reports whether a newer heartbeat has already arrived. */
   count(
     groupId: string,
     memberId: string,
@@ -92,7 +91,7 @@ export class Sessions {
     return newest === reportNumber ? 'newest' : 'overtaken'
   }
 
-  /** A heartbeat has its answer. If it was a join that was taken, its member's session has its number from now on. */
+  /** Called when a heartbeat completes. After a successful join, moves the sequence number to the new session. */
   answered(groupId: string, memberId: string): void {
     const key = keyOf(groupId, memberId)
     const session = this.#sessions.get(key)
@@ -101,18 +100,18 @@ export class Sessions {
     this.#joining.delete(key)
   }
 
-  /** True from when a session ended until its member is heard of. */
+  /** True from the expiry of a session until the member's next heartbeat. */
   isSilent(groupId: string, memberId: string): boolean {
     return this.#silent.has(keyOf(groupId, memberId))
   }
 
-  /** True for a member that has a session, or is being removed since its session ended. */
+  /** Whether the member has a session, or is being removed because its session expired. */
   isKnown(groupId: string, memberId: string): boolean {
     const key = keyOf(groupId, memberId)
     return this.#sessions.has(key) || this.#silent.has(key)
   }
 
-  /** A member reported. */
+  /** Creates or renews a member's session, and starts or clears its rebalance timeout. */
   seen(sighting: Sighting): void {
     const { groupId, memberId, owedSinceEpoch } = sighting
     const key = keyOf(groupId, memberId)
@@ -143,8 +142,8 @@ export class Sessions {
   }
 
   /**
-   * Takes the member's connection for a sign of life. When the connection breaks, the session ends after
-   * `withinMs`, unless the member reports again.
+   * Uses the member's connection as a liveness signal. If it closes, the session expires after `withinMs` unless the
+   * member sends another heartbeat.
    */
   follow(
     groupId: string,
@@ -173,7 +172,7 @@ export class Sessions {
     this.#silent.delete(key)
   }
 
-  /** Ends all sessions; no member is removed any more. */
+  /** Drops all sessions without removing their members. */
   close(): void {
     for (const { wake } of this.#sessions.values()) wake.cancel()
     this.#sessions.clear()
@@ -181,8 +180,7 @@ export class Sessions {
   }
 
   /**
-   * When a deadline moves away, the timer stays and looks again when it fires; only for a nearer deadline is
-   * there a new one.
+   * Only an earlier deadline needs a new timer. After an extension, the existing timer fires and reschedules itself.
    */
   #move(
     key: string,

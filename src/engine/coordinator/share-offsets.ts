@@ -1,7 +1,7 @@
 /**
- * Describes, sets and forgets the offsets of share groups, for the group coordinator. It knows whether a group has
- * members; the offsets are in `__share_group_state`, perhaps at another broker. So a change takes two steps, and nobody
- * joins the group between them.
+ * Describes, alters and deletes the offsets of share groups for the group coordinator. The coordinator knows whether a
+ * group has members, but the offsets are in `__share_group_state`, possibly on another broker. A change therefore takes
+ * two steps, and joins are blocked between them.
  */
 import { type Offset, offset } from '../../base/id.ts'
 import { type DeleteGroupsResponse, joiningEpoch } from '../../core/api/consumer-groups.ts'
@@ -27,15 +27,15 @@ import { decodeShare } from '../../core/replica/share/saved-share.ts'
 import { decided } from '../../core/term/machine.ts'
 import { type GroupHistory } from './group-history.ts'
 
-/** The way to `__share_group_state` and to the leaders of partitions. */
+/** Access to `__share_group_state` and to partition leaders. */
 export interface ShareStorage {
-  /** Makes the topic if it is not there. Refused while the cluster cannot have share groups. */
+  /** Creates the topic if it does not exist. Rejects while the cluster does not support share groups. */
   readonly prepare: (context: RequestContext) => Promise<Refusal | undefined>
   readonly reset: (
     request: ResetShareStateRequest,
     context: RequestContext,
   ) => Promise<Outcome<ResetShareStateResponse>>
-  /** By `partitionKey`. */
+  /** Returns the earliest or latest offsets, keyed by `partitionKey`. */
   readonly endsOf: (
     places: readonly PartitionId[],
     type: 'earliest' | 'latest',
@@ -46,7 +46,7 @@ interface ShareOffsetsParts {
   readonly topics: () => Topics
   readonly history: GroupHistory
   readonly storage: ShareStorage
-  /** Asks the machine that keeps a group. */
+  /** Runs a decision on the group's coordinator shard. */
   readonly decide: <T>(
     groupId: string,
     context: RequestContext,
@@ -65,7 +65,7 @@ export class ShareOffsets {
     this.#parts = parts
   }
 
-  /** A member joins only once there is a place for what it does. */
+  /** Rejects a join until the share state topic exists. */
   async refuseJoin(
     { memberEpoch }: ShareGroupHeartbeatRequest,
     context: RequestContext,
@@ -73,14 +73,14 @@ export class ShareOffsets {
     return memberEpoch === joiningEpoch ? this.#parts.storage.prepare(context) : undefined
   }
 
-  /** The refusal for a group whose offsets are being changed. */
+  /** Rejects a request while the group's offsets are being changed. */
   refuseBusy(groupId: string): Refusal | undefined {
     if (!this.#busy.has(groupId)) return undefined
     const message = `The offsets of group ${groupId} are being changed: try again shortly.`
     return refuse('COORDINATOR_LOAD_IN_PROGRESS', message)
   }
 
-  /** How far a group is. A name that is no share group's has no partitions. */
+  /** Returns a share group's progress in each partition. Any other group ID has no partitions. */
   async describe(
     { groupId, isTokenOnly }: DescribeShareOffsetsRequest,
     context: RequestContext,
@@ -129,8 +129,8 @@ export class ShareOffsets {
   }
 
   /**
-   * Deletes groups of any type by `remove`, after the offsets of the share groups among them. In the other order a crash
-   * would leave offsets for the next group of that name.
+   * Deletes the offsets of any share groups in the list, then deletes the groups through `remove`. In the opposite
+   * order, a crash would leave offsets behind for the next group with that ID.
    */
   async delete(
     groupIds: readonly string[],
@@ -168,8 +168,8 @@ export class ShareOffsets {
   }
 
   /**
-   * The token is read before the group is found empty, so a late request cannot undo what happened after that. A client's
-   * token takes precedence: it is older, and also covers a delay between the client and this coordinator.
+   * The token is read before the group is checked to be empty, so a delayed request cannot undo later changes. A
+   * client's token takes precedence: it is older, and also covers a delay between the client and this coordinator.
    */
   async #reset(
     request: ResetShareStateRequest,
@@ -185,7 +185,7 @@ export class ShareOffsets {
         decideShareGroupIsEmpty(view, groupId, how),
       )
       if (!empty.ok) return empty
-      const token = request.token ?? read.value.token // absent from an older broker
+      const token = request.token ?? read.value.token // An older broker returns no token.
       const outcome = await storage.reset(
         { ...request, ...(token !== undefined && { token }) },
         context,
@@ -227,7 +227,7 @@ export class ShareOffsets {
   }
 }
 
-/** Records that retention has deleted wait for nobody, so they are not counted. */
+/** Records that retention has deleted can no longer be delivered, so they are not counted. */
 function progressOf(
   { state, ...place }: ShareState,
   log: { readonly start: number; readonly end: Offset | undefined },

@@ -1,8 +1,8 @@
 /**
- * The transaction coordinator of a broker: answers requests for the transactional ids whose partition of
- * `__transaction_state` it leads. Once that log has the end of a transaction, the end is final: this
- * coordinator, or the next one, writes a marker into each partition and then notes that the transaction is
- * complete. `core/coordinator/transaction` decides.
+ * A broker's transaction coordinator. It handles requests for the transactional IDs whose `__transaction_state`
+ * partition this broker leads, using the decisions of `core/coordinator/transaction`. Once the log has a transaction's
+ * commit or abort decision, the outcome is final: this coordinator or its successor writes a marker to each partition
+ * and then records the transaction as complete.
  */
 import { Ages } from '../../base/ages.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -44,28 +44,28 @@ import { loadMsMax } from './group-coordinator.ts'
 import { type Markers } from './markers.ts'
 import { PastEvents } from './past-events.ts'
 
-/** The machine that runs on each partition of that topic. */
+/** The state machine that runs on each partition of `__transaction_state`. */
 export const transactionPlan: MachinePlan<Transactions, TransactionRecord> = {
   topic: transactionsTopic,
   newMachine: () => new Transactions(),
   codec: transactionCodec,
 }
 
-/** Operations that the coordinator of a transactional id answers. */
+/** The APIs that the transaction coordinator handles. */
 export type TransactionApi = AnsweredBy<'transaction-coordinator'>
 
 export interface TransactionCoordinatorOptions {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
-  /** Transactional ids grow old by it. */
+  /** Clock used for transaction timeouts and to expire transactional IDs. */
   readonly time: SteadyTime
   readonly background: Lifecycle
   readonly settings: Settings
   readonly coordinator: Coordinator<Transactions, TransactionRecord>
   readonly image: () => MetadataImage
   readonly markers: Markers
-  /** A producer id that nobody has. */
+  /** Allocates an unused producer ID. */
   readonly newProducerId: (context: RequestContext) => Promise<Outcome<number>>
-  /** Has the topic made that keeps the offsets of groups, and waits until the image has it. */
+  /** Creates `__consumer_offsets` and waits until it appears in the metadata image. */
   readonly makeOffsetsTopic: (groupId: string, context: RequestContext) => Promise<unknown>
 }
 
@@ -75,19 +75,19 @@ type Handler<A extends TransactionApi> = (
   context: RequestContext,
 ) => Promise<Outcome<Apis[A]['response']>>
 
-/** By transactional id: for how long transactions are open, and for how long ids were not used. */
+/** By transactional ID, how long each transaction has been open and how long each ID has been idle. */
 interface SeatAges {
   readonly open: Ages
   readonly idle: Ages
 }
 
-/** A transaction that has all its markers, which the log does not say yet. */
+/** A transaction whose markers are all written, but whose `complete-…` record has not been appended yet. */
 interface Unnoted {
-  /** Notes that it is complete, and that the next one has begun. */
+  /** Appends the `complete-…` record, including the start of the next transaction if that has begun. */
   readonly note: () => void
   /**
-   * Lets the producer's next transaction begin in partitions of this one, and answers once that is sure. The log
-   * need not have it before: whoever coordinates next finds this one not complete, and its partitions.
+   * Lets the producer's next transaction begin in partitions of this one, and resolves with whether it did. No log
+   * write is needed first: a new coordinator would find this transaction still prepared, with its list of partitions.
    */
   readonly begin: (
     request: AddPartitionsToTransactionRequest,
@@ -97,29 +97,32 @@ interface Unnoted {
 
 const lookMs = 1000
 const askTimeoutMs = 10_000
-/** So long the next request for a transactional id may take along that its last transaction is complete. */
+/**
+ * How long the `complete-…` record may be deferred, so that it can share an append with the next request for the same
+ * ID.
+ */
 const noteAfterMs = 100
 /**
- * For so long after it decided an end, a coordinator lets the next transaction begin without asking its followers
- * whether it still leads. Its successor waits as long before it asks the partitions whether that has happened.
+ * For this long after deciding a commit or abort, a coordinator lets the next transaction begin without confirming its
+ * leadership with the followers. Its successor waits equally long before it asks the partitions whether a transaction
+ * has begun.
  */
 const leaseMs = 250
-/** Stands for a new producer id where none is needed: that is only when the epochs of the present one are used up. */
+/** A placeholder for the new producer ID, which is needed only when the current one's epochs are exhausted. */
 const noProducerId = { ok: true, value: -1 } as const
 
 export class TransactionCoordinator {
   readonly #options: TransactionCoordinatorOptions
-  /** Transactions whose markers are being written, by transactional id and producer epoch. */
+  /** Transactions whose markers are being written, keyed by transactional ID, producer ID and epoch. */
   readonly #completing = new Set<string>()
-  /**
-   * By transactional id. Whoever asks for the id next has it noted first, so that the end of a transaction and
-   * what becomes of the next are one append.
-   */
+  /** By transactional ID. The next request for the ID flushes the completion first, so that both share one append. */
   readonly #unnoted = new Map<string, Unnoted>()
-  /** Rung when a transaction has all its markers, for requests that wait to begin the next one of the same id. */
+  /**
+   * By transactional ID. Notified when all markers are written, for requests that wait to begin the next transaction.
+   */
   readonly #ends = new Map<string, Bell>()
   readonly #ages = new WeakMap<TransactionSeat, SeatAges>()
-  /** Aborts, with what the log does not keep: why. */
+  /** Recent aborts and their reasons, which the log does not store. */
   readonly #aborts = new PastEvents()
 
   readonly #handlers: { readonly [A in TransactionApi]: Handler<A> } = {
@@ -132,7 +135,7 @@ export class TransactionCoordinator {
     },
     'add-offsets-to-transaction': async (request, context) => {
       const { groupId, ...of } = request
-      // Producers may add offsets before anybody looked for a group: then nobody has had the topic made.
+      // A producer may add offsets before any client has looked up a group coordinator, so the topic may not exist yet.
       if (this.#partitionCountOf(offsetsTopic) === 0)
         await this.#options.makeOffsetsTopic(groupId, context)
       const count = this.#partitionCountOf(offsetsTopic)
@@ -183,8 +186,8 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Adds partitions. While the producer's last transaction is still ending the request waits for that end, which
-   * takes one round of markers: refused, it would come again every few ms until then.
+   * Adds partitions to a transaction. If the producer's previous transaction is still completing, the request waits for
+   * its markers. Returning CONCURRENT_TRANSACTIONS would only make the producer retry every few milliseconds.
    */
   async #add(
     request: AddPartitionsToTransactionRequest,
@@ -207,9 +210,9 @@ export class TransactionCoordinator {
     }
   }
 
-  /** Resolves when the transaction of this id that is ending now has all its markers, or after `ms`. */
+  /** Resolves when this ID's prepared transaction has all its markers, or after `ms`. */
   async #endOf(transactionalId: string, ms: number): Promise<void> {
-    if (this.#unnoted.has(transactionalId)) return // it got the last one just now
+    if (this.#unnoted.has(transactionalId)) return // The last marker was just written.
     const bell = this.#ends.get(transactionalId) ?? new Bell()
     this.#ends.set(transactionalId, bell)
     await bell.wait({ timeout: { clock: this.#options.ports.clock, ms } })
@@ -217,7 +220,7 @@ export class TransactionCoordinator {
       this.#ends.delete(transactionalId)
   }
 
-  /** Answers a request, if this broker coordinates the transactional id. */
+  /** Handles a request, provided that this broker coordinates the transactional ID. */
   async handle<A extends TransactionApi>(
     api: A,
     request: Apis[A]['request'],
@@ -226,7 +229,7 @@ export class TransactionCoordinator {
     return this.#handlers[api](request, context)
   }
 
-  /** A producer begins under its transactional id; the producer that had it before is shut out. */
+  /** Handles InitProducerId for a transactional ID, which fences the ID's previous producer. */
   async init(
     request: Omit<InitTransactions, 'newProducerId'>,
     context: RequestContext,
@@ -256,7 +259,7 @@ export class TransactionCoordinator {
     return refuse('CONCURRENT_TRANSACTIONS', message)
   }
 
-  /** Why the transactions of an id were aborted, since this broker has been its coordinator. */
+  /** Returns the reasons for this ID's aborts since this broker became its coordinator. */
   async explain(
     transactionalId: string,
     context: RequestContext,
@@ -279,7 +282,7 @@ export class TransactionCoordinator {
     return { ok: true, value: { events: wasAborted ? events : [...events, now] } }
   }
 
-  /** Completes every transaction whose end is decided, and aborts those that were open for too long. */
+  /** Periodically aborts timed-out transactions, expires idle IDs and completes prepared transactions. */
   async run(signal: AbortSignal): Promise<void> {
     const { coordinator, ports } = this.#options
     while (!signal.aborted) {
@@ -317,7 +320,10 @@ export class TransactionCoordinator {
     this.#aborts.add(transactionalId, { atMs, what: 'the transaction was aborted', why })
   }
 
-  /** `atMs`: when the end was decided, if that was under this seat. */
+  /**
+   * Starts completing a prepared transaction. `atMs` is the time of the decision, if it was made in this coordinator
+   * epoch.
+   */
   #end(seat: TransactionSeat, ending: EndingTransaction, atMs?: number): void {
     const key = `${ending.transactionalId}/${ending.producerId}/${ending.producerEpoch}`
     if (this.#completing.has(key)) return
@@ -328,11 +334,12 @@ export class TransactionCoordinator {
   }
 
   /**
-   * Writes a marker into each partition and has it noted in the log that the transaction is complete. If the
-   * leadership ends meanwhile, the next coordinator begins again.
+   * Writes a marker to each partition and then records the transaction as complete. If the leadership ends meanwhile,
+   * the next coordinator starts over.
    *
-   * An earlier coordinator may have let the next transaction begin. Once a record of this one is committed and
-   * `leaseMs` has passed, no other lets any begin, and the partitions are asked by sending them the same marker again.
+   * An earlier coordinator may have let the next transaction begin. It can no longer do so once this coordinator has
+   * committed a record and `leaseMs` has passed. Resending the same marker then reveals whether any partition has seen
+   * a new transaction.
    */
   async #complete(seat: TransactionSeat, ending: EndingTransaction, atMs?: number): Promise<void> {
     const { ports, markers } = this.#options
@@ -348,19 +355,23 @@ export class TransactionCoordinator {
       this.#soon(),
     )
     this.#ends.get(ending.transactionalId)?.ring()
-    // A producer that keeps its epoch begins nothing unnoted, and the marker would end its next transaction.
+    // A producer that keeps its epoch never begins a transaction without a log write, and a resent marker would end its
+    // next one.
     if (ending.hasNewEpoch !== true) return
     await sleep(ports.clock, leaseMs, seat.signal)
     if (noted.ok && (await markers.write(ending, by)) === 'written')
       await seat.ask((machine) => machine.decideNotBegun(ending), this.#soon())
   }
 
-  /** The context of upkeep. Partitions refuse the markers of a coordinator that was replaced. */
+  /**
+   * Options for background decisions. They need no leadership check, because partitions reject the markers of a
+   * replaced coordinator.
+   */
   #soon(): { readonly deadlineAtMs: number; readonly mayBeOld: true } {
     return { deadlineAtMs: this.#options.ports.clock.nowMs() + askTimeoutMs, mayBeOld: true }
   }
 
-  /** Has the log note it with the next request for the id, or a moment later. */
+  /** Defers the `complete-…` record until the next request for the ID, or for at most `completionDelayMs`. */
   async #noteLater(seat: TransactionSeat, ending: EndingTransaction, atMs: number): Promise<void> {
     const { ports } = this.#options
     const { transactionalId } = ending
@@ -400,7 +411,7 @@ export class TransactionCoordinator {
     })
   }
 
-  /** Asks the machine of the id. When that ends a transaction, its markers are on their way before the answer. */
+  /** Runs a decision on the ID's shard. If it ends a transaction, marker writing starts before the response is sent. */
   async #ask<T>(
     transactionalId: string,
     { deadlineAtMs }: RequestContext,
@@ -414,7 +425,8 @@ export class TransactionCoordinator {
     const nowMs = this.#options.ports.clock.wallMs()
     const decideAndEnd = (machine: Transactions): Decision<TransactionRecord, T> => {
       const decision = decide(machine, nowMs)
-      // The machine may be ahead of what is committed: the reply to another change must not send markers.
+      // The state machine may be ahead of the committed log, so only the decision that ends the transaction may send
+      // its markers.
       const isEnd = ({ value }: TransactionRecord): boolean =>
         value !== undefined && isEnding(value)
       if (!decision.ok || !decision.records.some(isEnd)) return decision
@@ -442,7 +454,7 @@ export class TransactionCoordinator {
     return topicId === undefined ? 0 : (topics.get(topicId)?.partitions.length ?? 0)
   }
 
-  /** Lists the transactions of all partitions that this broker leads. */
+  /** Lists the transactions of all shards on this broker. */
   async #list(
     { states, producerIds, runsLongerThanMs, idPattern }: Apis['list-transactions']['request'],
     { deadlineAtMs }: RequestContext,
@@ -473,16 +485,16 @@ export class TransactionCoordinator {
 }
 
 /**
- * A transaction that was open before this coordinator saw it has its whole time again, as members of groups have: by
- * the clock of this machine it may look far older than it is.
+ * A transaction inherited from another coordinator gets its full timeout again, as group members do. By this host's
+ * clock it could look far older than it is.
  */
 function newAges(): SeatAges {
   return { open: new Ages({ startMsMax: lookMs }), idle: new Ages() }
 }
 
 /**
- * Whether a request is for the transaction after this one, and for partitions of this one alone. Under an epoch
- * of its own: else a marker that is sent again could end the wrong one.
+ * Whether a request belongs to the transaction after this one and names only this one's partitions. The next
+ * transaction must have its own epoch, or a resent marker could end it.
  */
 function mayFollow(
   { producerId, producerEpoch, hasNewEpoch, topics }: EndingTransaction,

@@ -1,8 +1,8 @@
-/** Keeps what was changed and what was refused, for operators. */
+/** The port for the audit log, which records changes and denied requests for operators. */
 import { type ApiName } from '../../core/api/apis.ts'
 import { type ListenOptions } from './transport.ts'
 
-/** One line, without names that depend on the request. */
+/** One audit record. Every type of request uses the same field names. */
 export interface AuditLine {
   /** ISO 8601. */
   readonly time: string
@@ -20,10 +20,10 @@ export interface AuditLine {
 }
 
 export interface Audit {
-  /** Does not wait: the answer to the request must not depend on it. */
+  /** Returns immediately, because the response to a request must not depend on the audit log. */
   readonly tell: (line: AuditLine) => void
   readonly close: () => Promise<void>
 }
 
-/** Opens it for a node, through the handler of one of its listeners. */
+/** Opens a node's audit log, using the handler of one of its listeners. */
 export type OpenAudit = (listen: ListenOptions) => Audit

@@ -1,18 +1,18 @@
 /**
- * The port that knows where a call of the SDK comes from: from inside a user's handler or not. A handler that
- * closes its own consumer must not be waited for, since it waits for the close.
+ * The port that tracks whether an SDK call originates inside a user's handler. If a handler closes its own consumer,
+ * the close must not wait for that handler, or the two would deadlock.
  */
 
-/** The consumers whose handlers a call comes from: several when one handler runs another consumer. */
+/** The consumers whose handlers are on the call path. There are several when one handler runs another consumer. */
 export type CallOrigin = ReadonlySet<object>
 
 export interface CallOrigins {
-  /** Calls `work`. All that it calls, also after it has awaited something, has this origin. */
+  /** Runs `work` with this origin, which propagates across `await` to everything that it calls. */
   readonly within: <A extends readonly unknown[], R>(
     origin: CallOrigin,
     work: (...args: A) => R,
     ...args: A
   ) => R
-  /** The origin of the call that is being made; empty outside of handlers. */
+  /** Returns the origin of the current call, which is empty outside handlers. */
   readonly current: () => CallOrigin
 }

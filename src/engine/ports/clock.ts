@@ -1,24 +1,24 @@
 /**
- * The time for the engine. Monotonic time drives all deadlines and leases; wall time is only for timestamps
- * in records and logs, and may jump.
+ * The port for time. Monotonic time drives all deadlines and leases. Wall-clock time may jump, and is used only for
+ * timestamps in records and logs.
  */
 
-/** A timer that has not fired yet. Cancelling twice, or after it fired, does nothing. */
+/** A pending timer. Cancelling it twice, or after it has fired, does nothing. */
 export interface Timer {
   readonly cancel: () => void
 }
 
-/** Source of time and the only way to wait. */
+/** The engine's only source of time and timers. */
 export interface Clock {
-  /** Milliseconds since an arbitrary start, never going back; may have a fraction. */
+  /** Monotonic milliseconds since an arbitrary origin. May be fractional. */
   readonly nowMs: () => number
-  /** Milliseconds since the Unix epoch, whole; may jump. */
+  /** Integer milliseconds since the Unix epoch. May jump. */
   readonly wallMs: () => number
-  /** Runs `work` once, `delayMs` from now (0: as soon as possible, never synchronously). */
+  /** Runs `work` once after `delayMs`. With 0 it runs as soon as possible, but never synchronously. */
   readonly after: (delayMs: number, work: () => void) => Timer
   /**
-   * The same time, for timers in the background, which do not keep a program alive. Absent where programs
-   * have no end.
+   * The same clock with timers that do not keep the process alive. Absent where process exit does not apply, as in the
+   * simulator.
    */
   readonly background?: Clock
 }

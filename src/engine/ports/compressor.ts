@@ -1,25 +1,28 @@
 /**
- * Compression of a batch's records. Implemented by `edge/compression` with native libraries and by
- * the simulator with synchronous ones.
+ * The port that compresses the records of a batch. `edge/compression` implements it with native libraries, and the
+ * simulator with synchronous ones.
  */
 import { batchBytes, batchHeaderBytes, compression } from '../../core/record/batch-header.ts'
 import { RecordCursor } from '../../core/record/batch-reader.ts'
 import { type CompressionName, inflatedBytesMax } from '../../core/record/compression.ts'
 
-/** Compresses and inflates whole blocks. */
+/** Compresses and decompresses complete blocks. */
 export interface Compressor {
-  /** Rejects with `StorageFault('no-codec')` where the host lacks the codec, as `decompress` does. */
+  /** Rejects with `StorageFault('no-codec')` if the host lacks the codec, as does `decompress`. */
   readonly compress: (codec: CompressionName, plain: Uint8Array) => Promise<Uint8Array>
   /**
-   * The plain bytes. Rejects with `StorageFault`: `corrupt` when the input is broken, `too-large` when it
-   * would inflate to more than `plainBytesMax`, which is found out before more than that is in memory.
+   * Rejects with `StorageFault`: `corrupt` for invalid input, or `too-large` if the output would exceed
+   * `plainBytesMax`. The limit is enforced before more than that is held in memory.
    */
   readonly decompress: (
     codec: CompressionName,
     packed: Uint8Array,
     plainBytesMax: number,
   ) => Promise<Uint8Array>
-  /** The most bytes that `packed` may inflate to, without inflating it; Infinity when it does not say. */
+  /**
+   * Returns an upper limit on the decompressed size without decompressing, or Infinity if the data does not declare
+   * one.
+   */
   readonly boundOf: (codec: CompressionName, packed: Uint8Array) => number
 }
 

@@ -1,4 +1,7 @@
-/** The port that tells tools of the host, such as tracers, about single records. It costs nothing while none listens. */
+/**
+ * The port that reports individual records to host tooling such as tracers. It costs nothing when there is no
+ * subscriber.
+ */
 
 /** Headers that a tool adds to a record. */
 export type AddedHeaders = Record<string, string | Uint8Array>
@@ -22,9 +25,9 @@ export interface HandleMessage {
 }
 
 export interface Diagnostics {
-  /** Tells that a record is being sent. Returns the headers to add; undefined when nobody listens. */
+  /** Reports that a record is being sent. Returns the headers to add, or undefined if there is no subscriber. */
   readonly sending: (topic: string, record: object) => AddedHeaders | undefined
-  /** Calls a handler, and tells when it begins, ends or fails. */
+  /** Calls a handler and reports its start, completion or failure. */
   readonly handling: <R extends object, C>(
     group: string,
     handler: (record: R, context: C) => unknown,

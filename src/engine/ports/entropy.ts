@@ -1,7 +1,8 @@
-/** Random numbers and ids for the engine. */
+/** The port for randomness, which the simulator replaces with a seeded generator. */
+
 export interface Entropy {
   /** A number in [0, 1), for jitter and tie-breaks. */
   readonly random: () => number
-  /** A fresh 22-character base64url id of 16 random bytes. */
+  /** Returns 16 random bytes as a 22-character base64url ID. */
   readonly uuid: () => string
 }

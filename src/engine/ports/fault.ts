@@ -1,10 +1,12 @@
 /**
- * Faults: the outside broke. Thrown by ports and caught only by the owner of a mailbox, a retry or
- * a request; everything else lets them pass.
+ * The I/O faults that ports throw. Only the owner of a mailbox, a retry loop or a request catches them. All other code
+ * lets them propagate.
  */
 
-/** Why a storage operation failed. `no-space` is ENOSPC; `io` is EIO and every failed sync;
- * `too-large`: packed bytes would inflate beyond the bound; `no-codec`: this host lacks their codec. */
+/**
+ * Why a storage operation failed. `no-space` is ENOSPC, and `io` is EIO or any failed sync. `too-large` means that
+ * compressed data would exceed the size limit when decompressed, and `no-codec` that this host lacks its codec.
+ */
 export type StorageFaultCode =
   | 'no-space'
   | 'io'
@@ -18,7 +20,7 @@ export type StorageFaultCode =
   | 'poisoned'
   | 'closed'
 
-/** A disk, file or key-value operation failed. Whether a failed write happened is unknown. */
+/** A disk, file or key-value operation failed. A failed write may or may not have taken effect. */
 export class StorageFault extends Error {
   override readonly name = 'StorageFault'
   readonly code: StorageFaultCode
@@ -30,11 +32,17 @@ export class StorageFault extends Error {
 }
 
 /**
- * Why a request got no answer. `refused`: no process listens there (the request did not happen);
- * `unresolved`: the name has no address (did not happen); `untrusted`: one side encrypts and the other does not, or does
- * not trust its certificate (did not happen); `rejected`: the peer refused the Hello (did not
- * happen); `overloaded`: the bounded queue of this side is full (did not happen); `disconnected` and
- * `timeout`: it may have happened; `closed`: this side closed the channel.
+ * Why a request got no response.
+ *
+ * The request certainly had no effect:
+ * - `refused`: no process is listening at the address.
+ * - `unresolved`: the host name does not resolve.
+ * - `untrusted`: only one side uses TLS, or a certificate is not trusted.
+ * - `rejected`: the peer rejected the Hello.
+ * - `overloaded`: the local send queue is full.
+ *
+ * The request may have taken effect: `disconnected`, `timeout`, `cancelled`, and `closed` (this side closed the
+ * channel).
  */
 export type TransportFaultCode =
   | 'refused'
@@ -47,7 +55,7 @@ export type TransportFaultCode =
   | 'cancelled'
   | 'closed'
 
-/** A request could not be delivered or its answer did not arrive. */
+/** A request could not be delivered, or its response did not arrive. */
 export class TransportFault extends Error {
   override readonly name = 'TransportFault'
   readonly code: TransportFaultCode
@@ -58,7 +66,9 @@ export class TransportFault extends Error {
   }
 }
 
-/** Whether a request that ended with this fault certainly did not happen (`refused`) or may have (`unknown`). */
+/**
+ * Whether a request that failed with this fault certainly had no effect (`refused`) or may have had one (`unknown`).
+ */
 export function faultOutcome(fault: TransportFault): 'refused' | 'unknown' {
   switch (fault.code) {
     case 'refused':

@@ -1,60 +1,64 @@
 /**
- * Files for the engine. Positions are explicit, nothing is appended implicitly, and a write to a durable file
- * returns only when its bytes would survive a power loss. Paths are absolute, with `/` between names.
- * Implemented by `edge/system` on real files and by `sim/sim-disk`.
+ * The port for files, implemented by `edge/system` on real files and by `sim/sim-disk`. Every read and write has an
+ * explicit position, and a write to a durable file resolves only when it would survive a power loss. Paths are absolute
+ * and use `/` as the separator.
  *
- * Faults: every call rejects with `StorageFault`. After a failed write or sync of a file its owner must not
- * write to that file again while the process runs (pages may be marked clean though they are lost).
+ * Any call may reject with `StorageFault`. After a failed write or sync, the process must not write to that file again,
+ * because the kernel may mark lost pages as clean.
  */
 
-/** How to open a file. */
 export interface OpenFile {
-  /** `read` and `write` need an existing file; `create` fails with `exists` when there is one. */
+  /** `read` and `write` require an existing file. `create` fails with `exists` if there is one. */
   readonly mode: 'read' | 'write' | 'create'
-  /** O_DSYNC: each write returns only when it is durable. Default false. */
+  /** Opens with O_DSYNC, so that each write resolves only when it is durable. Defaults to false. */
   readonly durable?: boolean
 }
 
-/** An open file. Callers make sure that no two writes to a range overlap. */
+/** An open file. Callers must ensure that concurrent writes do not overlap. */
 export interface File {
-  /** Bytes at `position`, in memory of their own; fewer than `length` only at the end of the file. */
+  /** Reads into a newly allocated buffer. Returns fewer than `length` bytes only at the end of the file. */
   readonly read: (position: number, length: number) => Promise<Uint8Array>
   /**
-   * Writes the slices one after the other from `position` on, in one gathered write. `denied` when the file
-   * was opened to be read.
+   * Writes the slices consecutively from `position` in one vectored write. Rejects with `denied` if the file is
+   * read-only.
    */
   readonly write: (position: number, slices: readonly Uint8Array[]) => Promise<void>
-  /** fdatasync: everything written before is durable (size included) when it resolves. */
+  /** Calls fdatasync. When it resolves, all earlier writes and the file size are durable. */
   readonly sync: () => Promise<void>
   /** Size in bytes. */
   readonly size: () => Promise<number>
-  /** Reserves and zero-fills the file up to `length` bytes, so that later writes inside it do not grow it. */
+  /** Preallocates and zero-fills the file up to `length` bytes, so that later writes in that range do not grow it. */
   readonly allocate: (length: number) => Promise<void>
-  /** Closes the file; a second call does nothing. */
+  /** Closes the file. A second call does nothing. */
   readonly close: () => Promise<void>
 }
 
-/** An exclusive hold on a directory by this process; released by `release` or when the process ends. */
+/** An exclusive lock on a directory, held until `release` is called or the process exits. */
 export interface DirectoryLock {
   readonly release: () => Promise<void>
 }
 
-/** The file system. */
 export interface FileStore {
   readonly open: (path: string, how: OpenFile) => Promise<File>
-  /** Names in a directory, sorted; rejects with `not-found`. */
+  /** Returns the sorted names in a directory. Rejects with `not-found` if it does not exist. */
   readonly list: (directory: string) => Promise<readonly string[]>
-  /** Creates a directory and its parents where absent (parents are synced); `denied` when a file is in the way. */
+  /**
+   * Creates a directory and any missing parents, and syncs the parents. Rejects with `denied` if a path component is a
+   * file.
+   */
   readonly makeDirectory: (directory: string) => Promise<void>
-  /** fsync of a directory: names created, renamed or removed in it before are durable. */
+  /** Calls fsync on a directory, which makes earlier creations, renames and removals in it durable. */
   readonly syncDirectory: (directory: string) => Promise<void>
-  /** Cuts a file to `length` bytes, a multiple of 4 KiB; a power loss may bring the rest back. */
+  /** Truncates a file to `length` bytes, which must be a multiple of 4 KiB. A power loss may undo the truncation. */
   readonly truncate: (path: string, length: number) => Promise<void>
   readonly rename: (from: string, to: string) => Promise<void>
-  /** Removes a file, or a directory with all in it; absent is fine. */
+  /** Removes a file, or a directory recursively. A missing path is not an error. */
   readonly remove: (path: string) => Promise<void>
   readonly exists: (path: string) => Promise<boolean>
-  /** Free and total bytes of the file system that holds `path`; rejects with `not-found`. */
+  /**
+   * Returns the free and total bytes of the file system that holds `path`. Rejects with `not-found` if the path does
+   * not exist.
+   */
   readonly space: (
     path: string,
   ) => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>
@@ -63,8 +67,10 @@ export interface FileStore {
    * it returns the paths whose mode could not be changed. Absent where files have no modes.
    */
   readonly makePrivate?: (directory: string) => Promise<readonly string[]>
-  /** Takes the lock file of a directory; rejects with `locked` when another process holds it. */
+  /** Locks a directory through its lock file. Rejects with `locked` if another process holds the lock. */
   readonly lock: (directory: string) => Promise<DirectoryLock>
-  /** Id of this boot of the machine: it tells a process kill (same id) from a machine crash. */
+  /**
+   * Identifies the current boot of the host. After a process crash it is unchanged, and after a host crash it differs.
+   */
   readonly bootId: () => Promise<string>
 }

@@ -1,21 +1,21 @@
 /**
- * Connections of a node to the brokers of another cluster that speaks Kafka's protocol. They carry frames and know nothing of what
- * is in them. Implemented by `edge/kafka/lines.ts` and by `sim/mirror`.
+ * The port for a node's connections to the brokers of another Kafka-protocol cluster, which mirrors use. Connections
+ * carry opaque frames. Implemented by `edge/kafka/lines.ts` and by `sim/mirror`.
  */
 import { type SourceLogin, type SourceTls } from '../../core/api/mirrors.ts'
 
 export interface LineTarget {
   readonly host: string
   readonly port: number
-  /** Absent: plain. */
+  /** Undefined for plaintext. */
   readonly tls?: SourceTls | undefined
 }
 
-/** One connection, with one request at a time. After any fault it is closed for good. */
+/** A connection with at most one request in flight. Any fault closes it permanently. */
 export interface KafkaLine {
   /**
-   * Sends a frame, once the connection is there, and resolves with the next one that arrives, which the caller owns. Both are
-   * without their lengths. Rejects with `TransportFault`: `timeout` when not a byte came for `silenceMsMax`.
+   * Sends a frame once connected, and resolves with the next frame received, which the caller owns. Neither includes
+   * the length prefix. Rejects with `TransportFault`, with code `timeout` if no byte arrives for `silenceMsMax`.
    */
   readonly exchange: (request: readonly Uint8Array[], silenceMsMax: number) => Promise<Uint8Array>
   readonly isOpen: () => boolean
@@ -23,8 +23,8 @@ export interface KafkaLine {
 }
 
 export interface KafkaLines {
-  /** Returns at once; the first exchange tells whether the connection came about. */
+  /** Returns immediately. A failure to connect surfaces in the first `exchange`. */
   readonly open: (target: LineTarget) => KafkaLine
-  /** An access token for a client's credentials (RFC 6749 §4.4). Rejects with `TransportFault`. */
+  /** Fetches an access token with the OAuth client credentials grant (RFC 6749 §4.4). Rejects with `TransportFault`. */
   readonly token: (login: SourceLogin) => Promise<string>
 }

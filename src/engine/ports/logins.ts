@@ -1,28 +1,31 @@
 /**
- * The check of passwords and access tokens, for listeners that ask for a login (SASL). A login is a conversation: the
- * caller sends bytes and gets bytes, until it is known or refused.
+ * The port through which listeners perform SASL authentication with passwords or access tokens. Client and server
+ * exchange messages until the client is authenticated or rejected.
  */
 import { type Outcome } from '../../core/api/error-code.ts'
 
-/** The answer to one message of a caller. */
+/** The server's response to one SASL message. */
 export interface LoginStep {
   readonly bytes: Uint8Array
-  /** Set with the last answer: the caller is this principal from now on. */
+  /** Set in the final step: the authenticated principal. */
   readonly principal?: string
-  /** How long the caller's proof is valid from now on; absent: for ever. */
+  /** How long the client's credentials remain valid. Absent if they do not expire. */
   readonly validMs?: number
 }
 
-/** One login of one caller. Messages are answered one after the other. */
+/** One client's SASL exchange. Messages are processed one at a time. */
 export interface Login {
   readonly answer: (bytes: Uint8Array) => Promise<Outcome<LoginStep>>
 }
 
 export interface Logins {
-  /** The mechanisms that the settings allow. */
+  /** The enabled SASL mechanisms. */
   readonly mechanisms: readonly string[]
-  /** Begins a login; undefined for a mechanism that is not allowed. `peer` is the caller's address, for the audit. */
+  /**
+   * Starts an exchange, or returns undefined if the mechanism is not enabled. `peer` is the client's address, for the
+   * audit log.
+   */
   readonly begin: (mechanism: string, peer?: string) => Login | undefined
-  /** Begins a login by PLAIN also where the settings allow only SCRAM, which HTTP does not have. */
+  /** Starts a PLAIN exchange even if only SCRAM is enabled, because HTTP has no SCRAM. */
   readonly beginByPassword?: (peer?: string) => Login
 }

@@ -1,16 +1,18 @@
 /**
- * An object store, as S3 is one: bytes under keys, each written as a whole or not at all, and seen by everybody once the write is answered.
- * Keys are names with `/` between them. Implemented by `edge/object-store` on S3 and on a folder, and by `sim/sim-object-store.ts`.
+ * The port for an S3-style object store. Each object is written atomically, and is visible to all readers once the
+ * write is acknowledged. Keys use `/` as the separator. Implemented by `edge/object-store` on S3 and on a local
+ * directory, and by `sim/sim-object-store.ts`.
  *
- * Faults: every call may reject with `ObjectStoreFault`, or take for ever. A write that was not answered may have happened, or happen later.
+ * Any call may reject with `ObjectStoreFault` or hang indefinitely. An unacknowledged write may have taken effect, or
+ * may still do so later.
  */
 
-/** The store failed, refused, or gave something that cannot be used. */
+/** The store failed, denied the request, or returned unusable data. */
 export class ObjectStoreFault extends Error {
   override readonly name = 'ObjectStoreFault'
   /**
-   * Trying again can help only with `failed`. `unfit`: the store or its address is of no use. `damaged`: the store works, and one object is
-   * gone, too short, or not what was written.
+   * Only `failed` is retriable. `unfit` means that the store or its URL is unusable. `damaged` means that the store
+   * works, but one object is missing, truncated or corrupt.
    */
   readonly code: 'failed' | 'unfit' | 'damaged'
 
@@ -20,7 +22,7 @@ export class ObjectStoreFault extends Error {
   }
 }
 
-/** A small object, with the version that a conditional write names. */
+/** A small object and its version, for use in a conditional write. */
 export interface Versioned {
   readonly bytes: Uint8Array
   readonly version: string
@@ -33,29 +35,37 @@ export interface ByteRange {
 }
 
 export interface ObjectStore {
-  /** Where it is, for people. */
+  /** The store's location, for display. */
   readonly url: string
-  /** A whole object; undefined when there is none. */
+  /** Reads a complete object. Returns undefined if it does not exist. */
   readonly get: (key: string, signal: AbortSignal) => Promise<Versioned | undefined>
-  /** All bytes of a range, or a fault, `damaged` if the object ends before; undefined when there is no such object. */
+  /**
+   * Reads exactly this range. Rejects with `damaged` if the object is too short, and returns undefined if it does not
+   * exist.
+   */
   readonly read: (
     key: string,
     range: ByteRange,
     signal: AbortSignal,
   ) => Promise<Uint8Array | undefined>
-  /** Writes the slices, one after the other, whatever was there. Once it has resolved, the caller may free them. */
+  /**
+   * Writes the concatenated slices, replacing any existing object. The caller may free them once the call has resolved.
+   */
   readonly put: (key: string, slices: readonly Uint8Array[], signal: AbortSignal) => Promise<void>
   /**
-   * Writes only if the object has `version`, or without one, if there is no object. Gives the new version; undefined when the condition
-   * does not hold. Equal bytes may have equal versions.
+   * Compare-and-swap: writes only if the object has `version` or, if that is undefined, does not exist. Returns the new
+   * version, or undefined if the condition fails. Identical contents may have identical versions.
    */
   readonly swap: (
     key: string,
     next: { readonly bytes: Uint8Array; readonly version: string | undefined },
     signal: AbortSignal,
   ) => Promise<string | undefined>
-  /** An absent object is fine. */
+  /** A missing object is not an error. */
   readonly remove: (key: string, signal: AbortSignal) => Promise<void>
-  /** The names right below a prefix that is empty or ends in `/`, sorted. Those with more below them end in `/`. */
+  /**
+   * Returns the sorted names directly under a prefix, which must be empty or end in `/`. Names that have children end
+   * in `/`.
+   */
   readonly list: (prefix: string, signal: AbortSignal) => Promise<readonly string[]>
 }

@@ -1,6 +1,6 @@
 /**
- * Sends requests to the leaders of partitions, for programs that do not know leaders: those that call Publish
- * and Subscribe of gRPC. `engine/client` implements it with the code by which the SDK finds leaders.
+ * The port that routes requests to partition leaders on behalf of clients that do not track leaders, such as callers of
+ * the gRPC Publish/Subscribe API. `engine/client` implements it with the SDK's leader discovery.
  */
 import { type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -8,7 +8,7 @@ import { type Outcome } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type ListenOptions } from './transport.ts'
 
-/** Operations that only a partition's leader answers; each request here is for one partition. */
+/** The APIs that only a partition's leader handles. Each request here is for a single partition. */
 export type LeaderApi = 'produce' | 'fetch' | 'list-offsets'
 
 /** A topic that exists. */
@@ -18,21 +18,20 @@ export interface KnownTopic {
   readonly partitionCount: number
 }
 
-/** One partition of a topic. */
 export interface TopicPlace {
   readonly topic: KnownTopic
   readonly partition: PartitionIndex
 }
 
 /**
- * Sends requests to leaders. Refusals are answers, not rejections. The deadline and the signal are those of
- * the context.
+ * Error responses resolve as values, and do not reject the promise. The deadline and abort signal come from the
+ * context.
  */
 export interface PartitionLeaders {
   readonly topic: (name: string, context: RequestContext) => Promise<Outcome<KnownTopic>>
   /**
-   * Asks the leader of a partition until it answers or refuses for good. The request must name that partition
-   * only.
+   * Sends a request to the partition's leader, and retries until it succeeds or fails with a non-retriable error. The
+   * request must name only that partition.
    */
   readonly ask: <A extends LeaderApi>(
     place: TopicPlace,
@@ -42,5 +41,5 @@ export interface PartitionLeaders {
   readonly close: () => Promise<void>
 }
 
-/** Makes a `PartitionLeaders` for one listener. Requests to its own node need no socket. */
+/** Creates a `PartitionLeaders` for one listener. Requests to the local node bypass the network. */
 export type OpenPartitionLeaders = (listen: ListenOptions) => PartitionLeaders

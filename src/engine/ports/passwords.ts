@@ -1,13 +1,13 @@
-/** The cryptography of logins, which is the host's. */
+/** The port for the host's cryptographic primitives that password authentication needs. */
 import { type Digests, type Salting, type ScramMechanism } from '../../core/security/scram.ts'
 
 export interface Passwords extends Digests {
-  /** PBKDF2 of a password, which is slow on purpose: it runs beside the other work. */
+  /** Derives a salted password with PBKDF2. That is deliberately slow, so it runs off the event loop. */
   readonly salted: (
     mechanism: ScramMechanism,
     password: string,
     salting: Salting,
   ) => Promise<Uint8Array>
-  /** Bytes that nobody can guess. */
+  /** Returns cryptographically secure random bytes. */
   readonly random: (byteCount: number) => Uint8Array
 }

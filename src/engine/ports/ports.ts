@@ -1,4 +1,4 @@
-/** All parts of the outside world that the engine uses, in one object. */
+/** Bundles every port that the engine uses, so that the wiring can pass them as one object. */
 import { type Settings } from '../../core/config/settings.ts'
 import { type OpenAudit } from './audit.ts'
 import { type Clock } from './clock.ts'
@@ -25,20 +25,20 @@ export interface Ports {
   readonly listeners: Listeners
   readonly compressor: Compressor
   readonly telemetry: Telemetry
-  /** Absent: no mirror reaches its source. */
+  /** If absent, mirrors cannot connect to their source. */
   readonly kafka?: KafkaLines
-  /** Absent: a mirror's credentials cannot be references. */
+  /** If absent, a mirror's credentials cannot reference secrets. */
   readonly secrets?: Secrets
-  /** Absent: everything runs in one thread. */
+  /** If absent, everything runs in one thread. */
   readonly threads?: Threads
-  /** Absent: the node cannot lead the schema registry. */
+  /** If absent, the node cannot lead the schema registry. */
   readonly schemaJudge?: SchemaJudge
-  /** Absent: nobody can log in. */
+  /** If absent, clients cannot authenticate. */
   readonly passwords?: Passwords
-  /** Absent: nobody keeps what was changed and refused. */
+  /** If absent, there is no audit log. */
   readonly openAudit?: OpenAudit
-  /** Absent: nobody can log in by an access token. */
+  /** If absent, clients cannot authenticate with access tokens. */
   readonly tokens?: Tokens
-  /** Opens the store that a node's settings name. Absent: all records stay on brokers. */
+  /** Opens the object store that the node's settings name. If absent, tiered storage is unavailable. */
   readonly openObjectStore?: (settings: Settings) => Promise<ObjectStore>
 }

@@ -1,24 +1,33 @@
-/** Writes and reads values by one schema. `edge/schema` has one for each format, and the SDK makes serdes of them. */
+/**
+ * The port that encodes and decodes values with a schema. `edge/schema` implements it for each format, and the SDK
+ * builds serdes on it.
+ */
 import { type SchemaImport, type SchemaText, type SchemaType } from '../../core/api/schemas.ts'
 
-/** A text with the files that it imports. Each of those is registered under its name as the subject. */
+/** A schema's text and the files that it imports. Each import is registered with its name as the subject. */
 export interface SchemaFile {
   readonly text: string
   readonly imports: readonly (SchemaFile & { readonly name: string })[]
 }
 
-/** The schema by which a record was written, as the registry gives it. Texts of Protobuf are descriptors in base64. */
+/**
+ * The schema with which a record was written, as the registry returns it. For Protobuf, the text is a base64-encoded
+ * descriptor.
+ */
 export interface WriterSchema {
   readonly schema: SchemaText
   readonly imports: readonly SchemaImport[]
 }
 
-/** Its functions throw errors whose messages name the field. */
+/** Errors thrown by these functions name the offending field. */
 export interface SchemaCodec<T> {
   readonly type: SchemaType
   readonly file: SchemaFile
-  /** The value behind a head with this id. */
+  /** Encodes a value, preceded by a header with this schema ID. */
   readonly write: (value: T, id: number) => Uint8Array
-  /** Makes the function that reads what another schema of its format wrote, head included. Without one: what it wrote itself. */
+  /**
+   * Creates a decoder for data, including its header, that was written with another schema of the same format. Without
+   * `writer`, it decodes data written with this schema.
+   */
   readonly readerFor: (writer: WriterSchema | undefined) => (bytes: Uint8Array) => T
 }

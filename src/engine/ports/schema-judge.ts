@@ -1,6 +1,9 @@
-/** The port that takes schemas apart and compares them. A node does that in a thread, a simulation in place. */
+/**
+ * The port that parses schemas and checks their compatibility. A node runs it in a worker thread, and the simulator
+ * runs it inline.
+ */
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type Question, type Verdict } from '../../core/schema/question.ts'
 
-/** Answers as `core/schema/judge.ts` does, one question after the other. One that takes too long is refused. */
+/** Runs the checks of `core/schema/judge.ts`, one query at a time. A query that takes too long is rejected. */
 export type SchemaJudge = (question: Question) => Promise<Outcome<Verdict>>

@@ -2,6 +2,9 @@
 import { type SecretReference } from '../../core/security/secret-reference.ts'
 
 export interface Secrets {
-  /** Reads the current value. Rejects with `TransportFault`, whose message names the reference and never holds a value. */
+  /**
+   * Reads the current value. Rejects with `TransportFault`, whose message names the reference and never contains a
+   * value.
+   */
   readonly read: (reference: SecretReference) => Promise<string>
 }

@@ -1,13 +1,13 @@
 /**
- * How the engine reports to operators: it logs events with fields, and a scrape reads its counters and
- * gauges, which are plain numbers. Neither is done for each record.
+ * The port through which the engine reports to operators: structured log events, and counters and gauges that a scrape
+ * reads as plain numbers. Neither is emitted per record.
  */
 import type { MetricName } from './metric-catalog.ts'
 
 /** Severity of a log line. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
 
-/** Receives the engine's structured log. `fields` hold ids and numbers, never payloads or secrets. */
+/** Receives the engine's structured log. `fields` hold IDs and numbers, never payloads or secrets. */
 export interface Telemetry {
   readonly log: (level: LogLevel, event: string, fields?: Readonly<Record<string, unknown>>) => void
 }
@@ -15,7 +15,7 @@ export interface Telemetry {
 export interface Sample {
   readonly labels?: Readonly<Record<string, string>>
   readonly value: number
-  /** Appended to the name of its metric: `_bucket`, `_sum`, `_count`. */
+  /** Appended to the metric name: `_bucket`, `_sum` or `_count`. */
   readonly suffix?: string
 }
 

@@ -1,6 +1,6 @@
 /**
- * The port that starts threads for a stream-processing application; each runs a part of it. Functions cannot
- * be sent to a thread, so it loads the topology's module itself.
+ * The port that starts the worker threads of a Streams application, each of which runs part of it. Functions cannot be
+ * sent to a thread, so each thread loads the topology module itself.
  */
 
 export interface ThreadWork {
@@ -11,30 +11,29 @@ export interface ThreadWork {
   readonly heard: (news: ThreadNews) => void
 }
 
-/** Messages that a thread sends unasked. `ended` comes once and last. */
+/** Unsolicited messages from a thread. `ended` is sent exactly once, as the last message. */
 export type ThreadNews =
   | { readonly type: 'metrics'; readonly metrics: unknown }
   | { readonly type: 'event'; readonly event: unknown }
   | { readonly type: 'ended'; readonly failure: ThreadFailure | undefined }
 
-/** An error as it travels between threads. */
+/** An error in the form in which it is passed between threads. */
 export interface ThreadFailure {
   readonly code: string
   readonly message: string
-  /** `operator` and `phase` are there when a record failed. */
+  /** `operator` and `phase` are set if the error occurred while handling a record. */
   readonly operator?: string
   readonly phase?: 'read' | 'process' | 'write'
 }
 
 /** A running thread. */
 export interface Thread {
-  /** Calls a method of the application there; rejects with a `ThreadFailure`. */
+  /** Calls a method of the application in the thread. Rejects with a `ThreadFailure`. */
   readonly call: (method: string, ...args: readonly unknown[]) => Promise<unknown>
-  /** Ends it at once, whatever it does. */
+  /** Terminates the thread immediately. */
   readonly stop: () => Promise<void>
 }
 
-/** Starts threads. */
 export interface Threads {
   readonly start: (work: ThreadWork) => Thread
 }

@@ -1,15 +1,15 @@
-/** The check of access tokens, which somebody else issues. */
+/** The port that validates OAuth access tokens from an external issuer. */
 import { type Outcome } from '../../core/api/error-code.ts'
 
-/** Whom a token is for. */
+/** The subject of a token. */
 export interface TokenOwner {
-  /** Without `User:`. */
+  /** The principal name, without the `User:` prefix. */
   readonly name: string
-  /** For how long it is valid from now on. */
+  /** The token's remaining lifetime. */
   readonly validMs: number
 }
 
 export interface Tokens {
-  /** `NOT_READY` while the issuer's keys cannot be had. */
+  /** Returns `NOT_READY` while the issuer's keys are unavailable. */
   readonly check: (token: string) => Promise<Outcome<TokenOwner>>
 }

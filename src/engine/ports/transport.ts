@@ -1,7 +1,6 @@
 /**
- * The network for the engine: channels send typed requests to other nodes and match the answers to them,
- * listeners give the requests that they receive to a handler. Implemented by `edge/grpc` and
- * `edge/listener`, and by `sim/sim-network`.
+ * The ports for the network. Channels send typed requests to other nodes and correlate the responses. Listeners pass
+ * incoming requests to a handler. Implemented by `edge/grpc` and `edge/listener`, and by `sim/sim-network`.
  */
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
@@ -14,31 +13,33 @@ import { type SecurityProtocol } from '../../core/config/security-protocol.ts'
 import { type Logins } from './logins.ts'
 import { type RequestHandler } from './request-handler.ts'
 
-/** How long to wait for one request, and on whose behalf it is sent. */
 export interface RequestOptions {
-  /** After this time the request rejects with `TransportFault('timeout')`: it may have happened or not. */
+  /** After this time the request rejects with `TransportFault('timeout')`. It may still have taken effect. */
   readonly timeoutMs: number
   /** Aborting sends Cancel and rejects with `TransportFault('cancelled')`. */
   readonly signal?: AbortSignal
-  /** The caller on whose behalf a node asks itself. It is not sent to other nodes. */
+  /** The client on whose behalf a node sends a request to itself. It is never sent to other nodes. */
   readonly caller?: Pick<RequestContext, 'principal' | 'clientId' | 'peer'>
 }
 
-/** The endpoint to connect to, and how to introduce oneself. */
+/** The endpoint to connect to, and the handshake to send. */
 export interface ConnectOptions {
   readonly host: string
   readonly port: number
-  /** Name of the listener there, by which a node knows how it is protected. Clients call all in the same way. */
+  /**
+   * The name of the remote listener, from which a node determines its security protocol. Clients use the same settings
+   * for every endpoint.
+   */
   readonly listener?: string
   readonly hello: Hello
-  /** How soon a peer that vanished without a word is noticed: by brokers within 5 s, by clients within 25 s. */
+  /** Determines how quickly an unresponsive peer is detected: within 5 s for brokers, and within 25 s for clients. */
   readonly role: 'broker' | 'client'
 }
 
 /**
- * A connection of its own to one endpoint. Its streams open with their first request, which follows a Hello.
- * When it breaks, every request in flight rejects with `TransportFault`; later requests connect again at once
- * (a caller that wants to back off does so itself). Requests of one api keep their order on the wire.
+ * A dedicated connection to one endpoint. Each stream opens with a Hello when its first request is sent. If the
+ * connection breaks, every request in flight rejects with `TransportFault`. Later requests reconnect immediately, so
+ * backoff is up to the caller. Requests of the same API keep their order on the wire.
  */
 export interface Channel {
   readonly request: <A extends ApiName>(
@@ -46,7 +47,7 @@ export interface Channel {
     request: Apis[A]['request'],
     options: RequestOptions,
   ) => Promise<Outcome<Apis[A]['response']>>
-  /** The peer's answer to the latest Hello; undefined before the first. */
+  /** Returns the peer's response to the latest Hello, or undefined before the first. */
   readonly peer: () => HelloAnswer | undefined
   readonly close: () => Promise<void>
 }
@@ -55,29 +56,32 @@ export interface Channel {
 export type ProbeResult = 'accepted' | 'refused' | 'silent'
 
 export interface Transport {
-  /** Returns at once; the connection is made by the first request. */
+  /** Returns immediately. The first request establishes the connection. */
   readonly connect: (options: ConnectOptions) => Channel
   /** Opens a TCP connection and closes it again. */
   readonly probe: (host: string, port: number, timeoutMs: number) => Promise<ProbeResult>
 }
 
-/** The address, the operations and the handler of a listener. */
+/** The address, APIs and handler of a listener. */
 export interface ListenOptions {
-  /** The address to listen on; port 0 takes a free one. */
+  /** The address to listen on. Port 0 selects a free port. */
   readonly endpoint: Endpoint
   /** Default: PLAINTEXT. */
   readonly protocol?: SecurityProtocol
-  /** Hellos for another cluster are refused. */
+  /** A Hello for another cluster is rejected. */
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
-  /** Requests for other operations are refused. */
+  /** Requests for other APIs are rejected. */
   readonly apis: readonly ApiName[]
   readonly handler: RequestHandler
-  /** Name of the listener over which this node reaches other brokers; default: this one's. */
+  /** The name of the listener that this node uses to reach other brokers. Defaults to this listener. */
   readonly interBrokerListener?: string
-  /** Logs callers in; absent where the protocol asks for no login. */
+  /** Authenticates clients. Absent if the security protocol does not use SASL. */
   readonly logins?: Logins | undefined
-  /** For how long a login by a mechanism counts, in ms. Absent or 0: as long as the connection lasts. */
+  /**
+   * The maximum lifetime of a session authenticated with this mechanism. If absent or 0, it lasts as long as the
+   * connection.
+   */
   readonly loginMsMax?: (mechanism: string) => number
   /**
    * Applies the caller's quotas and ACLs to a request that this node forwards to another broker, which sees the node as its
@@ -89,11 +93,14 @@ export interface ListenOptions {
     caller: Pick<RequestContext, 'principal' | 'peer' | 'clientId'>,
     denial: { readonly route: string; readonly reason: string },
   ) => void
-  /** Counts a new connection from an address, and says how long it comes too early, in ms; absent: none does. */
+  /**
+   * Counts a new connection from an address, and returns how long it must be throttled. If absent, there is no
+   * connection rate limit.
+   */
   readonly earlyMs?: (address: string) => number
-  /** Names of topics for Kafka clients; absent: the listener does not serve them. */
+  /** Resolves topic names for Kafka clients. If absent, the listener does not serve the Kafka protocol. */
   readonly topics?: TopicNames
-  /** The same as one caller may know them; absent: everybody knows all. */
+  /** Like `topics`, but limited to the topics that the caller may know of. If absent, all are visible. */
   readonly topicsSeenBy?: (
     caller: Pick<RequestContext, 'principal' | 'peer' | 'clientId'>,
   ) => TopicNames
@@ -101,9 +108,9 @@ export interface ListenOptions {
 
 /** A bound listener. */
 export interface Listener {
-  /** The bound address, with its real port. */
+  /** The bound address, with the actual port. */
   readonly endpoint: Endpoint
-  /** Ends each stream after its requests in flight, or after `graceMs`. */
+  /** Closes each stream once its requests in flight have finished, or after `graceMs`. */
   readonly close: (options: { readonly graceMs: number }) => Promise<void>
 }
 

@@ -1,19 +1,19 @@
 /**
- * Decides what keeps a program alive. A program that forgets to close its client ends when it has nothing
- * left to do: sockets and the timers of background work do not keep it alive, the timers of a call do. Clocks
- * without `background` are for programs that never end by themselves, such as simulations.
+ * Controls which timers keep the process alive. A program that forgets to close its client still exits when it runs out
+ * of work: the timers of a pending call keep it alive, but sockets and background timers do not. Clocks without
+ * `background` are for environments where process exit does not apply, such as the simulator.
  */
 import { type Clock, type Timer } from '../ports/clock.ts'
 
-/** The longest delay of `setTimeout`, 24 days. */
+/** The maximum delay of `setTimeout`, about 24 days. */
 const longestMs = 0x7fffffff
 
-/** The clock for timers that do not keep the program alive. */
+/** Returns the clock whose timers do not keep the process alive. */
 export function backgroundOf(clock: Clock): Clock {
   return clock.background ?? clock
 }
 
-/** Keeps the program alive for `ms` or until it is cancelled, for calls that wait without a timer of their own. */
+/** Keeps the process alive for `ms` or until cancelled. Used by calls that wait without a timer. */
 export function keepAlive(
   clock: Clock,
   ms = longestMs,

@@ -1,12 +1,11 @@
 /**
- * Waits for a change of state without polling. The owner of the state rings after each change; then those who
- * wait look at the state again. A ring that comes between looking and waiting is not missed, because both
- * happen without an `await` between them.
+ * An async condition variable. The owner of some state calls `notify` after each change, and waiters then check their
+ * condition again. No wakeup is lost, provided that there is no `await` between the check and the wait.
  */
 import { type Clock } from '../ports/clock.ts'
 import { offAbort, onAbort } from './on-abort.ts'
 
-/** Ends a wait before a ring does. */
+/** Ways to end a wait without a notification. */
 export interface BellWait {
   readonly signal?: AbortSignal
   readonly timeout?: { readonly clock: Clock; readonly ms: number }
@@ -15,12 +14,11 @@ export interface BellWait {
 export class Bell {
   #waiters = new Set<() => void>()
 
-  /** How many calls wait now. */
   get waiterCount(): number {
     return this.#waiters.size
   }
 
-  /** Ends all present waits. */
+  /** Wakes all current waiters. */
   ring(): void {
     if (this.#waiters.size === 0) return
     const woken = this.#waiters
@@ -28,12 +26,15 @@ export class Bell {
     for (const wake of woken) wake()
   }
 
-  /** Resolves at the next ring, when `signal` aborts, or after the time-out. The caller looks at the state again. */
+  /**
+   * Resolves at the next notification, when `signal` aborts, or after the timeout. The caller must check its condition
+   * again.
+   */
   async wait(options: BellWait = {}): Promise<void> {
     await Bell.any([this], options)
   }
 
-  /** As `wait`, for the next ring of any of several bells, with one timer and one listener for all. */
+  /** Like `wait`, but for any of several notifiers, with a single timer and abort listener. */
   static async any(bells: readonly Bell[], options: BellWait = {}): Promise<void> {
     const { signal, timeout } = options
     if (signal?.aborted === true) return
@@ -50,7 +51,7 @@ export class Bell {
     })
   }
 
-  /** Waits until `holds` is true; false when `signal` aborted or the time ran out first. */
+  /** Waits until `condition` is true. Returns false if `signal` aborts or the timeout expires first. */
   async until(
     holds: () => boolean,
     options: {

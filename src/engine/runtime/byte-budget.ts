@@ -2,16 +2,19 @@
 import { Bell } from './bell.ts'
 import { Gate } from './gate.ts'
 
-/** The result of a task, which counts in the budget until it is released. */
+/** The result of a task. It counts against the budget until it is released. */
 export interface HeldBytes {
   readonly bytes: Uint8Array
   readonly release: () => void
 }
 
-/** Runs one task at a time, and none while `bytesMax` is used up. So the total exceeds `bytesMax` by one result at most. */
+/**
+ * Runs one task at a time, and none while `bytesMax` is used up. The total therefore exceeds `bytesMax` by at most one
+ * result.
+ */
 export class ByteBudget {
   readonly #bytesMax: number
-  /** Its callers each wait for one task at a time, and are limited themselves. */
+  /** The queue needs no limit: each caller waits for one task at a time, and the number of callers is limited. */
   readonly #gate = new Gate({ widthMax: 1, queueCountMax: Infinity })
   readonly #released = new Bell()
   #bytes = 0
@@ -20,7 +23,7 @@ export class ByteBudget {
     this.#bytesMax = bytesMax
   }
 
-  /** Undefined when the signal was aborted before the task could start. */
+  /** Returns undefined if the signal aborted before the task could start. */
   async hold(task: () => Promise<Uint8Array>, signal: AbortSignal): Promise<HeldBytes | undefined> {
     return this.#gate.run(async () => {
       await this.#released.until(() => this.#bytes < this.#bytesMax, { signal })

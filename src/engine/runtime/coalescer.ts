@@ -1,6 +1,6 @@
 /**
- * Runs work that serves all callers who asked before it started. One run is under way at a time; calls that
- * come meanwhile are served by the next one. Made for syncs and marks, where one act covers many callers.
+ * Coalesces concurrent requests for the same work, such as an fsync, where one run serves every caller that asked
+ * before it started. Only one run is in progress at a time, and calls that arrive during it share the next one.
  */
 
 export class Coalescer {
@@ -12,7 +12,7 @@ export class Coalescer {
     this.#work = work
   }
 
-  /** Resolves when a run that started after this call is done; rejects with that run's failure. */
+  /** Resolves when a run that started after this call has finished, or rejects with that run's error. */
   async run(): Promise<void> {
     if (this.#next !== undefined) return this.#next
     if (this.#running === undefined) return this.#start()
@@ -24,7 +24,7 @@ export class Coalescer {
     try {
       await running
     } catch {
-      // The callers of that run get its failure; the next run is for others.
+      // That run's own callers get its error. It does not affect the next run.
     }
     this.#next = undefined
     return this.#start()

@@ -1,9 +1,9 @@
 /**
- * Lets at most `widthMax` works run at once. Others wait in order of arrival; when too many wait, more are
- * refused.
+ * An async semaphore that runs at most `concurrencyMax` tasks at once. Further tasks wait in a bounded FIFO queue, and
+ * are rejected when it is full.
  */
 
-/** Thrown by `Gate.run` when too many works wait; this one was not started. */
+/** Thrown by `Semaphore.run` when the queue is full. The task was not started. */
 export class GateFullError extends Error {
   override readonly name = 'GateFullError'
 }
@@ -20,15 +20,15 @@ export class Gate {
   }
 
   /**
-   * Runs `work` when there is room; rejects with `GateFullError` when too many wait. A work that waited begins in the
-   * moment in which another one ends, so that none that comes then gets before it.
+   * Runs `work` when a permit is free, or rejects with `SemaphoreFullError` if the queue is full. A finishing task
+   * passes its permit directly to the next in the queue, so that a new arrival cannot overtake it.
    */
   async run<T>(work: () => Promise<T>): Promise<T> {
     if (this.#active < this.#widthMax) {
       this.#active += 1
       return this.#work(work)
     }
-    if (this.#queue.length >= this.#queueCountMax) throw new GateFullError('too many waiting')
+    if (this.#queue.length >= this.#queueCountMax) throw new GateFullError('the wait queue is full')
     return new Promise<T>((resolve, reject) => {
       this.#queue.push(() => {
         this.#work(work).then(resolve, reject)
@@ -47,7 +47,7 @@ export class Gate {
   }
 }
 
-/** Maps items, at most `widthMax` at once; the results are in the order of the items. */
+/** Maps items with limited concurrency. The results are in the order of the items. */
 export async function mapBounded<T, R>(
   widthMax: number,
   items: readonly T[],

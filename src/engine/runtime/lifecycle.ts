@@ -1,6 +1,6 @@
 /**
- * Owns the background work of one part of the program. Work is started by name, a failure is reported once,
- * and `close` aborts running work and waits for it. Used for every promise that no caller awaits.
+ * Owns the background tasks of one component. Each task has a name, its failure is reported once, and `close` aborts
+ * the running tasks and waits for them. Every promise that no caller awaits is started here.
  */
 import { type Telemetry } from '../ports/telemetry.ts'
 
@@ -13,7 +13,7 @@ export class Lifecycle {
   readonly #abort = new AbortController()
   readonly #running = new Set<Promise<void>>()
 
-  /** `onFailure` is called with failed work, which is logged in any case. */
+  /** A failed task is always logged, and then passed to `onFailure`. */
   constructor(telemetry: Telemetry, onFailure: FailureHandler = () => undefined) {
     this.#telemetry = telemetry
     this.#onFailure = onFailure
@@ -29,7 +29,7 @@ export class Lifecycle {
     return this.#abort.signal.aborted
   }
 
-  /** Starts work in the background. After `close` it is not started. */
+  /** Starts a background task. Does nothing after `close`. */
   spawn(name: string, work: (signal: AbortSignal) => Promise<void>): void {
     if (this.isClosing) return
     const running: Promise<void> = this.#guard(name, work).finally(() =>
@@ -38,7 +38,7 @@ export class Lifecycle {
     this.#running.add(running)
   }
 
-  /** Aborts the signal and waits for all work. A second call waits as well. */
+  /** Aborts the signal and waits for all tasks. A second call also waits. */
   async close(): Promise<void> {
     this.#abort.abort()
     while (this.#running.size > 0) await Promise.all(this.#running)

@@ -1,6 +1,6 @@
 /**
- * Serial work for one machine. Messages that arrive during a run wait, and the next run gets them all
- * together: this is how many writes share one sync.
+ * A bounded queue that processes the messages of one state machine serially, in batches. Messages that arrive during a
+ * run are all passed to the next run, which is how many writes share one sync.
  */
 
 export class Mailbox<T> {
@@ -10,7 +10,7 @@ export class Mailbox<T> {
   #running: Promise<void> | undefined
   #failure: { readonly cause: unknown } | undefined
 
-  /** `perform` handles all waiting messages in order. If it rejects, the mailbox takes no more messages. */
+  /** `perform` handles a batch of messages in order. If it rejects, the mailbox accepts no more messages. */
   constructor(options: {
     readonly countMax: number
     readonly perform: (messages: readonly T[]) => Promise<void>
@@ -19,7 +19,7 @@ export class Mailbox<T> {
     this.#countMax = options.countMax
   }
 
-  /** Adds a message; false, and nothing is added, when the mailbox is full or has failed. */
+  /** Enqueues a message. Returns false without enqueuing it if the mailbox is full or has failed. */
   post(message: T): boolean {
     if (this.#failure !== undefined || this.#waiting.length >= this.#countMax) return false
     this.#waiting.push(message)
@@ -27,7 +27,7 @@ export class Mailbox<T> {
     return true
   }
 
-  /** Resolves when nothing waits or runs; rejects with the cause when a run failed. */
+  /** Resolves when the queue is empty and no run is in progress. Rejects with the cause if a run has failed. */
   async idle(): Promise<void> {
     while (this.#running !== undefined) await this.#running
     if (this.#failure !== undefined) throw this.#failure.cause

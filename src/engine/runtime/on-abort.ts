@@ -1,6 +1,6 @@
 /**
- * Lets any number of waits share one listener on a signal. Node 20 warns of a leak at the eleventh listener, and a consumer has a
- * wait for each partition and for each record that is to be tried again.
+ * Lets any number of waits share one listener on an `AbortSignal`. Node 20 warns of a leak at the eleventh listener,
+ * and a consumer has one wait per partition and per record that awaits a retry.
  */
 
 interface SharedListener {
@@ -10,7 +10,10 @@ interface SharedListener {
 
 const shared = new WeakMap<AbortSignal, SharedListener>()
 
-/** Calls `work` when `signal` aborts, unless `offAbort` comes first. As with a listener, a signal that has aborted calls nothing. */
+/**
+ * Calls `callback` when `signal` aborts, unless `offAbort` is called first. As with a listener, nothing happens if it
+ * has already aborted.
+ */
 export function onAbort(signal: AbortSignal | undefined, work: () => void): void {
   if (signal === undefined || signal.aborted) return
   const { listener, works } = shared.get(signal) ?? share(signal)
@@ -18,7 +21,7 @@ export function onAbort(signal: AbortSignal | undefined, work: () => void): void
   works.add(work)
 }
 
-/** Undoes `onAbort`. The last wait takes the listener with it: a caller's signal keeps nothing after a call. */
+/** Undoes `onAbort`. Removing the last callback also removes the listener, so nothing is left on a caller's signal. */
 export function offAbort(signal: AbortSignal | undefined, work: () => void): void {
   const found = signal && shared.get(signal)
   if (found?.works.delete(work) === true && found.works.size === 0)

@@ -1,10 +1,10 @@
 /**
- * Tells the log why a loop of a node asks again and again. Each change of a leader brings some refusals, so a warning comes only when
- * one subject has been refused for two seconds, and then at most twice a minute for each error code.
+ * Logs a warning when a node's retry loop keeps being rejected. Every leader change causes a few rejections, so it
+ * warns only after one subject has been rejected for two seconds, and then at most twice a minute per error code.
  */
 import { type Ports } from '../ports/ports.ts'
 
-/** The refusals of one subject without a success between them. */
+/** A run of consecutive rejections for one subject. */
 interface RefusalRow {
   readonly sinceMs: number
   readonly lastAtMs: number
@@ -12,7 +12,7 @@ interface RefusalRow {
 
 const firstTellMs = 2000
 const tellAgainMs = 30_000
-/** After this time without a refusal the loop has ceased to ask about a subject. */
+/** After this long without a rejection, the loop is assumed to have stopped retrying the subject. */
 const forgetMs = 10_000
 
 export class RefusalWatch {
@@ -22,13 +22,13 @@ export class RefusalWatch {
   readonly #toldAtMs = new Map<string, number>()
   #sweptAtMs = 0
 
-  /** `request` is the name of the operation that the loop repeats. */
+  /** `request` is the name of the API that the loop retries. */
   constructor(ports: Pick<Ports, 'clock' | 'telemetry'>, request: string) {
     this.#ports = ports
     this.#request = request
   }
 
-  /** `subject` tells apart the things that one loop asks about, such as partitions. */
+  /** `subject` distinguishes the things for which one loop sends requests, such as partitions. */
   refused(
     { code, message }: { readonly code: string; readonly message: string },
     subject: string | number = '',

@@ -1,6 +1,6 @@
 /**
- * Makes the pauses between tries: they double up to a maximum, and each is shortened by a random part of at
- * most half.
+ * Exponential backoff with jitter. The delay doubles up to a maximum, and each delay is randomly shortened by up to
+ * half.
  */
 import { type Entropy } from '../ports/entropy.ts'
 
@@ -9,7 +9,7 @@ export interface BackoffShape {
   readonly maxMs: number
 }
 
-/** Counts failures in a row and says how long to pause. */
+/** Counts consecutive failures and computes the next delay. */
 export class Backoff {
   readonly #shape: BackoffShape
   readonly #entropy: Entropy
@@ -20,17 +20,17 @@ export class Backoff {
     this.#entropy = entropy
   }
 
-  /** How many failures since the last success. */
+  /** The number of failures since the last success. */
   get failureCount(): number {
     return this.#failureCount
   }
 
-  /** The pause after one more failure: between half and all of the doubled step. */
+  /** Counts a failure and returns the delay before the next attempt. */
   nextMs(): number {
     return this.afterMs(this.#failureCount++)
   }
 
-  /** The pause after a failure that so many came before, for callers who count elsewhere. */
+  /** Returns the delay after `earlierCount` previous failures, for callers that keep their own count. */
   afterMs(earlierCount: number): number {
     const stepMs = Math.min(
       this.#shape.maxMs,
@@ -39,7 +39,7 @@ export class Backoff {
     return stepMs / 2 + (this.#entropy.random() * stepMs) / 2
   }
 
-  /** To be called after a success: the next pause is short again. */
+  /** Resets the delay after a success. */
   reset(): void {
     this.#failureCount = 0
   }

@@ -1,4 +1,4 @@
-/** A pause on the clock of the ports, which a signal can end. */
+/** An abortable sleep on the `Clock` port. */
 import { type Clock } from '../ports/clock.ts'
 import { offAbort, onAbort } from './on-abort.ts'
 

@@ -1,14 +1,16 @@
 /**
- * The time of day, as a node needs it that must not be misled by a clock that jumps and comes back within the hour.
+ * Wall-clock time that tolerates a clock which jumps and is corrected within an hour.
  *
- * - Records, offsets and producers grow old by the least that the clock has shown in the last hour, carried on by
- *   the monotonic clock: so none of them is deleted too early. A clock that is set back counts at once.
- * - Times that others name are compared with all that the clock has shown in the last hour.
+ * - Records, offsets and producers age by the earliest time consistent with the last hour of clock readings, advanced
+ *   by the monotonic clock. None of them is therefore deleted too early. A backward jump takes effect immediately.
+ * - Timestamps from other hosts are compared with the whole range of those readings.
  */
 import { type Moment } from '../../base/ages.ts'
 import { type Clock } from '../ports/clock.ts'
 
-/** How far the time of day was ahead of the monotonic clock, at least and at most, in the minute from `fromMs` on. */
+/**
+ * The minimum and maximum offset of the wall clock from the monotonic clock during the minute that starts at `fromMs`.
+ */
 interface ClockLead {
   readonly fromMs: number
   leastMs: number
@@ -29,13 +31,13 @@ export class SteadyTime {
     this.now()
   }
 
-  /** Now, by the least that the clock has shown. Has to be called every few minutes, to notice jumps. */
+  /** Returns the earliest plausible current time. Must be called every few minutes to detect jumps. */
   now(): Moment {
     const nowMs = this.#look()
     return { nowMs, wallMs: Math.round(nowMs + this.#leastMs) }
   }
 
-  /** The earliest and the latest time that it may be now, in ms since the Unix epoch. */
+  /** Returns the earliest and latest plausible current time, in ms since the Unix epoch. */
   bounds(): { readonly earliestMs: number; readonly latestMs: number } {
     const nowMs = this.#look()
     return {

@@ -1,12 +1,14 @@
-/** Paces a regular look at very many things, so that it costs the same each second however many they are. */
+/**
+ * Paces a periodic scan over a large collection, so that its cost per second does not depend on the collection's size.
+ */
 import { type Clock } from '../ports/clock.ts'
 import { sleep } from './sleep.ts'
 
-/** A sweep looks at 10 000 items a second: a broker comes to each of 100 000 partitions once in 10 s. */
+/** A sweep visits 10,000 items per second, so a broker with 100,000 partitions visits each once in 10 s. */
 const stepCount = 1000
 const pauseMs = 100
 
-/** Calls `look` for each item, with a pause after each thousand. Items may come and go meanwhile. */
+/** Calls `visit` for each item, and pauses after every thousand. The collection may change meanwhile. */
 export async function sweep<T>(
   items: Iterable<T>,
   look: (item: T) => void,

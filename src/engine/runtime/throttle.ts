@@ -1,24 +1,24 @@
-/** Limits work to a number of bytes a second. */
+/** A rate limiter in bytes per second. */
 import { type Clock } from '../ports/clock.ts'
 import { sleep } from './sleep.ts'
 
-/** A long wait looks so often whether the limit was raised. */
+/** How often a long wait checks whether the limit has been raised. */
 const lookMs = 5000
 
-/** One budget of bytes, shared by all who take from it. */
+/** One byte rate, shared by all callers. */
 export class Throttle {
   readonly #clock: Clock
   readonly #bytesPerSecond: () => number
   #freeAtMs = 0
   #lastRate = 0
 
-  /** `bytesPerSecond` is called for each `take`, so that it can change. */
+  /** `bytesPerSecond` is called on each `take`, so the limit can change at runtime. */
   constructor(clock: Clock, bytesPerSecond: () => number) {
     this.#clock = clock
     this.#bytesPerSecond = bytesPerSecond
   }
 
-  /** Resolves when the bytes taken before are paid for, or when `signal` aborts. */
+  /** Resolves when the previously taken bytes have been paid off, or when `signal` aborts. */
   async take(bytes: number, signal?: AbortSignal): Promise<void> {
     const rate = this.#rate()
     const nowMs = this.#clock.nowMs()
@@ -30,7 +30,10 @@ export class Throttle {
     }
   }
 
-  /** The limit now. Raising it forgives the debt: 32 MiB under a mistyped limit of 1000 would else be paid for in nine hours. */
+  /**
+   * Returns the current limit. Raising it clears the debt: otherwise, 32 MiB taken under a mistyped limit of 1000 would
+   * block for nine hours.
+   */
   #rate(): number {
     const rate = this.#bytesPerSecond()
     if (rate > this.#lastRate) this.#freeAtMs = 0

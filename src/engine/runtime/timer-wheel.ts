@@ -1,13 +1,12 @@
 /**
- * Fires the deadlines of many short-lived waits with one timer of the clock. Most waits are cancelled long
- * before they are due, so adding and cancelling cost a set operation each. A deadline fires up to one slot
- * late and never early.
+ * Multiplexes the deadlines of many short-lived waits onto one clock timer. Most waits are cancelled long before they
+ * are due, so adding and cancelling each cost one set operation. A deadline fires up to one slot late, and never early.
  */
 import { Heap } from '../../base/heap.ts'
 import { InFlight } from '../../base/in-flight.ts'
 import { type Clock, type Timer } from '../ports/clock.ts'
 
-/** A deadline that its owner cancels when it no longer matters. */
+/** A handle for cancelling a deadline. */
 export interface WheelEntry {
   readonly cancel: () => void
 }
@@ -24,7 +23,7 @@ export class TimerWheel {
     this.#slotMs = options.slotMs
   }
 
-  /** Runs `work` once at or just after `deadlineAtMs` of the clock, never synchronously. */
+  /** Runs `work` once, at or just after the monotonic time `deadlineAtMs`, and never synchronously. */
   at(deadlineAtMs: number, work: () => void): WheelEntry {
     const slot = Math.ceil(deadlineAtMs / this.#slotMs)
     let works = this.#slots.get(slot)

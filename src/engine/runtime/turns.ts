@@ -1,11 +1,14 @@
-/** Runs long synchronous work in slices, so that the event loop can do everything else in between. */
+/** Splits long synchronous work into time slices, and yields to the event loop between them. */
 import { type Clock } from '../ports/clock.ts'
 import { sleep } from './sleep.ts'
 
-/** Length of a slice of the product's own work. With its last step and garbage collection it takes at most 5 ms. */
+/**
+ * The default slice length, for Sluice's own work. Including the last step and garbage collection, a slice takes at
+ * most 5 ms.
+ */
 const ownSliceMsMax = 1.5
 
-/** Steps that are shorter, in ms, are not worth a look at the clock each. */
+/** Steps shorter than this are not worth a clock read each. */
 const shortMs = 0.05
 const strideMax = 8
 
@@ -14,7 +17,7 @@ export class Turns {
   readonly #sliceMsMax: number
   #sinceMs: number
   #lookedAtMs = 0
-  /** Steps between two looks at the clock, and those until the next. */
+  /** The number of steps between clock reads. `#stepsLeft` counts down to the next read. */
   #stride = 1
   #leftCount = 0
 
@@ -24,7 +27,7 @@ export class Turns {
     this.#sinceMs = clock.nowMs()
   }
 
-  /** Runs a generator that yields often to its end and returns its result. */
+  /** Runs a frequently yielding generator to completion, and returns its result. */
   async walk<T>(steps: Generator<undefined, T>): Promise<T> {
     for (;;) {
       const step = steps.next()
@@ -33,14 +36,14 @@ export class Turns {
     }
   }
 
-  /** Whether the slice has lasted long enough: then `pause` lets the event loop go on. */
+  /** Whether the slice is used up, in which case `pause` yields to the event loop. */
   isPauseDue(): boolean {
     return this.#clock.nowMs() - this.#sinceMs >= this.#sliceMsMax
   }
 
   /**
-   * As `isPauseDue`, after a step that may be so short that a look at the clock would double it: among such steps it
-   * looks at each eighth alone.
+   * Like `isPauseDue`, for steps so short that a clock read could double their cost. While steps are that short, it
+   * reads the clock as rarely as every eighth step.
    */
   isPauseDueAfterStep(): boolean {
     if (--this.#leftCount > 0) return false
@@ -52,12 +55,12 @@ export class Turns {
     return nowMs - this.#sinceMs >= this.#sliceMsMax
   }
 
-  /** Begins a new slice, after a wait that let the event loop go on. */
+  /** Starts a new slice. Call it after a wait that has already yielded to the event loop. */
   restart(): void {
     this.#sinceMs = this.#clock.nowMs()
   }
 
-  /** Lets the event loop go on if the slice has lasted long enough. */
+  /** Yields to the event loop if the slice is used up. */
   async pause(): Promise<void> {
     if (!this.isPauseDue()) return
     await sleep(this.#clock, 0)

@@ -1,7 +1,7 @@
 /**
- * Sends one shipment to the leader of its target, again and again until the target has it or refuses it for good.
- * Every try, of this broker or of one that led before it, has the same producer, epoch and sequence, so the target
- * appends one of them at most.
+ * Sends one delivery batch to the leader of its target partition, and retries until it is accepted or permanently
+ * rejected. Every attempt, by this broker or an earlier leader, uses the same producer ID, epoch and sequence, so the
+ * target appends the batch at most once.
  */
 import { epoch, offset } from '../../base/id.ts'
 import {
@@ -21,19 +21,19 @@ import { type ScheduleParts } from './schedule-parts.ts'
 export interface Cargo {
   readonly shipment: Shipment
   readonly entries: readonly Kept[]
-  /** An earlier leader made the shipment, and may have sent it. */
+  /** An earlier leader created the batch and may have sent it. */
   readonly isInherited: boolean
   readonly timeOfDayMs: () => number
 }
 
-/** How a shipment ended: without a reason, its records are in their topic. */
+/** The outcome of a delivery. Without a `reason`, the records are in their topic. */
 export interface ShipmentEnd {
   readonly reason?: string
-  /** The target has none of the records, and may take some of them without the others. */
+  /** The target has none of the records, and might accept some of them in a smaller batch. */
   readonly isDivisible?: boolean
 }
 
-/** Refusals that one record may bring upon its whole batch. */
+/** Errors with which a single record can fail its whole batch. */
 const recordCodes: readonly ErrorCode[] = [
   'INVALID_RECORD',
   'INVALID_TIMESTAMP',
@@ -41,10 +41,10 @@ const recordCodes: readonly ErrorCode[] = [
 ]
 
 const requestTimeoutMs = 10_000
-/** A shipment that has not arrived after so long is told of, once. */
+/** A delivery that takes longer than this is logged once. */
 const patienceMs = 10_000
 
-/** Undefined when `signal` aborted first. */
+/** Returns undefined if `signal` aborts first. */
 export async function deliver(
   parts: ScheduleParts,
   cargo: Cargo,
@@ -52,7 +52,7 @@ export async function deliver(
 ): Promise<ShipmentEnd | undefined> {
   const { clock, telemetry } = parts.ports
   const topic = cargo.entries[0]?.entry.topic
-  // After an unclean election a compacted log may have a shipment, and neither its end nor its entries.
+  // After an unclean election, a compacted log may contain a delivery batch but neither its tombstone nor its entries.
   if (topic === undefined) return {}
   const { topicId, partition, ids } = cargo.shipment
   const leader: LeaderLookup = () =>
@@ -65,10 +65,10 @@ export async function deliver(
     if (!image.topics.has(topicId))
       return { reason: withDoubt(goneReason(image, topic), mayHaveArrived) }
     const error = await sendOnce(parts, cargo, leader, signal)
-    // A later epoch at the target is of a later shipment, and that is made only after this one has ended.
+    // A newer epoch at the target belongs to a later batch, which is created only after this one has finished.
     if (error === undefined || error.code === 'INVALID_PRODUCER_EPOCH') return {}
     if (isFinal(error, cargo)) {
-      // Records that may have arrived must not go again under another epoch.
+      // Records that may have been delivered must not be resent under another epoch.
       const isDivisible = !mayHaveArrived && ids.length > 1 && recordCodes.includes(error.code)
       return { reason: withDoubt(error.message, mayHaveArrived), isDivisible }
     }
@@ -83,15 +83,15 @@ export async function deliver(
   return undefined
 }
 
-/** Whether the target would refuse the records however often they came. */
+/** Whether the target would reject the records on every retry. */
 function isFinal({ code }: ItemError, { entries }: Cargo): boolean {
-  // The time of delivery is refused only while the clocks of two brokers differ.
+  // A timestamp assigned at delivery is rejected only while the two brokers' clocks disagree.
   if (code === 'INVALID_TIMESTAMP') return entries.some(({ entry }) => entry.timestampMs !== -1)
   const isOfBrokers = code.endsWith('_AUTHORIZATION_FAILED') || code.startsWith('SASL_')
   return !isRetriable(code) && outcomeOf(code) === 'refused' && !isOfBrokers
 }
 
-/** Undefined when the target has the records. */
+/** Returns undefined if the target accepted the records. */
 async function sendOnce(
   { leaderCalls }: ScheduleParts,
   cargo: Cargo,
@@ -111,7 +111,7 @@ async function sendOnce(
   return { code: 'REQUEST_TIMED_OUT', message: `broker ${to} does not respond` }
 }
 
-/** Made anew for each try: a leader keeps the bytes that it appends. */
+/** Encodes the batch again for each attempt, because a leader takes ownership of the bytes that it appends. */
 function batchOf({ shipment, entries, timeOfDayMs }: Cargo): Uint8Array {
   const nowMs = timeOfDayMs()
   return encodeBatch({

@@ -1,10 +1,13 @@
 /**
- * Runs the rounds of `core/schedule` while this broker leads a partition of `__scheduled`, and sends the
- * shipments that are committed. The replica's loop calls `step` between replays, so no row changes under a round.
+ * Runs the rounds of `core/schedule` while this broker leads a `__scheduled` partition, and sends the committed
+ * delivery batches. The replica's loop calls `step` between replays, so the index never changes during a round.
  *
- *   due ─▶ shipment in the log ─▶ committed ─▶ sent until the target has it ─▶ its entries deleted in the log
+ * ```
+ * due ─▶ batch appended ─▶ committed ─▶ sent until accepted ─▶ entry tombstones appended
+ * ```
  *
- * Invariant: a round begins only when the index has replayed all earlier rounds, of this leader and of others.
+ * Invariant: a round starts only after the index has replayed all earlier rounds, from this leader and its
+ * predecessors.
  */
 import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
@@ -28,12 +31,12 @@ import { newJudge, type ScheduleLog, type ScheduleParts } from './schedule-parts
 export interface DispatcherOptions {
   readonly parts: ScheduleParts
   readonly log: ScheduleLog
-  /** Has replayed the whole log. */
+  /** Must have replayed the entire log. */
   readonly index: ScheduleIndex
   readonly epoch: Epoch
   readonly now: () => Stamp
   readonly stamp: () => Stamp
-  /** Asks for the next `step`. */
+  /** Requests another call to `step`. */
   readonly wake: () => void
 }
 
@@ -44,17 +47,20 @@ interface Change extends ChangeScheduledRequest {
   readonly answer: (outcome: Outcome<ChangeScheduledResponse>) => void
 }
 
-/** A shipment that this dispatcher sends, or has sent. */
+/** A delivery batch that this dispatcher is sending or has sent. */
 interface Sending {
   readonly shipment: Shipment
   readonly entries: readonly Kept[]
   end?: ShipmentEnd | undefined
 }
 
-/** While delays run, followers get a stamp so often: after 1, 2, 4 … s when the ISR has changed, for those that are new in it. */
+/**
+ * The limits of the interval between stamps while delayed entries exist. After an ISR change it restarts at the minimum
+ * and doubles, so that new ISR members get a stamp soon.
+ */
 const stampMsMin = 500
 const stampMsMax = 60_000
-/** The pause while the log takes no records, or there is no producer id. */
+/** The retry delay while the log rejects appends or no producer ID is available. */
 const pauseMs = 100
 const changeCountMax = 10_000
 const producerEpochMax = 32_000
@@ -66,12 +72,15 @@ export class Dispatcher {
   readonly #abort = new AbortController()
   readonly #inherited: ReadonlySet<Shipment>
   readonly #sendings = new Map<string, Sending>()
-  /** Most entries in the next shipment to a target that has refused one: halved until the bad record is alone, then doubled. */
+  /**
+   * The entry limit of the next batch to a target that rejected one. It halves until the bad record is isolated, then
+   * doubles again.
+   */
   readonly #countsMax = new Map<string, number>()
   #changes: Change[] = []
-  /** The changes of the round that is being decided, with their answers. */
+  /** The change requests in the current round, with their results. */
   #decided = new Map<Change, ScheduledChange[]>()
-  /** The end of the last round in the log. */
+  /** The end offset of the last round in the log. */
   #roundEnd = offset(0)
   #stamp: Stamp | undefined
   /** The partition epoch, and the elapsed time at which it was first seen. */
@@ -85,7 +94,7 @@ export class Dispatcher {
     this.#inherited = new Set(options.index.schedule.shipments.values())
   }
 
-  /** Whether entries may be appended: they need a stamp of this leader before them. */
+  /** Whether entries may be appended. They must be preceded by a stamp from this leader. */
   isOpen(): boolean {
     return this.#stamp !== undefined && !this.isEnded()
   }
@@ -99,7 +108,7 @@ export class Dispatcher {
     this.#refuseChanges(this.#notLed())
   }
 
-  /** Answers once the changes are committed. */
+  /** Resolves once the changes are committed. */
   async change(request: Omit<Change, 'answer'>): Promise<Outcome<ChangeScheduledResponse>> {
     if (this.isEnded()) return this.#notLed()
     if (this.#changes.length >= changeCountMax)
@@ -110,11 +119,15 @@ export class Dispatcher {
     })
   }
 
-  /** Does what can be done now; resolves with the ms after which there may be more. Rejects with `StorageFault`. */
+  /**
+   * Runs at most one round, and resolves with the delay in ms until there may be more work. Rejects with
+   * `StorageFault`.
+   */
   async step(): Promise<number> {
     const replayedEnd = this.index.position().end
     if (replayedEnd < this.#roundEnd) return Infinity
-    // Until a round of this leader is committed, the last one may come back with an end of the shipments in its log.
+    // Send nothing until this leader has committed a round. Before that, the previous leader could return with a log in
+    // which these batches have already finished.
     if (this.#stamp !== undefined) await this.#send()
     const refusal = this.#refusal(this.#log())
     if (refusal !== undefined) {
@@ -125,12 +138,13 @@ export class Dispatcher {
     const round = new Round(this.index.schedule, newJudge(this.#options.parts), now)
     for (const { shipment, entries, end } of this.#sendings.values()) {
       if (end === undefined || round.isFull()) continue
-      // The entries of a divisible shipment stay in their lane, and go again in smaller ones.
+      // The entries of a batch that can be split stay in their lane, and are resent in smaller batches.
       round.end(shipment, end.isDivisible === true ? [] : entries, end.reason)
     }
     await this.#decideChanges(round)
     const mayShip = await this.#ship(round, now)
-    // A round for changes is never empty: only its commit proves that this broker still leads and knew all.
+    // A round with change requests always writes a record, because only a commit proves that this broker was still the
+    // leader and had current state.
     const stamp = this.#options.stamp()
     const isStamped = this.#isStampDue(stamp) || this.#decided.size > 0
     if (isStamped) round.records.push({ type: 'stamp', stamp })
@@ -141,7 +155,7 @@ export class Dispatcher {
     return Infinity
   }
 
-  /** Begins to send the shipments that the index has, and forgets those that it has no more. */
+  /** Starts sending the delivery batches in the index, and drops those that it no longer contains. */
   async #send(): Promise<void> {
     const { parts, now, wake } = this.#options
     const { shipments } = this.index.schedule
@@ -189,7 +203,7 @@ export class Dispatcher {
     }
   }
 
-  /** Adds shipments of the entries that are due. False while there is no producer id for them. */
+  /** Adds delivery batches for the due entries. Returns false while no producer ID is available. */
   async #ship(round: Round, now: Stamp): Promise<boolean> {
     if (this.index.schedule.lanes.size === 0) return true
     const producer = this.#nextProducer()
@@ -207,7 +221,7 @@ export class Dispatcher {
     return true
   }
 
-  /** The producer and epoch of this round's shipments. Each dispatcher has producer ids of its own. */
+  /** Returns the producer ID and epoch for this round's batches. Each dispatcher allocates its own producer IDs. */
   #nextProducer(): Pick<Shipment, 'producerId' | 'producerEpoch'> | undefined {
     const producer = this.#producer
     if (producer === 'asked') return undefined
@@ -234,7 +248,7 @@ export class Dispatcher {
     return [...this.index.schedule.lanes.values()].some(({ kind }) => kind === 'delay')
   }
 
-  /** False when the log does not take the round: nothing of it happens then. */
+  /** Returns false if the log rejects the round, in which case none of it takes effect. */
   #append(round: Round): boolean {
     const { parts, log: replica } = this.#options
     const records = round.records.map(scheduleCodec.encode)
@@ -263,7 +277,7 @@ export class Dispatcher {
     return true
   }
 
-  /** The log is asked for anew each time, since producers append to it between rounds. */
+  /** Fetches the leader's log handle on each use, because producers append between rounds. */
   #log(): LedLog | undefined {
     const log = this.#options.log.leadership()
     return log?.epoch === this.epoch && !this.isEnded() ? log : undefined
@@ -284,7 +298,7 @@ export class Dispatcher {
   }
 }
 
-/** The answer of a broker that does not lead a partition of `__scheduled`. */
+/** The error from a broker that does not lead this `__scheduled` partition. */
 export function notLed(partition: number): Refusal {
   return refuse('NOT_LEADER_OR_FOLLOWER', `__scheduled-${partition} is not led by this broker`)
 }
@@ -294,7 +308,7 @@ function unknownOutcome({ partition }: ScheduleLog): Refusal {
   return refuse('UNKNOWN_OUTCOME', message)
 }
 
-/** False when the broker stops before the commit is known. */
+/** Resolves with false if the broker stops before the outcome of the commit is known. */
 async function unlessAborted(committed: Promise<boolean>, signal: AbortSignal): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const stop = (): void => {

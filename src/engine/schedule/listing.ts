@@ -1,4 +1,4 @@
-/** Lists what the index of one partition of `__scheduled` has, for operators. It runs beside replays. */
+/** Lists the entries in the index of one `__scheduled` partition for operators. It runs concurrently with replay. */
 import { offset } from '../../base/id.ts'
 import {
   scheduledCountMax,
@@ -12,10 +12,10 @@ import { timeFor } from '../../core/schedule/schedule-clock.ts'
 import { comparePlaces, type Lane, type LanePlace } from '../../core/schedule/schedule.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 
-/** Keys and values in a list are cut after so many bytes. */
+/** Listed keys and values are truncated to this size. */
 const shownBytesMax = 1024
 
-/** The counts of each topic that has entries in these lanes. */
+/** Returns the number of waiting and dead entries of each topic in these lanes. */
 export function countsOf(lanes: Iterable<Lane>): readonly ScheduledTopicCounts[] {
   const counts = new Map<string, ScheduledTopicCounts>()
   for (const { topic, kind, count } of lanes) {
@@ -30,7 +30,7 @@ export function countsOf(lanes: Iterable<Lane>): readonly ScheduledTopicCounts[]
   return [...counts.values()]
 }
 
-/** The earliest entries of the request's topic. */
+/** Returns the earliest entries of the requested topic. */
 export async function listEntries(
   index: ScheduleIndex,
   { topic, isDead, after, countMax: asked }: ListScheduledRequest,

@@ -1,10 +1,10 @@
 /**
- * The index of one replica of a partition of `__scheduled`: the rows of `core/schedule` in a LevelDB of their own,
- * and the offset up to which they are the replay of the log. A restart reads only the log behind that offset.
- * The log has all that the index has, so after any `StorageFault` its owner deletes it and replays the log.
+ * The on-disk index of one `__scheduled` replica: a dedicated LevelDB with the rows of `core/schedule` and the offset
+ * up to which the log has been replayed. A restart reads only the log after that offset. The log contains everything in
+ * the index, so after any `StorageFault` the owner deletes the index and rebuilds it.
  *
- * Invariant: each write takes the position row of the write before it away and puts its own. Most writes are not
- * synced; if a power loss takes one and leaves a later one, two such rows are left, and the index is not believed.
+ * Invariant: each write deletes the previous write's position row and adds its own. Most writes are not synced. If a
+ * power loss drops one write but keeps a later one, two position rows remain, and the index is treated as corrupt.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { epoch as epochOf, offset, type Epoch, type Offset } from '../../base/id.ts'
@@ -46,16 +46,18 @@ import { sleep } from '../runtime/sleep.ts'
 export interface OpenIndex {
   readonly ports: Pick<Ports, 'clock' | 'files' | 'stores' | 'telemetry'>
   readonly path: string
-  /** Called with each stamp that is replayed, and without a place with the one that the index has when it opens. */
+  /**
+   * Called for each replayed stamp. It is also called on open, without `position`, for the stamp stored in the index.
+   */
   readonly onStamp: (stamp: Stamp, place?: { readonly at: Offset; readonly epoch: Epoch }) => void
 }
 
-/** The index is synced so often: compaction keeps the tombstones of the log behind that point. */
+/** The interval between syncs. Compaction retains the log's tombstones after the last synced offset. */
 const syncMs = 10_000
-/** Rows are read without a promise each; the event loop turns after so many of them, or of their bytes. */
+/** Rows are read synchronously, so the index yields to the event loop after this many rows or bytes. */
 const turnRowCount = 256
 const turnBytes = 1024 * 1024
-/** A write is made once it has so many changes. */
+/** A draft is written once it has this many changes. */
 const writeCountMin = 1024
 
 interface Position {
@@ -69,7 +71,7 @@ export class ScheduleIndex {
   readonly path: string
   readonly #options: OpenIndex
   readonly #store: KeyValueStore
-  /** Read once, an entry serves its round, its delivery and its deletion. */
+  /** Caches the entries being delivered, so that one read serves the round, the delivery and the deletion. */
   readonly #shipping = new Map<Offset, Kept & { readonly placing: Placing }>()
   #position: Position = { end: offset(0), epoch: undefined }
   #writeCount = 0
@@ -82,7 +84,7 @@ export class ScheduleIndex {
     this.#store = store
   }
 
-  /** Opens the index, or makes an empty one. Rejects with `StorageFault`. */
+  /** Opens the index, or creates an empty one. Rejects with `StorageFault`. */
   static async open(options: OpenIndex): Promise<ScheduleIndex> {
     const { ports, path } = options
     const create = !(await ports.files.exists(path))
@@ -97,12 +99,12 @@ export class ScheduleIndex {
     }
   }
 
-  /** How far the rows are the replay of the log. */
+  /** Returns how far the log has been replayed. */
   position(): Position {
     return this.#position
   }
 
-  /** How far they are so after a power loss, too. */
+  /** Returns the offset up to which the index would survive a power loss. */
   syncedEnd(): Offset {
     return this.#synced.end
   }
@@ -111,7 +113,7 @@ export class ScheduleIndex {
     await this.#store.close()
   }
 
-  /** Replays committed batches; those before `position` are passed over. */
+  /** Replays committed batches, skipping those before `position`. */
   async replay(slices: readonly Uint8Array[]): Promise<void> {
     let draft = new RowDraft()
     let position = this.#position
@@ -126,19 +128,19 @@ export class ScheduleIndex {
     if (position !== this.#position) await this.#write(draft, position)
   }
 
-  /** The first rows of a lane, from a place on. */
+  /** Returns up to `countMax` rows of a lane, starting at `from`. */
   async rows(lane: Lane, from: LanePlace, countMax: number): Promise<readonly LaneRow[]> {
     const range = { from: laneRowKey(lane, from), to: laneEnd(lane.key) }
     return (await this.#store.scan(range, countMax)).map(laneRowOf)
   }
 
-  /** The bytes of an entry; undefined when there is none. */
+  /** Returns an encoded entry, or undefined if it does not exist. */
   async entryBytes(id: Offset): Promise<Uint8Array | undefined> {
     if (this.#isTurnOver()) await sleep(this.#options.ports.clock, 0)
     return this.#read(id)
   }
 
-  /** The first rows of a lane that are due by `nowMs`. Notes where the lane begins. */
+  /** Returns the first rows of a lane that are due by `nowMs`, and advances the lane's `first`. */
   async dueRows(lane: Lane, nowMs: number, countMax: number): Promise<readonly LaneRow[]> {
     const to = laneRowKey(lane, { dueMs: nowMs + 1, id: offset(0) })
     const range = { from: laneRowKey(lane, lane.first), to }
@@ -149,7 +151,7 @@ export class ScheduleIndex {
     return rows
   }
 
-  /** Those of these entries that there are. They are about to be shipped, and stay in memory until they change. */
+  /** Returns those of the entries that exist. They are about to be delivered, so they stay cached until they change. */
   async entries(ids: readonly Offset[]): Promise<readonly Kept[]> {
     const unread = ids.filter((id) => !this.#shipping.has(id))
     await this.#visit(unread, (id, bytes) =>
@@ -198,7 +200,7 @@ export class ScheduleIndex {
   async #replayBatch(batch: Uint8Array, draft: RowDraft): Promise<void> {
     const from = baseOffset(batch, 0)
     const records = this.#recordsOf(batch)
-    // An entry whose id lies in its own batch is new.
+    // An entry whose ID falls within its own batch is new, and needs no lookup.
     const changed = records.flatMap((one) => (one.type === 'entry' && one.id < from ? one.id : []))
     await this.#lookUp(changed, draft)
     if (isTransactional(batch, 0) && records.length > 0) {
@@ -226,7 +228,9 @@ export class ScheduleIndex {
     }
   }
 
-  /** A large transaction takes several writes. Each leaves the position before the marker, so a restart goes on. */
+  /**
+   * A large transaction takes several writes. Each keeps the position before the marker, so that a restart resumes it.
+   */
   async #endTransaction(marker: Uint8Array, first: RowDraft, before: Position): Promise<RowDraft> {
     const kind = markerKind(marker, 0)
     let draft = first
@@ -240,7 +244,7 @@ export class ScheduleIndex {
     }
   }
 
-  /** Returns the draft of the next write. */
+  /** Writes a draft and returns an empty one for the next write. */
   async #write(draft: RowDraft, position: Position): Promise<RowDraft> {
     const nowMs = this.#options.ports.clock.nowMs()
     const sync = nowMs - this.#synced.atMs >= syncMs

@@ -1,4 +1,4 @@
-/** The parts of a broker that records for later need; `engine/broker` hands them in. */
+/** The broker components on which scheduled delivery depends. `engine/broker` provides them. */
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type ConfigViewer } from '../../core/config/effective-config.ts'
@@ -14,7 +14,7 @@ export interface ScheduleParts {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
   readonly background: Lifecycle
   readonly viewer: ConfigViewer
-  /** Absent: everybody may do everything. */
+  /** Undefined if authorization is disabled. */
   readonly authorizer: Authorizer | undefined
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Bell }
   readonly newProducerId: (signal: AbortSignal) => Promise<Outcome<number>>
@@ -23,15 +23,15 @@ export interface ScheduleParts {
 
 /** One replica of a partition of `__scheduled`. */
 export interface ScheduleLog extends ReplicaLog {
-  /** Path of the log directory that it lives in now. */
+  /** Returns the path of the replica's current log directory. */
   readonly directory: () => string
-  /** Whether it is in the ISR, as far as this broker knows. */
+  /** Whether the replica is in the ISR, as far as this broker knows. */
   readonly isInSync: () => boolean
-  /** Grows with each change of its leader, its replicas or its ISR. */
+  /** Increases with each change of the partition's leader, replicas or ISR. */
   readonly partitionEpoch: () => number
 }
 
-/** A judge that goes by the newest image. */
+/** Creates a validator for the latest metadata image. */
 export function newJudge({ metadata, viewer, authorizer }: ScheduleParts): Judge {
   return new Judge({ image: metadata.current(), viewer, authorizer })
 }

@@ -1,8 +1,8 @@
 /**
- * One replica of a partition of `__scheduled`. Every replica replays committed records into its index, so that a
- * new leader has only the last few to replay; while it leads, a dispatcher delivers what is due.
+ * One replica of a `__scheduled` partition. Every replica replays committed records into its index, so a new leader has
+ * only a few left to replay. On the leader, a dispatcher delivers the entries that are due.
  *
- * Invariant: one loop opens, replays and deletes the index and steps the dispatcher, so these never interleave.
+ * Invariant: a single loop opens, replays and deletes the index and steps the dispatcher, so these never interleave.
  */
 import { type Moment } from '../../base/ages.ts'
 import { MalformedBytesError } from '../../base/bytes.ts'
@@ -18,10 +18,10 @@ import { Dispatcher, notLed } from './dispatcher.ts'
 import { ScheduleIndex } from './schedule-index.ts'
 import { type ScheduleLog, type ScheduleParts } from './schedule-parts.ts'
 
-/** The folder of a log directory that has the indexes, each under the number of its partition. */
+/** The subdirectory of a log directory that holds the indexes, each named after its partition number. */
 export const indexFolder = 'scheduled'
 
-/** The longest rests between two looks at the clocks. A leader's also bounds how late a clock's step is noticed. */
+/** The longest idle time between clock reads. On the leader, it also limits how late a clock step is detected. */
 const leaderRestMs = 1000
 const followerRestMs = 10_000
 const readAgainMs = 200
@@ -32,16 +32,18 @@ export class ScheduleReplica {
   readonly #parts: ScheduleParts
   readonly #clock: ScheduleClock
   readonly #woken = new Bell()
-  /** Rings after each turn of the loop. */
+  /** Notified after each iteration of the loop. */
   readonly #progressed = new Bell()
   #isWoken = false
   #index: ScheduleIndex | undefined
   #dispatcher: Dispatcher | undefined
-  /** An index that reaches further than the log did when it came here is of an earlier replica. */
+  /**
+   * The log end offset when this replica was created. An index that extends beyond it belongs to an earlier replica.
+   */
   #firstEnd: Offset
-  /** Records from here on were written while this replica was in sync, so a moment before it got them. */
+  /** Records from this offset on were written while this replica was in sync, so they were fresh when they arrived. */
   #freshFrom: Offset
-  /** An index that is to be deleted before one is opened. */
+  /** The path of an index that must be deleted before another is opened. */
   #condemned: string | undefined
 
   constructor(parts: ScheduleParts, log: ScheduleLog) {
@@ -60,7 +62,7 @@ export class ScheduleReplica {
     return this.#clock.read(this.#moment())
   }
 
-  /** The dispatcher while this broker leads and has loaded the partition, else why there is none. */
+  /** Returns the dispatcher if this broker leads the partition and has loaded it, and otherwise the error. */
   dispatcher(): Outcome<Dispatcher> {
     const { partition } = this.log
     const led = this.log.leadership()
@@ -71,7 +73,7 @@ export class ScheduleReplica {
     return led.refusal() ?? refuse('NOT_READY', `__scheduled-${partition} is being loaded`)
   }
 
-  /** As `dispatcher`, once the index has replayed the log up to `end`, or at the deadline. */
+  /** Like `dispatcher`, but first waits until the index has replayed the log up to `end` or the deadline passes. */
   async caughtUp(end: number, deadlineAtMs: number): Promise<Outcome<Dispatcher>> {
     const { clock } = this.#parts.ports
     const isOver = (): boolean => {
@@ -84,7 +86,7 @@ export class ScheduleReplica {
     return refuse('NOT_READY', `__scheduled-${this.log.partition} is being loaded`)
   }
 
-  /** Follows the log until `signal` aborts or the partition leaves this broker. */
+  /** Follows the log until `signal` aborts or the replica is removed from this broker. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, entropy, telemetry } = this.#parts.ports
     const backoff = new Backoff(faultPauses, entropy)
@@ -108,7 +110,7 @@ export class ScheduleReplica {
     await this.#deleteCondemned().catch(ignoreFault)
   }
 
-  /** Resolves with the ms after which there may be more to do. */
+  /** Runs one iteration, and resolves with the delay in ms until there may be more work. */
   async #turn(): Promise<number> {
     const { log } = this
     const index = this.#index ?? (await this.#open())
@@ -133,7 +135,7 @@ export class ScheduleReplica {
     return Infinity
   }
 
-  /** Begins or ends the dispatcher, as the leadership says. */
+  /** Starts or stops the dispatcher to match the current leadership. */
   #seat(index: ScheduleIndex): void {
     const { log } = this
     const epoch = log.leadership()?.epoch
@@ -188,7 +190,8 @@ export class ScheduleReplica {
     const path = this.#condemned
     if (path === undefined) return
     const removed = this.#parts.ports.files.remove(path)
-    // One in a directory that the log has left is in nobody's way, and that disk may be broken.
+    // Ignore faults in a log directory that the replica has left: the stale index is harmless there, and that disk may
+    // have failed.
     await (path === this.#path() ? removed : removed.catch(ignoreFault))
     this.#condemned = undefined
   }
@@ -208,7 +211,7 @@ export class ScheduleReplica {
   }
 }
 
-/** For work on an index that is given up in any case. */
+/** Swallows a `StorageFault` from an index that is being discarded anyway. */
 export function ignoreFault(cause: unknown): void {
   if (!(cause instanceof StorageFault)) throw cause
 }

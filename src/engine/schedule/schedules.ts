@@ -1,6 +1,6 @@
 /**
- * The partitions of `__scheduled` that this broker hosts, for the rest of the broker: it lets records of producers
- * in, and answers those who list, cancel and retry them. Nothing of it runs in a cluster without that topic.
+ * Manages the `__scheduled` replicas on this broker. Request handlers use it to admit produced records and to list,
+ * cancel and retry entries. It does nothing in a cluster without that topic.
  */
 import { type PartitionIndex } from '../../base/id.ts'
 import { refuse, type Outcome } from '../../core/api/error-code.ts'
@@ -22,20 +22,23 @@ import { countsOf, listEntries } from './listing.ts'
 import { newJudge, type ScheduleLog, type ScheduleParts } from './schedule-parts.ts'
 import { ignoreFault, indexFolder, ScheduleReplica } from './schedule-replica.ts'
 
-/** Producers wait while the index is more records than this behind the log: rounds are replayed behind them. */
+/**
+ * Producers wait while the index lags the log by more than this many records, because rounds are replayed after that
+ * backlog.
+ */
 const backlogCountMax = 2000
 
 export class Schedules {
   readonly #parts: ScheduleParts
   readonly #replicas = new Map<PartitionIndex, ScheduleReplica>()
-  /** Resolves when the last replica of a partition has let go of its index. */
+  /** Resolves when a partition's latest replica has closed its index. */
   readonly #runs = new Map<PartitionIndex, Promise<void>>()
 
   constructor(parts: ScheduleParts) {
     this.#parts = parts
   }
 
-  /** This broker has a replica of a partition: an index follows its log from now on. */
+  /** Starts maintaining an index for a replica that this broker now hosts. */
   host(log: ScheduleLog): void {
     const { partition } = log
     const replica = new ScheduleReplica(this.#parts, log)
@@ -49,13 +52,19 @@ export class Schedules {
     })
   }
 
-  /** Resolves when `admit` would take records, when it will not, or at the deadline. */
+  /**
+   * Applies backpressure. Resolves when the backlog is small enough, when `admit` would reject anyway, or at the
+   * deadline.
+   */
   async hasRoom(partition: PartitionIndex, deadlineAtMs: number): Promise<void> {
     const replica = this.#replicas.get(partition)
     await replica?.caughtUp(replica.log.endOffset() - backlogCountMax, deadlineAtMs)
   }
 
-  /** The batches that are appended in this turn in place of a producer's, or why none are. */
+  /**
+   * Returns the batches to append in place of the producer's, or a rejection. The caller must append them
+   * synchronously.
+   */
   admit(partition: PartitionIndex, batches: Uint8Array, sender: Sender): Outcome<Uint8Array> {
     const replica = this.#replicas.get(partition)
     if (replica === undefined) return notLed(partition)
@@ -92,7 +101,7 @@ export class Schedules {
     return found.value.dispatcher.change({ ...request, caller: context, deadlineAtMs })
   }
 
-  /** Deletes the indexes of partitions that left these log directories while the broker was down. */
+  /** Deletes the indexes of partitions that moved out of these log directories while the broker was down. */
   async removeStrays(directories: readonly string[]): Promise<void> {
     const { metadata, ports } = this.#parts
     if (!metadata.current().topicIds.has(scheduledTopic)) return
@@ -107,7 +116,7 @@ export class Schedules {
     }
   }
 
-  /** Metrics of the partitions led here. */
+  /** Returns the metrics of the partitions that this broker leads. */
   metrics(): readonly Metric[] {
     const lanes = [...this.#replicas.values()].flatMap((replica) => {
       const found = replica.dispatcher()
@@ -130,7 +139,7 @@ export class Schedules {
     ]
   }
 
-  /** The leader's parts, once its index has all that was acknowledged before this call. */
+  /** Returns the leader's replica and dispatcher, once the index contains everything acknowledged before this call. */
   async #upToDate(
     partition: PartitionIndex,
     { deadlineAtMs }: RequestContext,
