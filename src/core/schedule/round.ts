@@ -102,7 +102,10 @@ export class Round {
     }
     const retried = this.#judge.retried(caller, entry, this.#now.timeOfDayMs)
     if (!retried.ok) return { isDone: false, error: itemErrorOf(retried) }
-    assert(!isInDoubt(entry) || isInDoubt(retried.value), 'a retry cleared the in-doubt mark of an entry')
+    assert(
+      !isInDoubt(entry) || isInDoubt(retried.value),
+      'a retry cleared the in-doubt mark of an entry',
+    )
     this.#write(id, retried.value)
     return { isDone: true }
   }

@@ -1,6 +1,6 @@
 /**
- * Assignments and partitions as Apache Kafka computes them. Reads the folder that ASSIGNOR_CASES
- * names, else `cases/` beside this file, whose README says how a case is written.
+ * Compares assignments and partition mappings with those that Apache Kafka computes. Cases come from the directory in
+ * ASSIGNOR_CASES, or from `cases/` next to this file, whose README describes the format.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -70,7 +70,7 @@ function listed(share: Share | undefined): string[] {
   )
 }
 
-/** The number of partitions of each member, how many stayed with their owner, and each broken rule. */
+/** Returns each member's partition count, the number of partitions that kept their owner, and any rule violations. */
 function judge(given: AssignorCase, shares: Readonly<Record<string, Share>>): unknown {
   const faults: string[] = []
   const seen = new Set<string>()
@@ -83,7 +83,7 @@ function judge(given: AssignorCase, shares: Readonly<Record<string, Share>>): un
       faults.push(...missing.map((partition) => `no ${topic}-${partition}`))
     }
     for (const partition of listed(shares[member.id])) {
-      if (seen.has(partition)) faults.push(`${partition} is given twice`)
+      if (seen.has(partition)) faults.push(`${partition} is assigned twice`)
       seen.add(partition)
       if (owned.has(partition)) kept += 1
     }
@@ -121,7 +121,7 @@ interface PartitionCases {
   readonly groups: readonly { readonly id: string; readonly partition: number }[]
 }
 
-test('keys and groups have the partitions that Kafka gives them', () => {
+test('keys and group IDs map to the same partitions as in Kafka', () => {
   const text = readFileSync(join(folder, 'partitions.json'), 'utf8')
   const { keys, groups } = JSON.parse(text) as PartitionCases
   for (const { key, murmur2: hash, partitions } of keys) {

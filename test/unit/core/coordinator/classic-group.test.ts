@@ -1,3 +1,4 @@
+/** Tests the rebalance state machine of a classic group: JoinGroup, SyncGroup, timeouts and static membership. */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type JoinGroupRequest } from '../../../../src/core/api/classic-groups.ts'
@@ -5,7 +6,10 @@ import { refuse } from '../../../../src/core/api/error-code.ts'
 import { ClassicGroup } from '../../../../src/core/coordinator/group/classic-group.ts'
 import { groupSettings } from './group-clerk.ts'
 
-/** A classic group. Answers are kept by the member that asked; states are stored at once, unless `isStoreHeld`. */
+/**
+ * Drives a classic group and records each member's latest response. Writes commit immediately unless `isWriteHeld` is
+ * set.
+ */
 class Stage {
   readonly group: ClassicGroup
   readonly answers = new Map<string, string>()
@@ -87,7 +91,7 @@ function stablePair(): Stage {
   return stage
 }
 
-test('the leader hears of everybody, and all get their assignment once it is stored', () => {
+test('the leader receives all members, and assignments are withheld until they are persisted', () => {
   const stage = new Stage()
   stage.join('a')
   expect(stage.answers.get('a')).toBe('generation 1 of id-a, 1 members')
@@ -109,7 +113,7 @@ function heartbeatOf(stage: Stage, name: string, generation: number): string | u
   return stage.group.heartbeat(claim, stage.nowMs)?.code
 }
 
-test('a follower that asks again is told its assignment, and nothing is shared out anew', () => {
+test('a follower that rejoins gets its assignment without a rebalance', () => {
   const stage = stablePair()
   expect(Object.fromEntries(stage.answers)).toEqual({ a: 'left', b: 'right' })
   stage.join('b', { memberId: 'id-b' })
@@ -119,7 +123,7 @@ test('a follower that asks again is told its assignment, and nothing is shared o
   expect(stage.group.state()).toBe('Stable')
 })
 
-test('a silent member is removed, and the others share out anew', () => {
+test('a member whose session expires is removed, and the group rebalances', () => {
   const stage = stablePair()
   stage.nowMs = 9000
   expect(heartbeatOf(stage, 'a', 2)).toBeUndefined()
@@ -130,7 +134,7 @@ test('a silent member is removed, and the others share out anew', () => {
   expect(stage.answers.get('a')).toBe('generation 3 of id-a, 1 members')
 })
 
-test('a member that does not join again in time is left out', () => {
+test('a member that does not rejoin within the rebalance timeout is removed', () => {
   const stage = stablePair()
   stage.join('c')
   stage.join('b', { memberId: 'id-b', rebalanceTimeoutMs: 5000 })
@@ -141,7 +145,7 @@ test('a member that does not join again in time is left out', () => {
   expect(heartbeatOf(stage, 'a', 2)).toBe('UNKNOWN_MEMBER_ID')
 })
 
-test('an assignment that could not be stored is never handed out', () => {
+test('an assignment that failed to persist is never sent to members', () => {
   const stage = new Stage()
   stage.join('a')
   stage.isStoreHeld = true
@@ -152,7 +156,7 @@ test('an assignment that could not be stored is never handed out', () => {
   expect(stage.answers.get('a')).toBe('REBALANCE_IN_PROGRESS')
 })
 
-test('a static member that comes back takes its place without a rebalance, and fences the one before', () => {
+test('a static member that rejoins keeps its assignment without a rebalance, and fences its old member ID', () => {
   const stage = new Stage()
   stage.join('a', { instanceId: 'one' })
   stage.sync('a', 1, { a: 'all' })
@@ -164,7 +168,7 @@ test('a static member that comes back takes its place without a rebalance, and f
   expect(stage.group.heartbeat(claim, 0)?.code).toBe('FENCED_INSTANCE_ID')
 })
 
-test('a new group gives others a moment to join', () => {
+test('a new group delays its first rebalance for more members to join', () => {
   const stage = new Stage(3000)
   stage.join('a')
   stage.nowMs = 2000
@@ -175,7 +179,7 @@ test('a new group gives others a moment to join', () => {
   expect(stage.answers.get('a')).toBe('generation 1 of id-a, 2 members')
 })
 
-test('members without a protocol in common do not meet', () => {
+test('a member with no protocol in common with the group is rejected', () => {
   const stage = stablePair()
   stage.join('c', { protocols: [{ name: 'sticky', metadata: utf8('') }] })
   stage.join('d', { protocolType: 'connect' })

@@ -1,4 +1,4 @@
-/** Runs a group coordinator without a log: each decision is replayed at once, as if it were committed. */
+/** A test fixture that runs group decisions without a log. Their records are replayed immediately, as if committed. */
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { epoch, offset, type TopicId, topicId } from '../../../../src/base/id.ts'
 import { type ClassicGroup } from '../../../../src/core/coordinator/group/classic-group.ts'
@@ -12,7 +12,7 @@ import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
 import { type TopicImage } from '../../../../src/core/metadata/image/image.ts'
 import { idOf } from '../../../golden/controller/clerk.ts'
 
-/** Kafka's defaults, but for the delay of a first rebalance. */
+/** Kafka's defaults, except that there is no initial rebalance delay. */
 export const groupSettings: GroupSettings = {
   heartbeatIntervalMs: 5000,
   memberCountMax: 1000,
@@ -24,12 +24,11 @@ export const groupSettings: GroupSettings = {
   transactionTimeoutMsMax: 900_000,
 }
 
-/** The id that the clerk gives to a topic of this name, in its first life. */
+/** Returns the fixture's ID for a topic name. `incarnation` distinguishes recreated topics. */
 export function topicIdOf(name: string, life = 0): TopicId {
   return topicId(idOf(`${name}${life === 0 ? '' : life}`))
 }
 
-/** Decides and replays. */
 export class GroupClerk {
   readonly groups = new Groups()
   readonly classic = new Map<string, ClassicGroup>()
@@ -42,7 +41,7 @@ export class GroupClerk {
   #images = emptyImage
   #rights: MemberRights | undefined
 
-  /** Creates a topic or gives it more partitions; without partitions it is deleted. */
+  /** Creates or resizes a topic. A partition count of 0 deletes it. */
   setTopic(name: string, partitionCount: number, life = 0): void {
     const id = topicIdOf(name, life)
     const partitions = Array.from({ length: partitionCount }, (): TopicImage['partitions'][0] => {
@@ -64,19 +63,19 @@ export class GroupClerk {
     this.#topics = new Topics(this.#images, this.#rights)
   }
 
-  /** From now on members may read what these rights say. */
+  /** Sets the authorizer that limits which topics members may read. */
   setRights(rights: MemberRights): void {
     this.#rights = rights
     this.#topics = new Topics(this.#images, rights)
   }
 
-  /** The state from which decisions are made now. */
+  /** Returns the current input for decisions. */
   view(): GroupsView {
     const { groups, classic, storeReports, settings, nowMs, timeMs } = this
     return { groups, topics: this.#topics, classic, storeReports, settings, nowMs, timeMs }
   }
 
-  /** Makes a decision, replays its records, and returns its answer. */
+  /** Runs a decision, replays its records and returns its response. */
   do<T>(decide: (view: GroupsView) => GroupDecision<T>): Outcome<T> {
     const decision = decide(this.view())
     if (!decision.ok) return decision
@@ -85,7 +84,7 @@ export class GroupClerk {
     return { ok: true, value: decision.reply(offset(0)) }
   }
 
-  /** The code of a refusal; undefined when it was done. */
+  /** Runs a decision and returns its error code, or undefined if it succeeded. */
   refusal(decide: (view: GroupsView) => GroupDecision<unknown>): string | undefined {
     const outcome = this.do(decide)
     return outcome.ok ? undefined : outcome.code

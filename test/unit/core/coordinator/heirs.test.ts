@@ -1,3 +1,4 @@
+/** Tests that the predicted successors of a member match what the sticky assignor does when it leaves. */
 import { expect, test } from 'vitest'
 import { type AssignorInput } from '../../../../src/core/coordinator/assignor/assignor.ts'
 import { heirsOf } from '../../../../src/core/coordinator/assignor/heirs.ts'
@@ -5,7 +6,7 @@ import { assignSticky } from '../../../../src/core/coordinator/assignor/sticky.t
 
 const topics = new Map([['tasks', 11]])
 
-/** The members with what the assignor gives them. */
+/** Returns the members with their sticky assignment as `owned`. */
 function assigned(members: AssignorInput['members']): AssignorInput {
   const shares = assignSticky({ topics, members })
   return {
@@ -14,7 +15,7 @@ function assigned(members: AssignorInput['members']): AssignorInput {
   }
 }
 
-test('when a member is gone, the assignor gives its partitions to the heirs that were known before', () => {
+test('when a member leaves, its partitions go to the predicted successors', () => {
   const input = assigned(['a', 'b', 'c', 'd'].map((id) => ({ id, topics: ['tasks'] })))
   const heirs = heirsOf(input, { topic: 'tasks', depth: 1 })
   for (const { id: gone, owned } of input.members) {
@@ -28,7 +29,7 @@ test('when a member is gone, the assignor gives its partitions to the heirs that
   }
 })
 
-test('a partition has as many heirs as asked for, and a member alone has none', () => {
+test('each partition has as many successors as the depth, and a sole member has none', () => {
   const input = assigned(['a', 'b', 'c'].map((id) => ({ id, topics: ['tasks'] })))
   const heirs = heirsOf(input, { topic: 'tasks', depth: 2 })
   expect([...heirs.values()].reduce((sum, { size }) => sum + size, 0)).toBe(2 * 11)

@@ -1,7 +1,4 @@
-/**
- * The sentences about changes of a group, also for groups of Kafka's clients, which assign partitions by
- * themselves, in bytes that can be read.
- */
+/** Tests the text of group history events, using classic groups whose assignments are in the consumer protocol. */
 import { expect, test } from 'vitest'
 import { type Group } from '../../../../src/core/coordinator/group/groups.ts'
 import { changesBetween } from '../../../../src/core/coordinator/group/history.ts'
@@ -11,7 +8,7 @@ import { GroupClerk } from './group-clerk.ts'
 
 const { topics } = new GroupClerk().view()
 
-/** A classic group after a rebalance, with the partitions of `orders` that each member got. */
+/** A classic group after a rebalance, with each member's partitions of `orders`. */
 function classic(members: Readonly<Record<string, readonly number[]>>): Group {
   const timeouts = { rebalanceTimeoutMs: 60_000, sessionTimeoutMs: 10_000 }
   return {
@@ -33,7 +30,7 @@ function classic(members: Readonly<Record<string, readonly number[]>>): Group {
   }
 }
 
-test('a member that joins, and what it takes over', () => {
+test('a join is reported with the partitions that moved', () => {
   const changes = changesBetween(classic({ a: [0, 1] }), classic({ a: [0], b: [1] }), {
     topics,
     whyGone: () => undefined,
@@ -45,7 +42,7 @@ test('a member that joins, and what it takes over', () => {
   ])
 })
 
-test('a member that left by itself is told from one that fell silent', () => {
+test('a voluntary leave is distinguished from a session timeout', () => {
   const [before, after] = [classic({ a: [0], b: [1], c: [] }), classic({ c: [0, 1] })]
   const whyGone = (id: string): string | undefined => (id.startsWith('a-') ? 'it left' : undefined)
   const [a, b] = changesBetween(before, after, { topics, whyGone })

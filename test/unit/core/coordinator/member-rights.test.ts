@@ -1,4 +1,4 @@
-/** The pattern of a member stands for the topics that it may read. */
+/** Tests that a member's subscription pattern matches only the topics that it is authorized to read. */
 import { expect, test } from 'vitest'
 import { type TopicId } from '../../../../src/base/id.ts'
 import { decideConsumerGroupHeartbeat } from '../../../../src/core/coordinator/group/consumer-decisions.ts'
@@ -23,7 +23,7 @@ function allow(clerk: GroupClerk, readable: Readonly<Record<string, readonly str
   clerk.setRights({ accessOf: (principal) => readers.get(principal) })
 }
 
-/** Joins, or reports at the epoch that the member has. */
+/** Joins, or sends a heartbeat with the member's current epoch. */
 function heartbeat(clerk: GroupClerk, memberId: string): void {
   const group = clerk.groups.group('g')
   const memberEpoch = group?.type === 'consumer' ? (group.members.get(memberId)?.epoch ?? 0) : 0
@@ -50,19 +50,19 @@ function annAndBob(): GroupClerk {
   return clerk
 }
 
-test('each member gets the matching topics that it may read, and nobody one that none may', () => {
+test('each member is assigned only the matching topics that it may read', () => {
   const clerk = annAndBob()
   expect([targetOf(clerk, 'ann'), targetOf(clerk, 'bob')]).toEqual([['a'], ['b']])
 })
 
-test('a change of rights is a rebalance, also when the group as a whole reads the same topics', () => {
+test('an ACL change triggers a rebalance even if the group as a whole reads the same topics', () => {
   const clerk = annAndBob()
   allow(clerk, { ann: ['b'], bob: ['a'] })
   heartbeat(clerk, 'ann')
   expect([targetOf(clerk, 'ann'), targetOf(clerk, 'bob')]).toEqual([['b'], ['a']])
 })
 
-test('the next coordinator knows whose rights count before the member has reported', () => {
+test('a new coordinator applies a member’s ACLs before its first heartbeat', () => {
   const next = new GroupClerk()
   for (const record of annAndBob().records)
     next.groups.replay(groupRecordCodec.decode(groupRecordCodec.encode(record)) ?? record)

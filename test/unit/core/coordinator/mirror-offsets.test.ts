@@ -1,3 +1,4 @@
+/** Tests when an offset from a mirror's source cluster replaces the locally committed offset. */
 import { expect, test } from 'vitest'
 import { acceptsMirroredOffset } from '../../../../src/core/coordinator/group/mirror-offsets.ts'
 

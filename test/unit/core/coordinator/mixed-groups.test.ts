@@ -1,4 +1,4 @@
-/** Members of both protocols in one group, and the group's way from one protocol to the other and back. */
+/** Tests groups with members of both protocols, including online upgrade and downgrade. */
 import { expect, test } from 'vitest'
 import { type JoinGroupRequest } from '../../../../src/core/api/classic-groups.ts'
 import {
@@ -29,7 +29,7 @@ function assignmentOf(partitions: readonly number[]): Uint8Array {
   return encodeVersioned(consumerAssignment, 1, { assignedPartitions })
 }
 
-/** A stable classic group of one consumer that has all four partitions. */
+/** A stable classic group with one consumer that owns all four partitions. */
 function classicGroup(): GroupClerk {
   const clerk = new GroupClerk()
   clerk.setTopic('a', 4)
@@ -49,7 +49,7 @@ function consumers(clerk: GroupClerk): ConsumerGroup {
   return group
 }
 
-/** The classic member joins again with what it still owns, and gets its assignment. */
+/** Rejoins the classic member with the partitions that it still owns, and returns its new assignment. */
 function rejoin(clerk: GroupClerk, owned: readonly number[]): readonly number[] {
   const request: JoinGroupRequest = {
     groupId: 'g',
@@ -91,7 +91,7 @@ function heartbeat(clerk: GroupClerk, memberEpoch: number): readonly number[] | 
   return outcome.value.assignment?.flatMap(({ partitions }) => partitions)
 }
 
-test('a member of the new protocol joins a classic group, and partitions go over only when let go of', () => {
+test('a consumer-protocol member upgrades a classic group, and partitions move only after revocation', () => {
   const clerk = classicGroup()
   expect(heartbeat(clerk, 0)).toEqual([])
   const old = { groupId: 'g', memberId: 'old', generation: 7 }
@@ -106,7 +106,7 @@ test('a member of the new protocol joins a classic group, and partitions go over
   expect([...kept, ...taken].sort()).toEqual([0, 1, 2, 3])
 })
 
-test('when the last member of the new protocol leaves, the group is a classic one again', () => {
+test('the group is downgraded to classic when its last consumer-protocol member leaves', () => {
   const clerk = classicGroup()
   heartbeat(clerk, 0)
   heartbeat(clerk, -1)
@@ -116,7 +116,7 @@ test('when the last member of the new protocol leaves, the group is a classic on
   expect(group.generation).toBeGreaterThan(7)
 })
 
-test('groups and offsets are the same after their records went through the bytes of the log', () => {
+test('a mixed group is unchanged after its records are encoded, decoded and replayed', () => {
   const clerk = classicGroup()
   heartbeat(clerk, 0)
   rejoin(clerk, [0, 1, 2, 3])

@@ -1,4 +1,4 @@
-/** When a group's offsets are forgotten: never while anybody is in it or about to be. */
+/** Tests offset expiration, which must never happen while a group has current or joining members. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -16,7 +16,7 @@ import { GroupClerk, groupSettings, topicIdOf } from './group-clerk.ts'
 const dayMs = 86_400_000
 const retentionMs = groupSettings.offsetsRetentionMs
 
-/** A group that committed one offset of topic `a`, as somebody who is no member. */
+/** A group with one offset on topic `a`, committed by a non-member. */
 function committed(): GroupClerk {
   const clerk = new GroupClerk()
   clerk.setTopic('a', 1)
@@ -28,7 +28,7 @@ function committed(): GroupClerk {
   return clerk
 }
 
-/** How many offsets are forgotten after so long. */
+/** Advances the clock and returns the number of offsets that expire. */
 function expiredAfter(clerk: GroupClerk, ms: number): number {
   clerk.timeMs += ms
   const ageOf = (_key: string, storedAtMs: number): number => clerk.timeMs - storedAtMs
@@ -39,14 +39,14 @@ function expiredAfter(clerk: GroupClerk, ms: number): number {
 const member = { groupId: 'g', memberId: 'm', topicNames: ['a'], rebalanceTimeoutMs: 60_000 }
 const caller = { clientId: 'c', host: 'h', newMemberId: 'm' }
 
-test('offsets of a group without members are forgotten after offsets.retention.minutes, not before', () => {
+test('offsets of an empty group expire after offsets.retention.minutes, and no earlier', () => {
   const clerk = committed()
   expect(expiredAfter(clerk, retentionMs - 1)).toBe(0)
   expect(expiredAfter(clerk, 1)).toBe(1)
   expect(clerk.groups.ids().size).toBe(0)
 })
 
-test('while a group has a member its offsets stay, and the time counts from when the last one left', () => {
+test('offsets are kept while a group has members, and retention starts when the last one leaves', () => {
   const clerk = committed()
   const join = { ...member, memberEpoch: 0, owned: [] }
   clerk.do((view) => decideConsumerGroupHeartbeat(view, join, caller))
@@ -56,7 +56,7 @@ test('while a group has a member its offsets stay, and the time counts from when
   expect(expiredAfter(clerk, dayMs)).toBe(1)
 })
 
-test('while the members of a classic group join again, which are in no record then, its offsets stay', () => {
+test('offsets are kept during a classic rebalance, although its members are not yet persisted', () => {
   const clerk = committed()
   const group = new ClassicGroup('g', { ...groupSettings, initialRebalanceDelayMs: 3000 })
   const request = {
@@ -75,7 +75,7 @@ test('while the members of a classic group join again, which are in no record th
   expect(expiredAfter(clerk, 10 * retentionMs)).toBe(0)
 })
 
-test('offsets of a topic that is gone are forgotten soon', () => {
+test('offsets of a deleted topic expire after a short grace period', () => {
   const clerk = committed()
   clerk.setTopic('a', 0)
   expect(expiredAfter(clerk, 60_000)).toBe(0)

@@ -1,3 +1,4 @@
+/** Tests how transaction markers commit or discard pending offsets, including late and repeated markers. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { Groups } from '../../../../src/core/coordinator/group/groups.ts'
@@ -7,7 +8,7 @@ import { type GroupRecord } from '../../../../src/core/coordinator/group/records
 
 const place = { groupId: 'billing', topic: 'orders', partition: partitionIndex(0) }
 
-/** A coordinator that loaded its log a moment ago: it remembers nothing else. */
+/** The state of a coordinator that has just loaded these records and has no other memory. */
 function groupsAfter(records: readonly GroupRecord[]): Groups {
   const groups = new Groups()
   for (const record of records) {
@@ -17,14 +18,14 @@ function groupsAfter(records: readonly GroupRecord[]): Groups {
   return groups
 }
 
-/** The offset 42, brought by a transaction that producer 7 writes in this epoch. */
+/** A pending commit of offset 42 by producer 7 in this epoch. */
 function pendingIn(producerEpoch?: number): GroupRecord {
   const value = { offset: offset(42), metadata: '', committedAtMs: 1 }
   const of = { producerId: 7, ...(producerEpoch !== undefined && { producerEpoch }) }
   return { type: 'pending-offset', ...of, ...place, value }
 }
 
-/** Ends the transaction of an epoch; gives the offset that is committed then, and whether one is still pending. */
+/** Ends the transaction of an epoch. Returns the committed offset and whether an offset is still pending. */
 function afterEnd(
   groups: Groups,
   endedEpoch: number,
@@ -40,21 +41,21 @@ function afterEnd(
   ]
 }
 
-test('the end of a transaction commits its offsets, or forgets them', () => {
+test('a commit marker applies the pending offsets, and an abort marker discards them', () => {
   expect(afterEnd(groupsAfter([pendingIn(3)]), 3)).toEqual([42, false])
   expect(afterEnd(groupsAfter([pendingIn(3)]), 3, false)).toEqual([undefined, false])
 })
 
-test('an end that is repeated after a fail-over leaves the next transaction alone', () => {
+test('a marker that is repeated after a failover does not affect the next transaction', () => {
   const groups = groupsAfter([pendingIn(4)])
   expect(afterEnd(groups, 3, false)).toEqual([undefined, true])
   expect(afterEnd(groups, 4)).toEqual([42, false])
 })
 
-test('an offset that came after the end of its transaction is not committed with the next one', () => {
+test('an offset that arrived after its transaction ended is not committed with the next one', () => {
   expect(afterEnd(groupsAfter([pendingIn(3)]), 4)).toEqual([undefined, false])
 })
 
-test('offsets of a build that kept no epoch go with the next end', () => {
+test('pending offsets that an older build stored without an epoch are resolved by the next marker', () => {
   expect(afterEnd(groupsAfter([pendingIn()]), 3)).toEqual([42, false])
 })

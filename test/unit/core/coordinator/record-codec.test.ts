@@ -1,3 +1,4 @@
+/** Tests that the encoding of member metadata distinguishes classic-protocol from consumer-protocol members. */
 import { expect, test } from 'vitest'
 import { groupRecordCodec } from '../../../../src/core/coordinator/group/record-codec.ts'
 import {
@@ -17,19 +18,19 @@ function readAgain(value: MemberMetadata): GroupRecord | undefined {
   return groupRecordCodec.decode(groupRecordCodec.encode(record))
 }
 
-test('a member of the consumer protocol is not taken for a classic one by the next coordinator', () => {
+test('a consumer-protocol member is not decoded as a classic member', () => {
   expect(readAgain(metadata)).toMatchObject({ value: metadata })
   expect(readAgain(metadata)).not.toHaveProperty('value.classic')
 })
 
-test('a classic member keeps its session and its protocols', () => {
+test('a classic member’s session timeout and protocols survive a round trip', () => {
   const protocols = [{ name: 'range', metadata: Uint8Array.of(1, 2) }]
   const classic = { sessionTimeoutMs: 10_000, protocols }
   expect(readAgain({ ...metadata, classic })).toMatchObject({ value: { classic } })
 })
 
 test.each([metadata, { ...metadata, topicPattern: 'o.*', principal: 'User:ann' }])(
-  'a member that is no classic one ends with a null that Kafka and older nodes both read',
+  'a consumer-protocol member’s record ends with a null that both Kafka and older nodes can read',
   (value) => {
     const record = { type: 'member', groupId: 'billing', memberId: 'm1', value } as const
     const [tag, length, ...varint] = groupRecordCodec.encode(record).value?.slice(-4) ?? []

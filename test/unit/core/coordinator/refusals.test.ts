@@ -1,4 +1,7 @@
-/** A group refuses some requests, each by its own code, and its offsets stay as they were. */
+/**
+ * Tests that a group rejects invalid commits, offset deletions and heartbeats with the right error code, and changes
+ * nothing.
+ */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type ConsumerGroupHeartbeatRequest } from '../../../../src/core/api/consumer-groups.ts'
@@ -16,7 +19,7 @@ import { GroupClerk, topicIdOf } from './group-clerk.ts'
 
 const joining = { groupId: 'g', memberEpoch: 0, rebalanceTimeoutMs: 1000, topicNames: ['a'] }
 
-/** A group whose member `first` owns partition 0 of topic `a`, and `second` partition 1. */
+/** A group in which member `first` owns partition 0 of topic `a`, and `second` owns partition 1. */
 function twoMembers(): { readonly clerk: GroupClerk; readonly epoch: number } {
   const clerk = new GroupClerk()
   clerk.setTopic('a', 2)
@@ -36,7 +39,7 @@ function heartbeat(clerk: GroupClerk, request: ConsumerGroupHeartbeatRequest): n
   return outcome.value.memberEpoch
 }
 
-/** The code by which a commit of offset 7 is refused, whole or for its partition. */
+/** Commits offset 7 and returns the request-level or partition-level error code, if any. */
 function commit(
   clerk: GroupClerk,
   partition: number,
@@ -56,7 +59,7 @@ function commit(
   return outcome.ok ? outcome.value.partitions[0]?.error?.code : outcome.code
 }
 
-test('a member commits what it owns, and nobody else does', () => {
+test('only the owner of a partition, at its current epoch, can commit its offset', () => {
   const { clerk, epoch } = twoMembers()
   const second = { memberId: 'second', memberEpoch: epoch }
   expect(commit(clerk, 0, second)).toBe('STALE_MEMBER_EPOCH')
@@ -75,7 +78,7 @@ const storedOffset = {
   value: { offset: offset(1), metadata: '', committedAtMs: 1 },
 }
 
-/** A classic group with one member, which has its generation and waits for its assignment, or has that too. */
+/** A classic group with one member, which is either waiting for its assignment or has received it. */
 function classicGroup(
   phase: 'syncing' | 'stable',
   metadata: Uint8Array = new Uint8Array(),
@@ -96,7 +99,7 @@ function classicGroup(
   return clerk
 }
 
-test('a transaction brings offsets without a member, and while the group syncs', () => {
+test('a transactional commit needs no member ID, and is accepted while the group is syncing', () => {
   const transaction = { transactionalId: 'x', producerId: 1, producerEpoch: 0 }
   const first = { memberId: 'first', memberEpoch: 1 }
   const { clerk: consumers, epoch } = twoMembers()
@@ -113,7 +116,8 @@ test('a transaction brings offsets without a member, and while the group syncs',
   })
   const [stranger, late] = ['UNKNOWN_MEMBER_ID', 'ILLEGAL_GENERATION']
   expect(seen).toEqual([
-    // Group, then plain commits: by nobody, a member, a member that is late; then the same in a transaction.
+    // Columns: the group, then plain commits by a non-member, a member and a stale member, then the same three in a
+    // transaction.
     [
       'consumers',
       stranger,
@@ -128,7 +132,7 @@ test('a transaction brings offsets without a member, and while the group syncs',
   ])
 })
 
-test('offsets are deleted of all topics but those that members read', () => {
+test('offsets can be deleted except for topics to which members subscribe', () => {
   const subscription = { topics: ['a'], userData: null, ownedPartitions: [] }
   const reader = encodeVersioned(consumerSubscription, 0, subscription)
   const deleted = (clerk: GroupClerk): readonly (string | undefined)[] => {
@@ -144,12 +148,12 @@ test('offsets are deleted of all topics but those that members read', () => {
   const isRead = 'GROUP_SUBSCRIBED_TO_TOPIC'
   expect(deleted(twoMembers().clerk)).toEqual([isRead, undefined])
   expect(deleted(classicGroup('stable', reader))).toEqual([isRead, undefined])
-  // As @platformatic/kafka subscribes: it says version 1, and has the fields of version 0.
+  // @platformatic/kafka declares version 1 but sends the fields of version 0.
   expect(deleted(classicGroup('stable', reader.with(1, 1)))).toEqual([isRead, undefined])
   expect(deleted(classicGroup('stable'))).toEqual(['NON_EMPTY_GROUP'])
 })
 
-test('a member with an assignor or a pattern that is none is told what there is, and changes nothing', () => {
+test('a heartbeat with an invalid assignor, pattern, instance ID or epoch is rejected and writes no record', () => {
   const { clerk } = twoMembers()
   const caller = { clientId: 'c', host: 'h', newMemberId: 'unused' }
   const refused = (wrong: Partial<ConsumerGroupHeartbeatRequest>) =>

@@ -1,4 +1,4 @@
-/** The share coordinator's state machine under arbitrary requests. */
+/** Tests the share coordinator's state machine under arbitrary requests. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { epoch, offset, partitionIndex, topicId } from '../../../../src/base/id.ts'
@@ -29,7 +29,7 @@ test('a save with an empty claim ID does not undo a reset', () => {
   })
 })
 
-test('no sequence of requests fails an assertion, also with repeated partitions', () => {
+test('no sequence of requests fails an assertion, even with duplicate partitions', () => {
   const step = fc.record({
     kind: fc.constantFrom('claim', 'save', 'reset', 'delete'),
     claimId: fc.constantFrom('', 'a', 'b'),

@@ -1,4 +1,6 @@
-/** The coordinator of a streams group names why a topology cannot run, and turns some members away. */
+/**
+ * Tests that the coordinator of a streams group reports why a topology cannot run, and rejects incompatible members.
+ */
 import { expect, test } from 'vitest'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import {
@@ -14,7 +16,7 @@ import { GroupClerk } from './group-clerk.ts'
 const caller = { clientId: 'c', host: 'h' }
 const nothing = { active: [], standby: [], warmup: [] }
 
-/** A join of orders with customers, which has a store. */
+/** A stateful join of `orders` with `customers`. */
 const joining: SubtopologySpec = {
   id: '0',
   sourceTopics: ['orders', 'customers'],
@@ -47,7 +49,7 @@ function problemOf(outcome: Outcome<StreamsGroupHeartbeatResponse>): string {
     : outcome.code
 }
 
-test('a topology that cannot run has no tasks, and the answer names the topics', () => {
+test('a topology that cannot run gets no tasks, and the status names the topics at fault', () => {
   const clerk = new GroupClerk()
   clerk.setTopic('orders', 4)
   expect(problemOf(join(clerk, 'a'))).toMatch(/^missing-source-topics: .*customers/)
@@ -66,14 +68,14 @@ test('a topology that cannot run has no tasks, and the answer names the topics',
   const ready = join(clerk, 'a')
   expect(problemOf(ready)).toBe('')
   expect(ready).toMatchObject({ value: { assignment: { active: [{ partitions: [0, 1, 2, 3] }] } } })
-  // A topic that grows keeps the tasks that there are at work.
+  // The existing tasks keep running after a source topic gains partitions.
   clerk.setTopic('orders', 8)
   const grown = join(clerk, 'a')
   expect(problemOf(grown)).toMatch(/^incorrectly-partitioned-topics/)
   expect(grown).toMatchObject({ value: { assignment: { active: [{ partitions: [0, 1, 2, 3] }] } } })
 })
 
-test('members run one topology, and consumers are never among them', () => {
+test('all members must run the same topology, and consumers cannot share a group with them', () => {
   const clerk = new GroupClerk()
   for (const name of ['orders', 'customers', 'shop-rows-changelog']) clerk.setTopic(name, 2)
   join(clerk, 'a')

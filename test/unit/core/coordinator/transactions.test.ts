@@ -1,3 +1,4 @@
+/** Tests the transaction state machine: commits, aborts, retries, fencing, timeouts and epoch exhaustion. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
@@ -18,10 +19,10 @@ import { offset } from '../../../../src/base/id.ts'
 const transactionalId = 'billing'
 const orders = [{ topic: 'orders', partitions: [partitionIndex(0)] }]
 
-/** Ages by one clock that never jumps. */
+/** Computes ages from a single clock that never jumps. */
 const ageAt = (nowMs: number) => (_key: string, storedAtMs: number) => nowMs - storedAtMs
 
-/** Runs a `Transactions` whose decisions are committed at once. */
+/** Runs a `TransactionStateMachine` whose decisions commit immediately. */
 class Coordinator {
   readonly machine = new Transactions()
   readonly log: TransactionRecord[] = []
@@ -55,21 +56,21 @@ class Coordinator {
     return this.do((machine, nowMs) => machine.decideEnd(request, nowMs))
   }
 
-  /** Sets the epoch of a producer that has just begun. */
+  /** Sets the epoch of a newly initialized producer. */
   skipTo(producerEpoch: number): void {
     const first = present(this.machine.last(transactionalId), 'a producer')
     const resumableFrom = { producerId: first.producerId, producerEpoch }
     this.machine.replay({ transactionalId, value: { ...first, producerEpoch, resumableFrom } })
   }
 
-  /** All partitions have got their markers. */
+  /** Completes the prepared transactions, as if all their markers were written. */
   complete(next?: NextTransaction): void {
     for (const ending of this.machine.ending())
       this.do((machine, nowMs) => machine.decideComplete(ending, nowMs, next))
   }
 }
 
-test('a transaction ends in two steps, and the next one has the next epoch', () => {
+test('a transaction ends in two steps, and the next one uses the next epoch', () => {
   const coordinator = new Coordinator()
   expect(coordinator.init()).toEqual({ producerId: 7, producerEpoch: 0 })
   expect(coordinator.add(0)).toEqual({})
@@ -90,7 +91,7 @@ test('a transaction ends in two steps, and the next one has the next epoch', () 
   expect(coordinator.add(1)).toEqual({})
 })
 
-test('the end of a transaction and the begin of the next are one record', () => {
+test('completing a transaction and beginning the next share one record', () => {
   const coordinator = new Coordinator()
   coordinator.init()
   coordinator.add(0)
@@ -103,7 +104,7 @@ test('the end of a transaction and the begin of the next are one record', () => 
   expect(coordinator.end(1)).toEqual({ producerId: 7, producerEpoch: 2 })
 })
 
-test('a new coordinator counts the partitions of the last transaction to the next, which may have begun', () => {
+test('a new coordinator assumes that the next transaction may have begun in the previous one’s partitions', () => {
   const begun = (): Coordinator => {
     const coordinator = new Coordinator()
     coordinator.init()
@@ -127,7 +128,7 @@ test('a new coordinator counts the partitions of the last transaction to the nex
   ])
 })
 
-test('a producer that missed the answer to its end hears the same again', () => {
+test('a retried EndTxn gets the same response', () => {
   const coordinator = new Coordinator()
   coordinator.init()
   coordinator.add(0)
@@ -139,7 +140,7 @@ test('a producer that missed the answer to its end hears the same again', () => 
 })
 
 test.each([0, producerEpochMax - 1])(
-  'a producer that missed the answer to its next epoch after %i hears the same, until another begins',
+  'a retried InitProducerId from epoch %i gets the same response until another instance initializes',
   (producerEpoch) => {
     const coordinator = new Coordinator()
     coordinator.init()
@@ -159,7 +160,7 @@ test.each([0, producerEpochMax - 1])(
   },
 )
 
-test('whoever begins under the same id shuts the other out and aborts what it had open', () => {
+test('a new instance with the same transactional ID fences the old one and aborts its open transaction', () => {
   const coordinator = new Coordinator()
   coordinator.init()
   coordinator.add(0)
@@ -172,7 +173,7 @@ test('whoever begins under the same id shuts the other out and aborts what it ha
   expect(coordinator.add(0)).toBe('PRODUCER_FENCED')
 })
 
-test('an open transaction is aborted after its time-out, and its producer hears so', () => {
+test('an open transaction is aborted after its timeout, and its producer can no longer commit it', () => {
   const coordinator = new Coordinator()
   coordinator.init()
   coordinator.add(0)
@@ -188,7 +189,7 @@ test('an open transaction is aborted after its time-out, and its producer hears 
   expect(coordinator.end(0)).toBe('PRODUCER_FENCED')
 })
 
-test('a producer id whose epochs are used up is replaced', () => {
+test('a producer ID whose epochs are exhausted is replaced', () => {
   const coordinator = new Coordinator()
   coordinator.init()
   const last = { ...coordinator.log[0]?.value, producerEpoch: producerEpochMax - 1 }
@@ -203,7 +204,7 @@ test('a producer id whose epochs are used up is replaced', () => {
   expect(coordinator.add(0, 8)).toEqual({})
 })
 
-test('records read back as they were written', () => {
+test('records survive an encoding round trip', () => {
   const coordinator = new Coordinator()
   coordinator.init()
   coordinator.add(0)
@@ -214,7 +215,7 @@ test('records read back as they were written', () => {
     expect(transactionCodec.decode(transactionCodec.encode(record))).toEqual(record)
 })
 
-test('an abort before the first record arrived leads to the next epoch, in which that record comes too late', () => {
+test('an abort before the first record arrives bumps the epoch, which fences that record', () => {
   const coordinator = new Coordinator()
   coordinator.init()
   expect(coordinator.end(0, false)).toEqual({ producerId: 7, producerEpoch: 1 })
@@ -228,7 +229,7 @@ test('an abort before the first record arrived leads to the next epoch, in which
   expect(coordinator.end(2, false)).toEqual({ producerId: 7, producerEpoch: 3 })
 })
 
-test('a producer of version 1 keeps its epoch', () => {
+test('a producer of transaction version 1 keeps its epoch', () => {
   const coordinator = new Coordinator()
   coordinator.init()
   coordinator.add(0)
@@ -239,7 +240,7 @@ test('a producer of version 1 keeps its epoch', () => {
   expect(end()).toEqual({ producerId: 7, producerEpoch: 0 })
 })
 
-test('what is idle for long is forgotten, what is open is not', () => {
+test('an idle transactional ID expires, but one with an open transaction does not', () => {
   const coordinator = new Coordinator()
   coordinator.init()
   coordinator.add(0)
@@ -253,7 +254,7 @@ test('what is idle for long is forgotten, what is open is not', () => {
   expect(coordinator.add(1)).toBe('INVALID_PRODUCER_ID_MAPPING')
 })
 
-test('any order of calls keeps epochs rising, ends once, and is the same when replayed', () => {
+test('in any order of requests, epochs never decrease, outcomes are final, and replay gives the same state', () => {
   const call = fc.oneof(
     fc.constant({ type: 'init' } as const),
     fc.record({ type: fc.constant('add' as const), by: fc.nat(2) }),
@@ -285,13 +286,13 @@ test('any order of calls keeps epochs rising, ends once, and is the same when re
       }
       const again = new Transactions()
       const newest = coordinator.log.at(-1)
-      if (newest !== undefined) again.replay(newest) // compaction leaves one record of each id
+      if (newest !== undefined) again.replay(newest) // Compaction leaves one record per transactional ID.
       expect(again.describe(transactionalId)).toEqual(coordinator.machine.describe(transactionalId))
     }),
   )
 })
 
-test('a fenced producer is not told the outcome or the epoch of its successor when the producer ID was replaced', () => {
+test('a fenced producer does not learn its successor’s outcome or epoch after the producer ID is replaced', () => {
   const coordinator = new Coordinator()
   coordinator.init()
   coordinator.skipTo(producerEpochMax - 1)
@@ -337,7 +338,10 @@ test('in any history, the newest instance can get an epoch and no older instance
       coordinator.init()
       coordinator.skipTo(producerEpoch)
       let lastProducerId = 7
-      /** What each instance holds, newest first. One that waits for its first epoch holds nothing. */
+      /**
+       * The producer ID and epoch of each instance, newest first. Undefined for an instance that is still waiting for
+       * its first epoch.
+       */
       const held: (ProducerIdentity | undefined)[] = [{ producerId: 7, producerEpoch }]
       for (const { type, age, isLost, flag } of steps) {
         const own = held[age]

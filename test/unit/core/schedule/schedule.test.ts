@@ -1,4 +1,4 @@
-/** The rows of a schedule against a naive model, over random logs with transactions, rewrites and restarts. */
+/** Checks the rows of a schedule against a naive model, using random logs with transactions, rewrites and restarts. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { compareBytes, utf8 } from '../../../../src/base/bytes.ts'
@@ -56,7 +56,7 @@ const steps = fc.oneof(
   fc.record({ type: fc.constant('restart') }),
 )
 
-test('an entry is read as it was written, and any changed byte is noticed', () => {
+test('an entry survives an encoding round trip, and its CRC detects any changed byte', () => {
   fc.assert(
     fc.property(entries, fc.nat(), (entry, at) => {
       const bytes = encodeEntry({ ...entry, value: utf8('v') })
@@ -68,7 +68,7 @@ test('an entry is read as it was written, and any changed byte is noticed', () =
   )
 })
 
-test('lanes have exactly the entries that are kept and not held, in order, also after a restart', () => {
+test('lanes contain exactly the entries that are not held, in order, even after a restart', () => {
   fc.assert(
     fc.property(fc.array(steps, { maxLength: 60, size: 'max' }), (all) => {
       const rows = new Map<string, Row>()

@@ -1,4 +1,4 @@
-/** A broker rejects an overtaken offset commit or transaction marker, also if it has restarted in between. */
+/** Tests that a broker rejects a stale offset commit or transaction marker, even after a restart. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, incarnationId, nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
@@ -10,8 +10,8 @@ import { clientBehind, startCluster } from '../client/start-cluster.ts'
 
 test.each([
   { what: 'a seek backwards', late: 3, later: [1] },
-  { what: 'a seek backwards and the work since', late: 3, later: [0, 1] },
-  { what: 'the work since its own seek', late: 0, later: [3] },
+  { what: 'a seek backwards and later progress', late: 3, later: [0, 1] },
+  { what: 'the progress made after its own seek', late: 0, later: [3] },
 ])('after a coordinator failover, a late commit does not undo $what', async ({ late, later }) => {
   await using cluster = await startCluster(1)
   const commits: CommitOffsetsRequest[] = []
@@ -46,14 +46,14 @@ const partition = partitionIndex(0)
 const topics = ['t', offsetsTopic].map((topic) => ({ topic, partitions: [partition] }))
 
 async function restart(stage: BrokerStage, id: number): Promise<void> {
-  await stage.sleep(3000) // until producer state has a snapshot
+  await stage.sleep(3000) // Wait until the producer state has a snapshot.
   stage.cluster.stop(stage.node(id), 'kill')
   stage.cluster.start(stage.node(id))
   await stage.sleep(5000)
 }
 
 // Only a producer that keeps its epoch (before KIP-890) depends on the coordinator epoch.
-test('the marker of a replaced coordinator does not end the next transaction, for records or for offsets', async () => {
+test('a replaced coordinator’s marker does not end the next transaction, for either records or offsets', async () => {
   const settings = {
     'transaction.state.log.num.partitions': '1',
     'offsets.topic.num.partitions': '1',

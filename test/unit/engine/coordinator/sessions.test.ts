@@ -1,9 +1,9 @@
-/** The coordinator tells a member's newer heartbeats from older ones before the member has a session. */
+/** Tests that the coordinator detects reordered heartbeats even before the member has a session. */
 import { expect, test } from 'vitest'
 import { offsetsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { type BrokerStage, onBrokers } from '../broker/stage.ts'
 
-/** Makes the topic `shared`, and returns the coordinator of the group `g`. */
+/** Creates the topic `shared`, and returns the coordinator of group `g`. */
 async function findCoordinator(stage: BrokerStage): Promise<number> {
   await stage.ask(1, 'create-topics', {
     topics: [{ name: 'shared', partitionCount: 2, replicationFactor: 1, configs: {} }],
@@ -14,7 +14,7 @@ async function findCoordinator(stage: BrokerStage): Promise<number> {
   return stage.leaderOf(offsetsTopic)
 }
 
-/** Returns the partitions that the member gets, or the code of the refusal. */
+/** Returns the member's assigned partitions, or the error code. */
 async function join(
   stage: BrokerStage,
   coordinator: number,
@@ -28,14 +28,15 @@ async function join(
   return outcome.value.assignment?.flatMap(({ partitions }) => partitions)
 }
 
-// Seed 179827842279230 of the scenario groups.
-test('a join that a newer one has overtaken gives no partition away while the newer one waits for its commit', async () => {
+// Found by seed 179827842279230 of the `groups` scenario.
+test('a stale join releases no partition while the newer join is waiting for its commit', async () => {
   const play = async (stage: BrokerStage): Promise<void> => {
     const coordinator = await findCoordinator(stage)
     const { links } = stage.cluster.network
     for (const { host } of stage.cluster.nodes.filter(({ planned }) => planned.id !== coordinator))
       links.cut(host, stage.node(coordinator).host)
-    // Ann's first join comes after her second. It says that she owns nothing, so Bob's second would get a partition of hers.
+    // Ann's first join arrives after her second. It claims that she owns nothing, so Bob's second join would get one of
+    // her partitions.
     const arrivals = [['ann', 2], ['bob', 1], ['ann', 1], ['bob', 2]] as const // prettier-ignore
     const answers = []
     for (const [memberId, reportNumber] of arrivals) {
@@ -48,7 +49,7 @@ test('a join that a newer one has overtaken gives no partition away while the ne
   await onBrokers(3, play, { 'offsets.topic.num.partitions': '1' })
 })
 
-test('a join that a newer one has overtaken is refused, also before the next heartbeat of its member', async () => {
+test('a stale join is rejected even before the member’s next heartbeat', async () => {
   const play = async (stage: BrokerStage): Promise<void> => {
     const coordinator = await findCoordinator(stage)
     expect(await join(stage, coordinator, 'ann', 2)).toEqual([0, 1])

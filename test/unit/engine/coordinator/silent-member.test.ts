@@ -1,4 +1,4 @@
-/** The session of a member ends while the coordinator's log takes no records, so its removal has to wait. */
+/** Tests a session that expires while the coordinator's log rejects writes, which delays the member's removal. */
 import { expect, test } from 'vitest'
 import { epoch, partitionIndex } from '../../../../src/base/id.ts'
 import { refuse } from '../../../../src/core/api/error-code.ts'
@@ -18,7 +18,7 @@ import { onBrokers } from '../broker/stage.ts'
 const sessionTimeoutMs = 6000
 const context = { principal: 'User:u', listener: 'l', clientId: 'c', peer: 'h' }
 
-/** Opens a desk on the clerk's groups. Decisions with records are refused while `log.isRefusing`. */
+/** Opens a `GroupShardService` on the fixture's groups. Decisions with records fail while `log.isRejecting` is set. */
 async function openDesk(
   ports: Ports,
   clerk: GroupClerk,
@@ -35,7 +35,9 @@ async function openDesk(
       return clerk.do(({ groups }) => {
         const decision = decide(groups)
         const isRefused = log.isRefusing && decision.ok && decision.records.length > 0
-        return isRefused ? refuse('NOT_ENOUGH_REPLICAS', 'The followers are away.') : decision
+        return isRefused
+          ? refuse('NOT_ENOUGH_REPLICAS', 'The followers are unavailable.')
+          : decision
       })
     },
   }
@@ -56,7 +58,7 @@ async function openDesk(
   return opened.value
 }
 
-test('a silent member that speaks again before its removal is written stays in the group', async () => {
+test('an expired member that sends a heartbeat before its removal is written stays in the group', async () => {
   await onBrokers(1, async (stage) => {
     const clerk = new GroupClerk()
     const log = { isRefusing: false }

@@ -1,4 +1,4 @@
-/** Partitions act only on what every later coordinator of the transaction will know. */
+/** Tests that partitions act only on decisions that every later transaction coordinator will also know. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
@@ -15,15 +15,15 @@ interface Play {
   readonly controller: number
   readonly coordinator: number
   readonly followers: readonly number[]
-  /** A broker that is none of these. */
+  /** A broker that has none of these roles. */
   readonly other: number
   readonly producer: TransactionOf
-  /** Cuts or heals one direction of the lines between brokers. */
+  /** Cuts or heals one direction of the network links between brokers. */
   readonly lines: (how: 'cut' | 'heal', from: readonly number[], to: readonly number[]) => void
   readonly move: (ids: readonly number[], topic?: string) => Promise<void>
 }
 
-/** Runs a test on five nodes, with a producer that has begun. */
+/** Runs a test on five nodes, with an initialized transactional producer. */
 async function onCoordinator(work: (play: Play) => Promise<void>): Promise<void> {
   const settings = {
     'transaction.state.log.num.partitions': '1',
@@ -64,7 +64,7 @@ async function onCoordinator(work: (play: Play) => Promise<void>): Promise<void>
 
 const topicsOf = (...names: string[]) => names.map((topic) => ({ topic, partitions: [partition] }))
 
-test('no marker is written before its decision is committed, though an earlier change is', async () => {
+test('no marker is written before its decision is committed, even when an earlier record commits', async () => {
   await onCoordinator(async ({ stage, coordinator, followers, other, producer, lines }) => {
     await stage.topic('debits', [other])
     await stage.sleep(50)
@@ -78,7 +78,7 @@ test('no marker is written before its decision is committed, though an earlier c
     lines('heal', followers, [coordinator])
     expect(await adding).toMatchObject({ ok: true })
     await stage.sleep(100)
-    // The followers lack the abort: were one of them elected now, the producer could commit.
+    // The followers lack the abort. If one of them were elected now, the producer could still commit.
     expect(stage.replica(other, 'debits')?.log.endOffset()).toBe(0)
     lines('heal', [coordinator], followers)
     expect(await aborting).toMatchObject({ ok: true })
@@ -86,7 +86,7 @@ test('no marker is written before its decision is committed, though an earlier c
   })
 })
 
-test('the list of transactions waits for no follower that hangs', async () => {
+test('ListTransactions does not wait for unresponsive followers', async () => {
   await onCoordinator(async ({ stage, coordinator, followers, lines }) => {
     await stage.sleep(50)
     lines('cut', followers, [coordinator])
@@ -95,7 +95,7 @@ test('the list of transactions waits for no follower that hangs', async () => {
   })
 })
 
-test('a coordinator that was moved away, unheard of, lets no transaction begin', async () => {
+test('a coordinator that was replaced without knowing it lets no transaction begin', async () => {
   await onCoordinator(async (play) => {
     const { stage, controller, coordinator: old, followers, other, producer, lines, move } = play
     const [next = 0] = followers
@@ -113,7 +113,7 @@ test('a coordinator that was moved away, unheard of, lets no transaction begin',
     }
     while ((await stateOf()) !== 'complete-commit') await stage.sleep(20)
     lines('heal', [other], [old])
-    // The old coordinator hears only now that its marker is written.
+    // Only now does the old coordinator learn that its marker was written.
     const request = { ...producer, ...(ended.ok && ended.value), topics }
     const tries = []
     for (let count = 0; count < 20; count++) {
@@ -124,7 +124,7 @@ test('a coordinator that was moved away, unheard of, lets no transaction begin',
   })
 })
 
-test('a new coordinator asks the partitions for a next transaction only when the old one can let none begin', async () => {
+test('a new coordinator probes partitions for a next transaction only after the old one’s lease has expired', async () => {
   await onCoordinator(async (play) => {
     const { stage, controller, coordinator: old, followers, other, producer, lines, move } = play
     await stage.topic('debits', [other])
@@ -138,15 +138,15 @@ test('a new coordinator asks the partitions for a next transaction only when the
       stage.served.filter(({ api }) => api === 'write-transaction-markers').length
     const moving = move(followers)
     await stage.until(() => markerCount() > 0)
-    await stage.sleep(200) // the old one needs no confirmation for 250 ms
+    await stage.sleep(200) // The old coordinator needs no confirmation for 250 ms.
     expect(markerCount()).toBe(1)
     await stage.sleep(200)
-    expect(markerCount()).toBe(2) // the same marker again is the question
+    expect(markerCount()).toBe(2) // The probe is a repeat of the same marker.
     await moving
   })
 })
 
-// Kafka's clients before KIP-890 keep their epoch, so a partition cannot tell their transactions apart.
+// Kafka clients before KIP-890 keep their epoch, so a partition cannot distinguish their transactions.
 test('neither the new coordinator nor the old one ends the next transaction of a producer that keeps its epoch', async () => {
   await onCoordinator(async (play) => {
     const { stage, controller, coordinator: old, followers, other, producer, lines, move } = play

@@ -1,7 +1,8 @@
+/** Tests that a `Coalescer` batches concurrent callers into one run. */
 import { expect, test } from 'vitest'
 import { Coalescer } from '../../../../src/engine/runtime/coalescer.ts'
 
-test('everyone who comes while a run is under way is served by one run after it', async () => {
+test('all callers that arrive during a run share the next run', async () => {
   let startedCount = 0
   const finish: (() => void)[] = []
   const coalescer = new Coalescer(async () => {
@@ -20,7 +21,7 @@ test('everyone who comes while a run is under way is served by one run after it'
   expect(startedCount).toBe(2)
 })
 
-test('a failed run fails those who asked for it, not those after it', async () => {
+test('a failed run rejects only its own callers', async () => {
   let runCount = 0
   const coalescer = new Coalescer(async () => {
     runCount += 1

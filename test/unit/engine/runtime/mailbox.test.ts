@@ -1,3 +1,4 @@
+/** Tests the runtime's concurrency primitives: mailbox, semaphore, notifier, lifecycle and backoff. */
 import { expect, test } from 'vitest'
 import { Bell } from '../../../../src/engine/runtime/bell.ts'
 import { Gate, GateFullError, mapBounded } from '../../../../src/engine/runtime/gate.ts'
@@ -7,7 +8,7 @@ import { Backoff } from '../../../../src/engine/runtime/retry.ts'
 
 const silent = { log: (): void => undefined }
 
-test('messages that arrive during a run are handed over together at the next one', async () => {
+test('messages that arrive during a run are passed together to the next run', async () => {
   const runs: (readonly number[])[] = []
   const mailbox = new Mailbox<number>({
     countMax: 10,
@@ -22,7 +23,7 @@ test('messages that arrive during a run are handed over together at the next one
   expect(runs).toEqual([[1], [2, 3]])
 })
 
-test('a full mailbox refuses, and takes messages again once it is drained', async () => {
+test('a full mailbox rejects messages until it is drained', async () => {
   const mailbox = new Mailbox<number>({ countMax: 2, perform: async () => Promise.resolve() })
   expect([mailbox.post(1), mailbox.post(2), mailbox.post(3)]).toEqual([true, true, false])
   await mailbox.idle()
@@ -30,7 +31,7 @@ test('a full mailbox refuses, and takes messages again once it is drained', asyn
   await mailbox.idle()
 })
 
-test('a mailbox whose work failed accepts nothing more and tells the cause', async () => {
+test('a failed mailbox accepts no more messages and reports the cause', async () => {
   const mailbox = new Mailbox<number>({
     countMax: 2,
     perform: async () => Promise.reject(new Error('disk')),
@@ -40,7 +41,7 @@ test('a mailbox whose work failed accepts nothing more and tells the cause', asy
   expect(mailbox.post(2)).toBe(false)
 })
 
-test('a gate lets its width in, keeps its queue and refuses the rest', async () => {
+test('a semaphore limits concurrency, queues up to its limit and rejects the rest', async () => {
   const gate = new Gate({ widthMax: 1, queueCountMax: 1 })
   const opened = new Bell()
   let active = 0
@@ -62,14 +63,14 @@ test('a gate lets its width in, keeps its queue and refuses the rest', async () 
   expect(activeMax).toBe(1)
 })
 
-test('mapping with a bound keeps the order of the items', async () => {
+test('mapBounded returns results in the order of the items', async () => {
   const results = await mapBounded(2, [3, 1, 2], async (item, index) =>
     Promise.resolve(`${index}:${item}`),
   )
   expect(results).toEqual(['0:3', '1:1', '2:2'])
 })
 
-test('a bell wakes who waits, and a condition that holds is not waited for', async () => {
+test('a notifier wakes its waiters, and does not wait for a condition that is already true', async () => {
   const bell = new Bell()
   let isOpen = false
   const waiting = bell.until(() => isOpen)
@@ -90,7 +91,7 @@ test('a wait ends when its signal aborts', async () => {
   expect(bell.waiterCount).toBe(0)
 })
 
-test('a lifecycle waits for its work at close and reports what failed before', async () => {
+test('a lifecycle reports failed tasks and waits for running tasks on close', async () => {
   const failed: string[] = []
   const reported = new Bell()
   const lifecycle = new Lifecycle(silent, (name) => {
@@ -109,7 +110,7 @@ test('a lifecycle waits for its work at close and reports what failed before', a
   expect([done, failed]).toEqual([true, ['breaks']])
 })
 
-test('pauses double up to their bound, keep at least half, and start over after a success', () => {
+test('backoff doubles up to its maximum, keeps at least half of each delay, and resets after a success', () => {
   const backoff = new Backoff({ initialMs: 100, maxMs: 350 }, { random: () => 0, uuid: () => '' })
   expect([backoff.nextMs(), backoff.nextMs(), backoff.nextMs(), backoff.nextMs()]).toEqual([
     50, 100, 175, 175,
@@ -118,8 +119,8 @@ test('pauses double up to their bound, keep at least half, and start over after 
   expect(backoff.nextMs()).toBe(50)
 })
 
-// Seed 179791572844605 of the scenario `groups`.
-test('works begin in the order in which they came to a gate, whenever others end', async () => {
+// Found by seed 179791572844605 of the `groups` scenario.
+test('a semaphore starts tasks in arrival order, regardless of when others finish', async () => {
   for (let turns = 0; turns < 8; turns++) {
     const gate = new Gate({ widthMax: 2, queueCountMax: 9 })
     const begun: string[] = []

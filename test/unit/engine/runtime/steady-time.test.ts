@@ -1,10 +1,11 @@
+/** Tests how `SteadyTime` responds to wall-clock jumps. */
 import { expect, test } from 'vitest'
 import { SteadyTime } from '../../../../src/engine/runtime/steady-time.ts'
 
 const minuteMs = 60_000
 const startMs = Date.UTC(2026, 0, 1)
 
-/** A steady time whose clocks the test moves; `shown` is how far it is from its start. */
+/** A `SteadyTime` on manual clocks. `pass` advances them and returns the steady time in minutes since the start. */
 function steady() {
   const clock = { nowMs: 0, aheadMs: 0 }
   const time = new SteadyTime({
@@ -22,7 +23,7 @@ function steady() {
   return { clock, pass }
 }
 
-test('a clock that is set ahead for less than an hour changes nothing', () => {
+test('a forward jump that lasts less than an hour is ignored', () => {
   const { clock, pass } = steady()
   expect(pass(5)).toBe(5)
   clock.aheadMs = 90 * minuteMs
@@ -31,13 +32,13 @@ test('a clock that is set ahead for less than an hour changes nothing', () => {
   expect(pass(30)).toBe(85)
 })
 
-test('after an hour, the time that the clock shows is believed', () => {
+test('a forward jump is accepted after an hour', () => {
   const { clock, pass } = steady()
   clock.aheadMs = 90 * minuteMs
   expect(pass(62)).toBe(152)
 })
 
-test('a clock that is set back counts at once', () => {
+test('a backward jump takes effect immediately', () => {
   const { clock, pass } = steady()
   pass(30)
   clock.aheadMs = -20 * minuteMs

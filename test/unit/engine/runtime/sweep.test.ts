@@ -1,8 +1,8 @@
-/** A sweep comes to every item, at a bounded pace. */
+/** Tests that a sweep visits every item at a limited rate. */
 import { expect, test } from 'vitest'
 import { sweep } from '../../../../src/engine/runtime/sweep.ts'
 
-test('a sweep pauses after each thousand items, and looks at all of them', async () => {
+test('a sweep visits all items and pauses after every thousand', async () => {
   const lookedAt: number[] = []
   const pausedAt: number[] = []
   const after = (_: number, wake: () => void): { readonly cancel: () => void } => {

@@ -1,8 +1,9 @@
+/** Tests the accuracy and cancellation of `TimerWheel` deadlines. */
 import { expect, test } from 'vitest'
 import { TimerWheel } from '../../../../src/engine/runtime/timer-wheel.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 
-/** A clock that moves only by `moveTo`; timers fire in order as it passes them. */
+/** A clock that advances only through `moveTo`, which fires the due timers in order. */
 function handClock(): { readonly clock: Clock; readonly moveTo: (nowMs: number) => void } {
   let now = 0
   let timers: { readonly atMs: number; readonly work: () => void }[] = []
@@ -29,7 +30,7 @@ function handClock(): { readonly clock: Clock; readonly moveTo: (nowMs: number) 
   }
 }
 
-test('a deadline fires never early and at most one slot late', () => {
+test('a deadline fires at most one slot late, and never early', () => {
   const { clock, moveTo } = handClock()
   const wheel = new TimerWheel({ clock, slotMs: 10 })
   const fired: number[] = []
@@ -42,7 +43,7 @@ test('a deadline fires never early and at most one slot late', () => {
   expect(fired).toEqual([5, 25, 25, 31])
 })
 
-test('what was cancelled or closed does not fire', () => {
+test('a deadline does not fire after it is cancelled or the wheel is closed', () => {
   const { clock, moveTo } = handClock()
   const wheel = new TimerWheel({ clock, slotMs: 10 })
   const fired: string[] = []

@@ -1,8 +1,9 @@
+/** Tests that `TimeSlicer` keeps the event loop responsive. */
 import { expect, test } from 'vitest'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { Turns } from '../../../../src/engine/runtime/turns.ts'
 
-test('long work lets others go on before it has kept them for 5 ms', async () => {
+test('long-running work yields to the event loop at least every 5 ms', async () => {
   let nowMs = 0
   let sinceMs = 0
   let longestMs = 0

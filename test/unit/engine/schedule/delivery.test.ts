@@ -1,4 +1,6 @@
-/** Records for later arrive: on time, once, whole, and whatever happens to nodes and clocks meanwhile. */
+/**
+ * Tests that scheduled records are delivered on time, exactly once and intact, despite node failures and clock jumps.
+ */
 import { expect, test } from 'vitest'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { partitionOfKey } from '../../../../src/core/client/murmur2.ts'
@@ -14,7 +16,7 @@ function expectOnTime({ arrivals }: ScheduleStage, value: string, dueAtMs: numbe
   expect(lateMs[0]).toBeLessThan(100)
 }
 
-test('records arrive in the order of their times, each within 100 ms, with nothing else going on', async () => {
+test('on an idle cluster, records arrive in due order, each within 100 ms of its due time', async () => {
   await onSchedule(3, async (stage) => {
     const { producer, wallMs, nowMs, until, values, client } = stage
     await producer.send('jobs', { value: 'in a month', delayMs: 30 * dayMs })
@@ -34,7 +36,7 @@ test('records arrive in the order of their times, each within 100 ms, with nothi
   })
 })
 
-test('a record arrives as it was sent, whatever the codec, in the partition of its key and with the time of its delivery', async () => {
+test('a compressed record arrives unchanged, in its key’s partition and with its delivery timestamp', async () => {
   await onSchedule(1, async ({ client, wallMs, sleep }) => {
     await client.admin.createTopic('mail', { partitions: 5 })
     const producer = client.producer({ compression: 'gzip' })
@@ -59,7 +61,7 @@ test('a record arrives as it was sent, whatever the codec, in the partition of i
   })
 })
 
-test('sendMany takes records for now and for later together, and thousands due at one moment arrive in order', async () => {
+test('sendMany accepts immediate and scheduled records together, and thousands with one due time arrive in order', async () => {
   await onSchedule(1, async ({ producer, wallMs, until, values }) => {
     const deliverAtMs = wallMs() + 2000
     const later = Array.from({ length: 2500 }, (_, index) => `${index}`)
@@ -71,7 +73,7 @@ test('sendMany takes records for now and for later together, and thousands due a
   })
 })
 
-test('a time that is over, and a delay below 0, mean at once', async () => {
+test('a past delivery time or a negative delay means immediate delivery', async () => {
   await onSchedule(1, async ({ producer, wallMs, sleep, values }) => {
     await producer.send('jobs', { value: 'a', deliverAtMs: wallMs() - 400 * dayMs })
     await producer.send('jobs', { value: 'b', delayMs: -wallMs() - 1 })
@@ -81,7 +83,7 @@ test('a time that is over, and a delay below 0, mean at once', async () => {
   })
 })
 
-test('a cancelled record never arrives, and for one that has arrived it is too late', async () => {
+test('a cancelled record never arrives, and a delivered record cannot be cancelled', async () => {
   await onSchedule(1, async ({ client, producer, sleep, values }) => {
     const { scheduled } = client.admin
     const send = async (value: string, delayMs: number): Promise<string> =>
@@ -106,7 +108,7 @@ test('a cancelled record never arrives, and for one that has arrived it is too l
   })
 })
 
-test('what a transaction sends for later comes only if it commits, and an open one holds up nobody else', async () => {
+test('records scheduled in a transaction arrive only if it commits, and an open transaction delays no others', async () => {
   await onSchedule(1, async (stage) => {
     const { client, producer, sleep, values, nowMs } = stage
     const writer = client.producer({ transactionalId: 'orders' })
@@ -131,7 +133,7 @@ test('what a transaction sends for later comes only if it commits, and an open o
   })
 })
 
-test('a partition without a leader keeps only its own records waiting', async () => {
+test('a leaderless target partition delays only its own records', async () => {
   await onSchedule(3, async (stage) => {
     const { client, producer, cluster, sleep, nowMs, leaderOf, until } = stage
     await producer.send('jobs', { value: 'first', delayMs: 0 })
@@ -159,7 +161,7 @@ test('a partition without a leader keeps only its own records waiting', async ()
   })
 })
 
-test('when the leader dies the next one delivers, within 3 s and once', async () => {
+test('after a leader failover, the new leader delivers each record once, within 3 s', async () => {
   await onSchedule(3, async ({ client, producer, cluster, sleep, nowMs, leaderOf, arrivals }) => {
     const sent = Array.from({ length: 100 }, (_, index) => ({
       value: `${index}`,
@@ -178,7 +180,7 @@ test('when the leader dies the next one delivers, within 3 s and once', async ()
 })
 
 for (const index of ['kept', 'lost'] as const) {
-  test(`after a power loss with its index ${index}, what fell due meanwhile comes at once and the rest on time`, async () => {
+  test(`after a power loss with the index ${index}, overdue records arrive immediately and the rest on time`, async () => {
     await onSchedule(1, async (stage) => {
       const { producer, cluster, sleep, nowMs, values, until } = stage
       const [node] = cluster.nodes
@@ -202,7 +204,7 @@ for (const index of ['kept', 'lost'] as const) {
   })
 }
 
-test('a record that is damaged in the index arrives as the log has it', async () => {
+test('a record that is corrupt in the index is delivered intact from the log', async () => {
   await onSchedule(1, async ({ producer, cluster, sleep, values }) => {
     await producer.send('jobs', { value: 'as it was sent', delayMs: 1000 })
     await sleep(100)
@@ -218,11 +220,11 @@ test('a record that is damaged in the index arrives as the log has it', async ()
 const jumps = [
   { name: 'jump ahead and come back', aheadMs: hourMs, forMs: 2000 },
   { name: 'jump back and come back', aheadMs: -hourMs, forMs: 2000 },
-  { name: 'are set ahead for good', aheadMs: hourMs, forMs: Infinity },
-  { name: 'are set back for good', aheadMs: -hourMs, forMs: Infinity },
+  { name: 'are set ahead permanently', aheadMs: hourMs, forMs: Infinity },
+  { name: 'are set back permanently', aheadMs: -hourMs, forMs: Infinity },
 ]
 for (const { name, aheadMs, forMs } of jumps) {
-  test(`a delay lasts as long as it says though all clocks ${name}, and its leader dies`, async () => {
+  test(`a delay keeps its length when all clocks ${name} and the leader fails`, async () => {
     await onSchedule(3, async (stage) => {
       const { client, producer, cluster, sleep, nowMs, setClocks, leaderOf } = stage
       await producer.send('jobs', { value: 'first', delayMs: 0 })
@@ -242,7 +244,7 @@ for (const { name, aheadMs, forMs } of jumps) {
   })
 }
 
-test('a time of day does not come by a short jump of the clock, and does by one that lasts', async () => {
+test('a forward clock jump triggers deliverAtMs only if the jump persists', async () => {
   await onSchedule(1, async ({ producer, sleep, wallMs, setClocks, values }) => {
     await producer.send('jobs', { value: 'noon', deliverAtMs: wallMs() + hourMs / 2 })
     await producer.send('jobs', { value: 'a delay', delayMs: hourMs / 2 })
@@ -258,7 +260,7 @@ test('a time of day does not come by a short jump of the clock, and does by one 
   })
 })
 
-test('compaction takes delivered records out of __scheduled, and leaves the one that waits', async () => {
+test('compaction removes delivered records from __scheduled and keeps pending ones', async () => {
   const settings = { 'log.cleaner.backoff.ms': '100' }
   await onSchedule(
     1,

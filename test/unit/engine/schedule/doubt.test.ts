@@ -1,4 +1,7 @@
-/** Dead letters that may be in their topic: a try went without an answer, and the topic refused the next one. */
+/**
+ * Tests in-doubt dead letters, which may already be in their topic: one delivery attempt got no response, and the next
+ * was rejected.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type Admin } from '../../../../src/engine/client/admin.ts'
@@ -13,7 +16,7 @@ interface Doubted extends Stage {
   readonly ids: readonly [string, string]
 }
 
-/** Two records reach `jobs` together. The answer is lost, and `meanwhile` runs before the next try. */
+/** Delivers two records to `jobs` in one batch and drops the response. `meanwhile` runs before the next attempt. */
 async function afterLostAnswer(
   meanwhile: (admin: Admin) => Promise<unknown>,
   work: (doubted: Doubted) => Promise<void>,
@@ -44,7 +47,7 @@ async function afterLostAnswer(
     await sleep(1000)
     expect(await admin.listOffsets('jobs', { type: 'latest' })).toMatchObject([{ offset: 3 }])
     await meanwhile(admin)
-    // A try waits 10 s for its answer.
+    // An attempt times out after 10 s.
     await sleep(11_000)
     cluster.network.links.healAll()
     await sleep(2000)
@@ -57,8 +60,8 @@ async function takeOnlyOne(admin: Admin): Promise<void> {
   await admin.alterConfig(jobs, { 'max.message.bytes': '1024' })
 }
 
-// Found by the scenario `later`, seed 179827177583454.
-test('a record that may have arrived is neither cancelled nor hurried: only calls for dead letters change it', async () => {
+// Found by seed 179827177583454 of the `later` scenario.
+test('an in-doubt record cannot be cancelled or delivered now, and only the dead-letter calls change it', async () => {
   await afterLostAnswer(takeOnlyOne, async ({ admin, ids: [first, second], sleep }) => {
     await expect(admin.scheduled.cancel(first)).rejects.toMatchObject(unknown)
     expect(await admin.scheduled.deliverNow(second)).toBe(false)
@@ -72,7 +75,7 @@ test('a record that may have arrived is neither cancelled nor hurried: only call
   })
 })
 
-test('a record may have arrived though its topic was deleted since, and still when it is retried and dies again', async () => {
+test('a record stays in doubt when its topic is deleted, and when it is retried and dead-lettered again', async () => {
   await afterLostAnswer(
     async (admin) => admin.deleteTopic('jobs'),
     async ({ admin, ids: [first], cluster, sleep, newClient, leaderOf }) => {
@@ -86,7 +89,7 @@ test('a record may have arrived though its topic was deleted since, and still wh
       )
       await admin.createTopic('jobs', { assignments: [[target.planned.id]], config })
       await sleep(200)
-      // One record will be on its way, and the other waits behind it: that one dies without another try.
+      // One record will be in flight. The other waits behind it, and is dead-lettered without another attempt.
       cluster.network.links.cut(keeper.host, target.host)
       await admin.deadLetters.retry('jobs')
       await sleep(200)

@@ -1,15 +1,18 @@
-/** A simulated cluster with a topic `jobs` and a reader of it, for tests of records for later. */
+/**
+ * The fixture for tests of scheduled delivery: a simulated cluster with a topic `jobs` and a consumer that records what
+ * arrives in it.
+ */
 import { textOf } from '../../../../src/base/bytes.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { type Producer } from '../../../../src/engine/client/producer.ts'
 import { onCluster, type Stage } from '../client/cluster.ts'
 
-/** A record as the reader got it. */
+/** A record as the consumer received it. */
 export interface Arrival {
   readonly value: string
   readonly partition: number
   readonly timestampMs: number
-  /** By the time of the simulation. */
+  /** The arrival time on the simulation clock. */
   readonly atMs: number
 }
 
@@ -19,11 +22,11 @@ export interface ScheduleStage extends Stage {
   readonly arrivals: readonly Arrival[]
   readonly values: () => readonly string[]
   readonly wallMs: () => number
-  /** Sets the clocks of all nodes so many ms ahead. */
+  /** Sets the wall clocks of all nodes this many ms ahead. */
   readonly setClocks: (aheadMs: number) => void
 }
 
-/** `__scheduled` has one partition, unless `settings` say otherwise. */
+/** `__scheduled` has one partition unless `settings` overrides that. */
 export async function onSchedule(
   nodeCount: number,
   work: (stage: ScheduleStage) => Promise<void>,

@@ -1,4 +1,4 @@
-/** Records for later as operators and careful programs meet them: metrics, a cluster that grows, a lost answer. */
+/** Tests the operational side of scheduled delivery: metrics, index recovery, a lost response and cluster growth. */
 import { expect, test } from 'vitest'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { onCluster } from '../client/cluster.ts'
@@ -7,7 +7,7 @@ import { onSchedule } from './on-schedule.ts'
 
 const hourMs = 3_600_000
 
-test('metrics say how many wait and how many are dead, by topic', async () => {
+test('metrics report the waiting and dead records of each topic', async () => {
   await onSchedule(1, async ({ client, producer, cluster, sleep }) => {
     await client.admin.createTopic('gone')
     await producer.send('gone', { value: 'x', delayMs: 500 })
@@ -29,7 +29,7 @@ test('metrics say how many wait and how many are dead, by topic', async () => {
   })
 })
 
-test('an index that has lost one write and kept a later one is built again', async () => {
+test('an index that lost one write but kept a later one is rebuilt', async () => {
   await onSchedule(1, async ({ producer, cluster, sleep, values }) => {
     await producer.send('jobs', { value: 'in the lost write', delayMs: 3000 })
     await sleep(100)
@@ -57,7 +57,7 @@ test('an index that has lost one write and kept a later one is built again', asy
   })
 })
 
-test('a cancellation whose answer was lost does not claim that it came too late', async () => {
+test('a cancellation whose response was lost reports an unknown outcome', async () => {
   await using cluster = await startCluster(1)
   let lossCount = 1
   await using client = clientBehind(cluster, async (api, ask) => {
@@ -74,7 +74,7 @@ test('a cancellation whose answer was lost does not claim that it came too late'
   expect(await client.admin.scheduled.counts()).toEqual([])
 })
 
-test('a record that waits since the cluster had one broker outlives that broker', async () => {
+test('a record scheduled on a one-broker cluster survives that broker after the cluster has grown', async () => {
   const settings = { 'scheduled.topic.num.partitions': '1' }
   await onCluster(
     3,

@@ -1,4 +1,4 @@
-/** Records for later that are refused when they are sent, or become dead letters when they are due. */
+/** Tests scheduled records that are rejected when sent, or dead-lettered when due. */
 import { expect, test } from 'vitest'
 import { type ProducerRecord } from '../../../../src/engine/client/records.ts'
 import { type NewAcl } from '../../../../src/engine/client/security-admin.ts'
@@ -14,7 +14,7 @@ function right(user: string, operation: NewAcl['operation'], name: string): NewA
   return { principal: `User:${user}`, operation, resourceType: 'topic', name }
 }
 
-test('a record that can never arrive is refused when it is sent, with the reason, and costs only itself', async () => {
+test('an undeliverable record is rejected on send with the reason, and does not affect other records', async () => {
   await onSchedule(1, async ({ client, producer, wallMs, sleep, values }) => {
     await client.admin.createTopic('small', { config: { 'max.message.bytes': '1024' } })
     await client.admin.createTopic('table', { config: { 'cleanup.policy': 'compact' } })
@@ -55,7 +55,7 @@ test('a record that can never arrive is refused when it is sent, with the reason
   })
 })
 
-test('__scheduled takes nothing but records for later, and cannot be given a retention', async () => {
+test('__scheduled accepts only scheduled records, and must stay compacted', async () => {
   await onSchedule(1, async ({ client, producer }) => {
     const { admin } = client
     expect(await admin.scheduled.counts()).toEqual([])
@@ -79,7 +79,7 @@ test('__scheduled takes nothing but records for later, and cannot be given a ret
   })
 })
 
-test('below metadata.version 4 nothing is sent for later, and afterwards the level stays', async () => {
+test('scheduling requires metadata.version 4, and prevents a downgrade once it has been used', async () => {
   await onSchedule(1, async ({ client, producer, sleep }) => {
     const { admin } = client
     await admin.updateFeatures({ 'metadata.version': 3 }, { mayLower: true })
@@ -95,7 +95,7 @@ test('below metadata.version 4 nothing is sent for later, and afterwards the lev
   })
 })
 
-test('a record whose topic is gone or new becomes a dead letter with that reason, and has a way back', async () => {
+test('a record whose topic was deleted or recreated is dead-lettered with that reason, and can be retried', async () => {
   await onSchedule(1, async ({ client, producer, sleep }) => {
     const { admin } = client
     await admin.createTopic('mail', { partitions: 8 })
@@ -121,7 +121,7 @@ test('a record whose topic is gone or new becomes a dead letter with that reason
   })
 })
 
-test('the right to write to its topic is all that a record needs, when it is sent and when it is due', async () => {
+test('a record needs only write permission on its topic, both when sent and when due', async () => {
   await onSchedule(
     1,
     async ({ client, newClient, sleep, values }) => {
@@ -152,7 +152,7 @@ test('the right to write to its topic is all that a record needs, when it is sen
   )
 })
 
-test('others see, cancel and hurry a record only with rights on its topic', async () => {
+test('other principals need permissions on the target topic to list, cancel or expedite a record', async () => {
   await onSchedule(
     1,
     async ({ client, newClient }) => {
@@ -178,7 +178,7 @@ test('others see, cancel and hurry a record only with rights on its topic', asyn
       const refused = { code: 'TOPIC_AUTHORIZATION_FAILED' }
       expect(await eve.admin.scheduled.counts()).toEqual([])
       expect(await bob.admin.scheduled.counts()).toHaveLength(1)
-      // Ids are easy to guess, so the answer does not name a topic that the caller may not know of.
+      // IDs are easy to guess, so the error must not name a topic that the caller may not know of.
       const guessed = await eve.admin.scheduled.cancel(first).catch((cause: unknown) => cause)
       expect(guessed).toMatchObject(refused)
       expect(String(guessed)).not.toContain('jobs')
@@ -193,7 +193,7 @@ test('others see, cancel and hurry a record only with rights on its topic', asyn
   )
 })
 
-test('where unlisted topics are open to all, __scheduled is not, and a denial on it counts', async () => {
+test('allow.everyone.if.no.acl.found does not open __scheduled, and a deny ACL on it is enforced', async () => {
   const open = { ...secured, 'allow.everyone.if.no.acl.found': 'true' }
   await onSchedule(
     1,

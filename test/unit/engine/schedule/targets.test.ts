@@ -1,4 +1,7 @@
-/** Records for later whose topics have rules of their own: schemas, copies of another cluster's topics, the registry's log. */
+/**
+ * Tests scheduled records for special targets: topics with schema validation, mirror topics and the schema registry's
+ * log.
+ */
 import { expect, test } from 'vitest'
 import { startCluster } from '../client/start-cluster.ts'
 import { besideKafka } from '../mirror/stage.ts'
@@ -6,7 +9,7 @@ import { recordOf, withId } from '../schemas/stage.ts'
 
 const validating = { partitions: 1, config: { 'sluice.schema.validation': 'true' } }
 
-test('a record of another schema becomes a dead letter alone: those that were due with it arrive, once and in order', async () => {
+test('a record with the wrong schema is dead-lettered alone, and the rest of its batch arrives once and in order', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -34,7 +37,7 @@ test('a record of another schema becomes a dead letter alone: those that were du
   expect(arrived).toEqual(keys.filter((key) => !wrong.includes(key)))
 })
 
-test('a record without a schema ID, and one for the log of the registry, are refused when they are sent', async () => {
+test('a record without a schema ID, or for the registry’s topic, is rejected on send', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('orders', validating)
@@ -49,7 +52,7 @@ test('a record without a schema ID, and one for the log of the registry, are ref
   await producer.send('orders', { key: 'no value', value: undefined, delayMs: 1000 })
 })
 
-test('a copy of a topic of another cluster takes no record for later, and others in its batch go on', async () => {
+test('a mirror topic rejects scheduled records, without affecting others in the same batch', async () => {
   await besideKafka(
     1,
     async (stage) => {
