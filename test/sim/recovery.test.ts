@@ -10,3 +10,8 @@ test('after disk loss and the documented recovery, every record on a surviving d
   expect(verdict.counts['quorum recoveries']).toBeGreaterThan(0)
   expect(verdict.counts['surviving records']).toBeGreaterThan(50)
 })
+
+test('resetOffsets waits for a new topic that the queried broker does not know yet', async () => {
+  const seeds = { firstSeed: 179_836_967_162_005, seedCount: 1 }
+  expect((await runSeeds(runRecoverySeed, seeds, openSimHost())).broken).toBeUndefined()
+})

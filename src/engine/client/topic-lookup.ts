@@ -1,6 +1,7 @@
 /** Waits until a topic appears in the client's metadata, or until the client has first reached its cluster. */
 import { isRetriable } from '../../core/api/error-code.ts'
 import { type TopicDescription } from '../../core/api/metadata.ts'
+import { type Clock } from '../ports/clock.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
@@ -30,6 +31,30 @@ export async function awaitTopic(
       if (!isRetriable(topic.error.code) || clock.nowMs() >= missingUntilMs) {
         throw new SluiceError(topic.error.code, topic.error.message)
       }
+    }
+    await sleep(clock, unknownTopicPauseMs, deadline.signal)
+  }
+}
+
+const unknownTopicCodes: readonly string[] = ['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID']
+
+/**
+ * Repeats an idempotent call while it rejects with an unknown topic, for as long as `awaitTopic` waits. It is for calls
+ * that depend on one broker's metadata, such as the coordinator's, instead of the client's.
+ */
+export async function retryUnknownTopic<T>(
+  clock: Clock,
+  deadline: Deadline,
+  attempt: () => Promise<T>,
+): Promise<T> {
+  let missingUntilMs: number | undefined
+  for (;;) {
+    try {
+      return await attempt()
+    } catch (cause) {
+      if (!(cause instanceof SluiceError && unknownTopicCodes.includes(cause.code))) throw cause
+      missingUntilMs ??= Math.min(clock.nowMs() + unknownTopicMs, deadline.atMs)
+      if (clock.nowMs() + 2 * unknownTopicPauseMs >= missingUntilMs) throw cause // no time for another attempt
     }
     await sleep(clock, unknownTopicPauseMs, deadline.signal)
   }

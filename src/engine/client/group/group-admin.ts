@@ -12,7 +12,6 @@ import { type AnsweredBy } from '../../../core/api/operations.ts'
 import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
 import { type ShareProgress } from '../../../core/api/share-groups.ts'
 import { type TaskSets } from '../../../core/api/streams-groups.ts'
-import { askAnyBroker } from '../ask-any-broker.ts'
 import { askEveryBroker, type ListOptions } from '../ask-every-broker.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type TopicPartition } from '../consumer.ts'
@@ -21,9 +20,11 @@ import { throwItem } from '../lost-answer.ts'
 import { checkSelector } from '../option-names.ts'
 import { type CallOptions } from '../records.ts'
 import { type NamedTopic, nameOf } from '../topic-handle.ts'
+import { retryUnknownTopic } from '../topic-lookup.ts'
 import { type Deadline, deadlineOf } from '../waiting.ts'
 import { alterShareOffsets } from './alter-share-offsets.ts'
 import { checkReset } from './check-reset.ts'
+import { type Topic, topicNamed, topicsById } from './topics-by-id.ts'
 import { CoordinatorCalls } from '../coordinator-calls.ts'
 import { consumerLag } from '../../../core/coordinator/lag.ts'
 
@@ -123,12 +124,6 @@ interface TypedGroup {
   readonly isShare: boolean
 }
 
-interface Topic {
-  readonly id: TopicId
-  readonly name: string
-  readonly partitionCount: number
-}
-
 export interface GroupAdminParts {
   readonly cluster: ClusterView
   readonly timeoutMs: number
@@ -163,7 +158,7 @@ export class GroupAdmin {
   async describe(group: string, options: CallOptions = {}): Promise<GroupDetail> {
     const deadline = this.#deadline(options)
     const described = await this.#describe(group, deadline)
-    const topics = await this.#topics(deadline)
+    const topics = await topicsById(this.#parts.cluster, deadline)
     const members = described.members.map((member) => ({
       memberId: member.memberId,
       ...(member.instanceId !== undefined && { instanceId: member.instanceId }),
@@ -199,7 +194,8 @@ export class GroupAdmin {
   ): Promise<readonly ResetOffset[]> {
     checkReset(to, options, this.#parts.cluster.passedOver)
     const deadline = this.#deadline(options)
-    const topics = await this.#topics(deadline)
+    const required = options.topic === undefined ? [] : [nameOf(options.topic)]
+    const topics = await topicsById(this.#parts.cluster, deadline, required)
     const isShare = await this.#isShare(group, deadline)
     const committed = await this.#committed({ group, isShare }, topics, deadline)
     const places = this.#placesOf([...topics.values()], [...committed.values()], options)
@@ -234,7 +230,7 @@ export class GroupAdmin {
   ): Promise<void> {
     checkSelector('groups.applyReset', options)
     const deadline = this.#deadline(options)
-    const topics = await this.#topics(deadline)
+    const topics = await topicsById(this.#parts.cluster, deadline, [...byTopic(resets).keys()])
     for (const [topic, partitions] of byTopic(resets))
       this.#placesOf([...topics.values()], [], { topic, partitions }) // throws for an unknown topic or partition
     const wrong = resets.find(({ to }) => !Number.isSafeInteger(to) || to < 0)
@@ -263,19 +259,22 @@ export class GroupAdmin {
     checkSelector('groups.deleteOffsets', options)
     const topic = nameOf(given)
     const deadline = this.#deadline(options)
-    const found = [...(await this.#topics(deadline)).values()].find(({ name }) => name === topic)
-    if (found === undefined) throw unknownTopic(topic)
+    const topics = await topicsById(this.#parts.cluster, deadline, [topic])
+    const found = topicNamed(topics.values(), topic)
     const partitions = Array.from({ length: found.partitionCount }, (_, index) => ({
       topicId: found.id,
       partition: partitionIndex(index),
     }))
     const request = { groupId: group, partitions }
     const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
-    const outcome = (await this.#isShare(group, deadline))
-      ? await alterShareOffsets(calls, request, deadline)
-      : await calls.ask('delete-offsets', request, deadline)
-    if (!outcome.ok) throw new SluiceError(outcome.code, outcome.message)
-    for (const { error } of outcome.value.partitions) throwItem(error)
+    const isShare = await this.#isShare(group, deadline)
+    await retryUnknownTopic(this.#parts.cluster.ports.clock, deadline, async () => {
+      const outcome = isShare
+        ? await alterShareOffsets(calls, request, deadline)
+        : await calls.ask('delete-offsets', request, deadline)
+      if (!outcome.ok) throw new SluiceError(outcome.code, outcome.message)
+      for (const { error } of outcome.value.partitions) throwItem(error)
+    })
   }
 
   #deadline(options: CallOptions): Deadline {
@@ -307,16 +306,6 @@ export class GroupAdmin {
   async #isShare(group: string, deadline: Deadline): Promise<boolean> {
     const answer = await this.#ask(group, 'describe-groups', { groupIds: [group] }, deadline)
     return answer.groups[0]?.type === 'share'
-  }
-
-  async #topics(deadline: Deadline): Promise<ReadonlyMap<TopicId, Topic>> {
-    const request = { topics: 'all' } as const
-    const { topics } = await askAnyBroker(this.#parts.cluster, 'metadata', request, { deadline })
-    return new Map(
-      topics.flatMap(({ id, name, partitions }) =>
-        id === undefined ? [] : [[id, { id, name, partitionCount: partitions.length }] as const],
-      ),
-    )
   }
 
   /** The committed offsets of the group, by `keyOf`. */
@@ -381,8 +370,7 @@ export class GroupAdmin {
   ): readonly TopicPartition[] {
     if (given === undefined) return committed
     const topic = nameOf(given)
-    const found = topics.find(({ name }) => name === topic)
-    if (found === undefined) throw unknownTopic(topic)
+    const found = topicNamed(topics, topic)
     const all = Array.from({ length: found.partitionCount }, (_, index) => index)
     const wrong = partitions?.find((partition) => !all.includes(partition))
     if (wrong === undefined) return (partitions ?? all).map((partition) => ({ topic, partition }))
@@ -432,16 +420,19 @@ export class GroupAdmin {
       return { topicId, partition, startOffset }
     })
     const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
-    const outcome = isShare
-      ? await alterShareOffsets(calls, { groupId: group, partitions: starts }, deadline)
-      : await calls.ask('commit-offsets', request, deadline)
-    if (outcome.ok) {
-      for (const { error } of outcome.value.partitions) throwItem(error)
-      return
-    }
-    // A non-member may commit only while the group is empty.
-    const code = outcome.code === 'UNKNOWN_MEMBER_ID' ? 'NON_EMPTY_GROUP' : outcome.code
-    throw new SluiceError(code, outcome.message)
+    // The coordinator may learn of a new topic later than the broker that returned its metadata.
+    await retryUnknownTopic(this.#parts.cluster.ports.clock, deadline, async () => {
+      const outcome = isShare
+        ? await alterShareOffsets(calls, { groupId: group, partitions: starts }, deadline)
+        : await calls.ask('commit-offsets', request, deadline)
+      if (outcome.ok) {
+        for (const { error } of outcome.value.partitions) throwItem(error)
+        return
+      }
+      // A non-member may commit only while the group is empty.
+      const code = outcome.code === 'UNKNOWN_MEMBER_ID' ? 'NON_EMPTY_GROUP' : outcome.code
+      throw new SluiceError(code, outcome.message)
+    })
   }
 }
 
@@ -476,10 +467,6 @@ function byTopic(places: readonly TopicPartition[]): ReadonlyMap<string, readonl
 
 function keyOf({ topic, partition }: TopicPartition): string {
   return `${partition}:${topic}`
-}
-
-function unknownTopic(topic: string): SluiceError {
-  return new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic}`)
 }
 
 /** The tasks of a member, each with its role. */

@@ -1,0 +1,35 @@
+/** Resolves topic IDs and names for `admin.groups`, since the coordinator identifies topics by ID. */
+import { type TopicId } from '../../../base/id.ts'
+import { askAnyBroker } from '../ask-any-broker.ts'
+import { type ClusterView } from '../cluster-view.ts'
+import { SluiceError } from '../errors.ts'
+import { retryUnknownTopic } from '../topic-lookup.ts'
+import { type Deadline } from '../waiting.ts'
+
+export interface Topic {
+  readonly id: TopicId
+  readonly name: string
+  readonly partitionCount: number
+}
+
+/** Returns all topics. Waits for the `required` ones, which may have just been created, but never auto-creates them. */
+export async function topicsById(
+  cluster: ClusterView,
+  deadline: Deadline,
+  required: readonly string[] = [],
+): Promise<ReadonlyMap<TopicId, Topic>> {
+  return retryUnknownTopic(cluster.ports.clock, deadline, async () => {
+    const { topics } = await askAnyBroker(cluster, 'metadata', { topics: 'all' }, { deadline })
+    const found = topics.flatMap(({ id, name, partitions }) =>
+      id === undefined ? [] : [{ id, name, partitionCount: partitions.length }],
+    )
+    for (const name of required) topicNamed(found, name)
+    return new Map(found.map((topic) => [topic.id, topic]))
+  })
+}
+
+/** Throws `UNKNOWN_TOPIC_OR_PARTITION` if no topic has this name. */
+export function topicNamed(topics: Iterable<Topic>, name: string): Topic {
+  for (const topic of topics) if (topic.name === name) return topic
+  throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+}
