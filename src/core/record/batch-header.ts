@@ -1,13 +1,12 @@
 /**
- * The 61-byte header of record batch v2, read and patched in place. Everything here takes the bytes
- * and the index where the batch starts, and reads single bytes: no view is made per call. The
- * readers trust the header; bytes from outside go through `verifyBatch` first. Source: Kafka's
- * record batch format, KIP-98.
+ * Reads and patches the 61-byte header of a record batch v2 (KIP-98) in place. Each function takes a buffer and the
+ * index of the batch in it, and reads single bytes so that no call allocates a view. The accessors trust the header, so
+ * untrusted bytes must pass `verifyBatch` first.
  *
- *      0 base offset       8   21 attributes           2   43 producer id     8
+ *      0 base offset       8   21 attributes           2   43 producer ID     8
  *      8 length after this 4   23 last offset delta    4   51 producer epoch  2
  *     12 leader epoch      4   27 base timestamp       8   53 base sequence   4
- *     16 magic = 2         1   35 greatest timestamp   8   57 record count    4
+ *     16 magic = 2         1   35 max timestamp        8   57 record count    4
  *     17 CRC32C from 21 on 4
  */
 import { assert } from '../../base/assert.ts'
@@ -16,10 +15,9 @@ import { int16At, int32At, int64At, setInt16, setInt32, setInt64 } from '../../b
 import { epoch, offset, type Epoch, type Offset } from '../../base/id.ts'
 import { compressionNames, type CompressionName } from './compression.ts'
 
-/** Bytes of a batch before its records. */
 export const batchHeaderBytes = 61
 
-/** Index in a batch of the first byte that its CRC covers. */
+/** The index of the first byte of a batch that its CRC covers. */
 export const crcFrom = 21
 
 const lengthFrom = 12
@@ -28,27 +26,28 @@ function byteAt(bytes: Uint8Array, at: number): number {
   return bytes[at] ?? 0
 }
 
-/** Length of the whole batch that starts at `at`, header included. */
+/** The size of the batch at `at`, including its header. */
 export function batchBytes(bytes: Uint8Array, at: number): number {
   return lengthFrom + int32At(bytes, at + 8)
 }
 
-/** Offset of the first record. */
 export function baseOffset(bytes: Uint8Array, at: number): Offset {
   return offset(int64At(bytes, at))
 }
 
-/** Offset of the last record (kept by compaction even when that record is gone). */
+/** The offset of the last record. Compaction preserves it even if it removes that record. */
 export function lastOffset(bytes: Uint8Array, at: number): Offset {
   return offset(int64At(bytes, at) + int32At(bytes, at + 23))
 }
 
-/** Offset after the last record: where the next batch starts. */
+/** The offset after the last record. */
 export function nextOffset(bytes: Uint8Array, at: number): Offset {
   return offset(int64At(bytes, at) + int32At(bytes, at + 23) + 1)
 }
 
-/** False for a place that no log gives: the batch CRC leaves offset and epoch out, so rot in them shows here. */
+/**
+ * Sanity-checks the base offset and leader epoch. The CRC does not cover them, so it cannot detect their corruption.
+ */
 export function hasPossiblePlace(bytes: Uint8Array, at: number): boolean {
   const base = int64At(bytes, at)
   const delta = int32At(bytes, at + 23)
@@ -56,80 +55,77 @@ export function hasPossiblePlace(bytes: Uint8Array, at: number): boolean {
   return isOffset && int32At(bytes, at + 12) >= 0
 }
 
-/** Leader epoch under which the batch was appended. */
+/** The leader epoch in which the batch was appended. */
 export function leaderEpoch(bytes: Uint8Array, at: number): Epoch {
   return epoch(int32At(bytes, at + 12))
 }
 
-/** How many records the batch holds. */
 export function recordCount(bytes: Uint8Array, at: number): number {
   return int32At(bytes, at + 57)
 }
 
 /**
- * The time from which the records' timestamps count, in ms since the Unix epoch: that of the first record, or
- * the delete horizon where there is one; -1 when there is none.
+ * The base of the records' timestamp deltas, in ms since the Unix epoch, or -1. It is the delete horizon if the batch
+ * has one, and otherwise the timestamp of the first record.
  */
 export function baseTimestampMs(bytes: Uint8Array, at: number): number {
   return int64At(bytes, at + 27)
 }
 
-/** Greatest timestamp of its records, in ms since the Unix epoch; -1 when there is none. */
+/** The largest record timestamp, in ms since the Unix epoch, or -1. */
 export function maxTimestampMs(bytes: Uint8Array, at: number): number {
   return int64At(bytes, at + 35)
 }
 
-/** True when its records carry the broker's time of append, not the producer's. */
+/** True if the timestamp type is LogAppendTime rather than CreateTime. */
 export function hasLogAppendTime(bytes: Uint8Array, at: number): boolean {
   return (byteAt(bytes, at + 22) & 8) !== 0
 }
 
-/** True for a batch of a transaction. */
 export function isTransactional(bytes: Uint8Array, at: number): boolean {
   return (byteAt(bytes, at + 22) & 16) !== 0
 }
 
-/** True when its records are the cluster's own (leader changes, voters, markers), not a user's. */
+/** True for a control batch, such as a leader change, a voter set or a transaction marker. */
 export function isControl(bytes: Uint8Array, at: number): boolean {
   return (byteAt(bytes, at + 22) & 32) !== 0
 }
 
 /**
- * When the tombstones of a compacted batch may go, in ms since the Unix epoch; undefined while that is not
- * set (KIP-534).
+ * When compaction may remove the batch's tombstones, in ms since the Unix epoch. Undefined if not set yet (KIP-534).
  */
 export function deleteHorizonMs(bytes: Uint8Array, at: number): number | undefined {
   return (byteAt(bytes, at + 22) & 64) === 0 ? undefined : int64At(bytes, at + 27)
 }
 
-/** Codec of the records section; undefined for a number that no codec has. */
+/** The codec that the attributes declare, or undefined for an unknown codec ID. */
 export function claimedCompression(bytes: Uint8Array, at: number): CompressionName | undefined {
   return compressionNames[byteAt(bytes, at + 22) & 7]
 }
 
-/** Codec of the records section of a verified batch. */
+/** The codec of a verified batch. */
 export function compression(bytes: Uint8Array, at: number): CompressionName {
   const name = claimedCompression(bytes, at)
-  assert(name !== undefined, 'a batch with an unknown codec was not refused')
+  assert(name !== undefined, 'a batch with an unknown codec was not rejected')
   return name
 }
 
-/** Id of the idempotent producer; -1 without one. */
+/** -1 if the producer is not idempotent. */
 export function producerId(bytes: Uint8Array, at: number): number {
   return int64At(bytes, at + 43)
 }
 
-/** Epoch of the idempotent producer; -1 without one. */
+/** -1 if the producer is not idempotent. */
 export function producerEpoch(bytes: Uint8Array, at: number): number {
   return int16At(bytes, at + 51)
 }
 
-/** Sequence of the first record; -1 without an idempotent producer. */
+/** The sequence number of the first record, or -1 if the producer is not idempotent. */
 export function baseSequence(bytes: Uint8Array, at: number): number {
   return int32At(bytes, at + 53)
 }
 
-/** Gives a batch its place in the log: base offset and leader epoch, which the CRC does not cover. */
+/** Sets the base offset and leader epoch. The CRC does not cover them, so it stays valid. */
 export function stampBatch(
   bytes: Uint8Array,
   at: number,
@@ -139,9 +135,12 @@ export function stampBatch(
   setInt32(bytes, at + 12, place.leaderEpoch)
 }
 
-/** The fields of a batch's header, but for its offset. Absent fields: no producer, no codec, a user's batch. */
+/**
+ * The header fields other than offset and leader epoch. The default is an uncompressed data batch without a producer
+ * ID.
+ */
 export interface BatchHeader {
-  /** Length of the whole batch, header included. */
+  /** The size of the batch, including its header. */
   readonly batchBytes: number
   readonly lastOffsetDelta: number
   readonly recordCount: number
@@ -158,8 +157,8 @@ export interface BatchHeader {
 }
 
 /**
- * Writes the header of a batch whose records are in place, with its CRC; the place is offset 0, epoch -1
- * until stamped.
+ * Writes the header and CRC of a batch whose records are already in the buffer. The base offset is 0 and the leader
+ * epoch -1 until `stampBatch` sets them.
  */
 export function writeBatchHeader(bytes: Uint8Array, at: number, header: BatchHeader): void {
   const attributes =
@@ -181,9 +180,9 @@ export function writeBatchHeader(bytes: Uint8Array, at: number, header: BatchHea
   setInt32(bytes, at + 17, crc32c(bytes.subarray(at + crcFrom, at + header.batchBytes)))
 }
 
-/** The fields that compaction changes in the header of a batch. */
+/** The header fields that compaction changes. */
 export interface ThinnedHeader {
-  /** Length of the whole batch, header included. */
+  /** The size of the batch, including its header. */
   readonly batchBytes: number
   readonly recordCount: number
   readonly baseTimestampMs: number
@@ -193,8 +192,8 @@ export interface ThinnedHeader {
 }
 
 /**
- * Writes the header of a batch that some records were taken out of, with its CRC. Everything else is
- * as in `source`: offsets, leader epoch, producer and sequences, so that nobody misses a batch.
+ * Writes the header and CRC of a batch from which records were removed. Offsets, leader epoch, producer and sequence
+ * numbers are copied from `source`, so that readers see no gap between batches.
  */
 export function writeThinnedHeader(
   bytes: Uint8Array,
@@ -213,8 +212,8 @@ export function writeThinnedHeader(
 }
 
 /**
- * The batch that starts at `at` with its records section replaced by `records`, packed with another
- * codec: all else of the header stays, its place included.
+ * Returns a copy of the batch at `at` with its records section replaced by one in another codec. All other header
+ * fields are preserved, including the base offset and leader epoch.
  */
 export function repackBatch(
   bytes: Uint8Array,
@@ -232,8 +231,8 @@ export function repackBatch(
 }
 
 /**
- * A sentence on what is wrong with the batch at `at`; undefined when its header is sane
- * and its CRC right. The records themselves are not looked at.
+ * Checks the header and CRC of the batch at `at`, without parsing its records. Returns a description of the problem, or
+ * undefined if the batch is valid.
  */
 export function verifyBatch(bytes: Uint8Array, at: number): string | undefined {
   const wrong = verifyHeader(bytes, at)
@@ -242,10 +241,10 @@ export function verifyBatch(bytes: Uint8Array, at: number): string | undefined {
   return crc32c(covered) === int32At(bytes, at + 17) >>> 0 ? undefined : 'wrong CRC'
 }
 
-/** The answer of `verifyBatch` for a batch that is sane but has an unknown codec. */
+/** The result of `verifyBatch` for a batch whose header is valid except for the codec ID. */
 export const unknownCodec = 'unknown codec'
 
-/** As `verifyBatch`, without the CRC. */
+/** Like `verifyBatch`, but skips the CRC. */
 export function verifyHeader(bytes: Uint8Array, at: number): string | undefined {
   const left = bytes.length - at
   if (left < batchHeaderBytes) return `${left} bytes left, a batch header has ${batchHeaderBytes}`
@@ -265,8 +264,8 @@ export function verifyHeader(bytes: Uint8Array, at: number): string | undefined 
 }
 
 /**
- * Walks a run of whole batches, in order. The bytes are trusted (verified before, or written by
- * this process): a batch that does not end inside them is a defect.
+ * Iterates over consecutive complete batches. The bytes must have been verified or written by this process, so a
+ * partial batch is a bug.
  */
 export function forEachBatch(
   bytes: Uint8Array,
@@ -276,13 +275,13 @@ export function forEachBatch(
   let at = from
   while (at < bytes.length) {
     const length = wholeBatchBytes(bytes, at)
-    assert(length !== undefined, 'a run of batches does not end with a whole batch')
+    assert(length !== undefined, 'the buffer ends with a partial batch')
     visit(at, length)
     at += length
   }
 }
 
-/** Length of the batch at `at`, or undefined when the bytes end before it does or its length is no batch's. */
+/** The size of the batch at `at`, or undefined if the batch is partial or its length field is invalid. */
 export function wholeBatchBytes(bytes: Uint8Array, at: number): number | undefined {
   if (bytes.length - at < batchHeaderBytes) return undefined
   const length = batchBytes(bytes, at)

@@ -1,8 +1,7 @@
 /**
- * Reads the records of a batch lazily. A `RecordCursor` walks a records section and holds positions
- * only; a `RecordView` is what a user gets: it remembers positions, and key, value and headers
- * materialise when touched, as views of the batch's memory. Bytes that are not records raise
- * `MalformedBytesError`, never anything else: a CRC proves transport, not that a producer was sane.
+ * Decodes the records of a batch lazily. `RecordCursor` iterates over positions without allocating, and `RecordView`
+ * slices key, value and headers out of the batch on access. A valid CRC does not prove that the producer encoded its
+ * records correctly, so malformed records throw `MalformedBytesError`, and never anything else.
  */
 import { ByteReader, MalformedBytesError, textOf } from '../../base/bytes.ts'
 import { type Offset } from '../../base/id.ts'
@@ -21,24 +20,23 @@ import { type RecordHeader } from './batch-writer.ts'
 const headerBytesMin = 2
 const varintBytesMax = 10
 
-/** A broker builds at most this many headers of one record. A batch can claim one for every two of its bytes. */
+/** The most headers that a broker decodes for one record. A hostile batch could declare one for every two bytes. */
 export const headerCountMax = 100_000
 
-/** Walks the records of one batch after another; the fields hold the current record's positions. */
+/** A reusable iterator over the records of a batch. Its public fields describe the current record. */
 export class RecordCursor {
-  /** The memory that the positions are in. */
+  /** The buffer that the positions refer to. */
   bytes: Uint8Array = new Uint8Array(0)
   offset = 0
   timestampMs = -1
   keyAt = 0
-  /** -1: no key. */
+  /** -1 for a null key. */
   keyBytes = -1
   valueAt = 0
-  /** -1: no value. */
+  /** -1 for a null value. */
   valueBytes = -1
-  /** Where the record's headers start, with their count. */
+  /** The position of the header count, which precedes the headers. */
   headersAt = 0
-  /** Where the record ends. */
   recordEnd = 0
   #at = 0
   #end = 0
@@ -47,7 +45,7 @@ export class RecordCursor {
   #baseTimestampMs = 0
   #appendTimeMs = -1
 
-  /** Starts before the first record of the verified, uncompressed batch at `at`. */
+  /** Positions the cursor before the first record of the verified, uncompressed batch at `at`. */
   open(bytes: Uint8Array, at: number): this {
     if (compression(bytes, at) !== 'none') throw new MalformedBytesError('the batch is compressed')
     return this.#start(bytes, at, {
@@ -57,7 +55,7 @@ export class RecordCursor {
     })
   }
 
-  /** As `open`, for a batch whose records section was inflated into `plain`. */
+  /** Like `open`, for a batch whose records section was decompressed into `plain`. */
   openInflated(bytes: Uint8Array, at: number, plain: Uint8Array): this {
     return this.#start(bytes, at, { bytes: plain, from: 0, to: plain.length })
   }
@@ -77,7 +75,7 @@ export class RecordCursor {
     return this
   }
 
-  /** Steps to the next record; false after the last. */
+  /** Advances to the next record. Returns false at the end of the batch. */
   next(): boolean {
     if (this.#left === 0) {
       if (this.#at !== this.#end) throw new MalformedBytesError('bytes after the last record')
@@ -85,10 +83,10 @@ export class RecordCursor {
     }
     this.#left -= 1
     const { bytes } = this
-    // Positions in locals and no state in what reads them: twice as fast as a reader that moves.
+    // Local positions and stateless decoders are twice as fast as a stateful reader.
     const attributesAt = afterVarint(bytes, this.#at)
     const recordEnd = attributesAt + varintAt(bytes, this.#at)
-    const timestampAt = attributesAt + 1 // attributes: none are defined
+    const timestampAt = attributesAt + 1 // The attributes byte is unused.
     const offsetAt = afterVarint(bytes, timestampAt)
     const offsetDelta = varintAt(bytes, offsetAt)
     const keyBytesAt = afterVarint(bytes, offsetAt)
@@ -119,13 +117,13 @@ export class RecordCursor {
     return true
   }
 
-  /** The current record, to be kept: valid as long as the batch's memory is not reused. */
+  /** A view of the current record that outlives the cursor. It is valid until the batch's buffer is reused. */
   view(): RecordView {
     return new RecordView(this)
   }
 }
 
-/** The zigzag varint at a position; nearly all are of one or two bytes. Past the end of the memory all bytes are 0. */
+/** Decodes a zigzag varint, with a fast path for one and two bytes. Bytes past the end of the buffer read as 0. */
 function varintAt(bytes: Uint8Array, at: number): number {
   const first = bytes[at] ?? 0
   if (first < 128) return (first >>> 1) ^ -(first & 1)
@@ -145,7 +143,7 @@ function longVarintAt(bytes: Uint8Array, at: number): number {
   return value % 2 === 0 ? value / 2 : -(value + 1) / 2
 }
 
-/** Where the varint at a position ends. */
+/** The position after the varint at `at`. */
 export function afterVarint(bytes: Uint8Array, at: number): number {
   return (bytes[at] ?? 0) < 128 ? at + 1 : afterLongVarint(bytes, at)
 }
@@ -156,10 +154,10 @@ function afterLongVarint(bytes: Uint8Array, at: number): number {
   return next
 }
 
-/** One record. Key, value and headers are taken out of the batch when asked for. */
+/** One record, whose key, value and headers are sliced out of the batch on access. */
 export class RecordView {
   readonly offset: Offset
-  /** Milliseconds since the Unix epoch; -1 when the record has none. */
+  /** Milliseconds since the Unix epoch, or -1 if the record has no timestamp. */
   readonly timestampMs: number
   readonly #bytes: Uint8Array
   readonly #keyAt: number
@@ -181,30 +179,30 @@ export class RecordView {
     this.#recordEnd = cursor.recordEnd
   }
 
-  /** The key's bytes, or undefined when it has none. */
+  /** Undefined for a null key. */
   key(): Uint8Array | undefined {
     if (this.#keyBytes < 0) return undefined
     return this.#bytes.subarray(this.#keyAt, this.#keyAt + this.#keyBytes)
   }
 
-  /** The value's bytes, or undefined when it has none. */
+  /** Undefined for a null value. */
   value(): Uint8Array | undefined {
     if (this.#valueBytes < 0) return undefined
     return this.#bytes.subarray(this.#valueAt, this.#valueAt + this.#valueBytes)
   }
 
-  /** The headers in order, or the first `countMax` of them; `MalformedBytesError` when they are not headers. */
+  /** Decodes up to `countMax` headers, in order. Throws `MalformedBytesError` if they are malformed. */
   headers(countMax = Infinity): readonly RecordHeader[] {
     return readHeaders(this.#bytes, this.#headersAt, this.#recordEnd, countMax)
   }
 
-  /** How many headers the record claims to have. */
+  /** The declared number of headers, which is not validated. */
   headerCount(): number {
     return varintAt(this.#bytes, this.#headersAt)
   }
 }
 
-/** All records of a verified, uncompressed batch, off the hot path. */
+/** Returns all records of a verified, uncompressed batch. Not for hot paths. */
 export function readRecords(bytes: Uint8Array, at: number): readonly RecordView[] {
   const cursor = new RecordCursor().open(bytes, at)
   const records: RecordView[] = []
@@ -212,14 +210,17 @@ export function readRecords(bytes: Uint8Array, at: number): readonly RecordView[
   return records
 }
 
-/** The headers between a cursor's `headersAt` and `recordEnd`; `MalformedBytesError` when they are none. */
+/**
+ * Decodes the headers between a cursor's `headersAt` and `recordEnd`. Throws `MalformedBytesError` if they are
+ * malformed.
+ */
 export function readHeaders(
   bytes: Uint8Array,
   from: number,
   to: number,
   countMax: number,
 ): readonly RecordHeader[] {
-  if (bytes[from] === 0 && from + 1 === to) return [] // a new one: whoever gets it may add to it
+  if (bytes[from] === 0 && from + 1 === to) return [] // A new array, because the caller may add to it.
   const reader = new ByteReader(bytes.subarray(from, to))
   const headers: RecordHeader[] = []
   const count = reader.count(headerBytesMin)

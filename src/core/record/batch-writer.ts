@@ -1,17 +1,19 @@
 /**
- * Encodes records straight into a region of a given buffer as one record batch v2. A record leaves
- * nothing behind but its bytes: no object, no view. The header and the CRC are written once, by
- * `seal`. Called by the producer's accumulator and, through `encodeBatch`, by the metadata quorum.
+ * Encodes records directly into a region of a buffer as one record batch v2, like Kafka's MemoryRecordsBuilder. It
+ * retains no object per record, and `seal` writes the header and CRC once. The producer's accumulator uses it, and so
+ * does the metadata quorum through `encodeBatch`.
  *
- * Invariants: the bytes from `start` to `position` are the header's room and whole records; offset
- * deltas are dense; nothing outside [start, end) is ever written.
+ * Invariants:
+ * - The bytes from `start` to `position` are the space for the header followed by complete records.
+ * - Offset deltas are consecutive.
+ * - Nothing is written outside [start, end).
  */
 import { assert } from '../../base/assert.ts'
 import { utf8 } from '../../base/bytes.ts'
 import { type Epoch, type Offset } from '../../base/id.ts'
 import { batchHeaderBytes, stampBatch, writeBatchHeader, type BatchHeader } from './batch-header.ts'
 
-/** A header of a record: a name and, unless absent, its bytes. Names may repeat; order is kept. */
+/** A record header. Names may repeat, and order is preserved. */
 export interface RecordHeader {
   /** Name of the header. A record may have several headers with the same name. */
   readonly name: string
@@ -22,7 +24,7 @@ export interface RecordHeader {
 const fixedBytesMax = 36 // length 5, attributes 1, timestamp 10, offset, key, value and header count 5 each
 const noHeaders: readonly RecordHeader[] = []
 
-/** The most bytes that a record can take in a batch. */
+/** An upper limit on the encoded size of a record. */
 export function recordBytesMax(
   key: Uint8Array | undefined,
   value: Uint8Array | undefined,
@@ -34,7 +36,6 @@ export function recordBytesMax(
   return bytes
 }
 
-/** One batch being written. */
 export class BatchWriter {
   readonly bytes: Uint8Array
   readonly start: number
@@ -44,11 +45,11 @@ export class BatchWriter {
   #baseTimestampMs = -1
   #maxTimestampMs = -1
 
-  /** Writes into `bytes` from `start` up to, not including, `end`. */
+  /** Writes into the range [start, end) of `bytes`. */
   constructor(bytes: Uint8Array, start: number, end: number) {
     assert(
       start >= 0 && start + batchHeaderBytes <= end && end <= bytes.length,
-      'no room for a batch header',
+      'the buffer is too small for a batch header',
     )
     this.bytes = bytes
     this.start = start
@@ -56,22 +57,21 @@ export class BatchWriter {
     this.#position = start + batchHeaderBytes
   }
 
-  /** How many records it holds. */
   get recordCount(): number {
     return this.#recordCount
   }
 
-  /** Bytes so far, header included. */
+  /** The current size of the batch, including its header. */
   get length(): number {
     return this.#position - this.start
   }
 
-  /** Whether a record of at most `bytesMax` (of `recordBytesMax`) has room. */
+  /** Whether a record fits, given its `recordBytesMax`. */
   fits(bytesMax: number): boolean {
     return this.#position + bytesMax <= this.end
   }
 
-  /** Appends a record that fits, and returns its offset delta. An absent key or value is null on the wire. */
+  /** Appends a record, which must fit, and returns its offset delta. An undefined key or value is encoded as null. */
   append(
     key: Uint8Array | undefined,
     value: Uint8Array | undefined,
@@ -105,12 +105,12 @@ export class BatchWriter {
     return delta
   }
 
-  /** The records written so far, without the batch header: what a codec compresses. */
+  /** The records section so far, which is the input to compression. */
   records(): Uint8Array {
     return this.bytes.subarray(this.start + batchHeaderBytes, this.#position)
   }
 
-  /** The fields of the header for the records so far; `batchBytes` is their present length. */
+  /** The header for the records so far. `batchBytes` is the uncompressed size. */
   header(): BatchHeader {
     return {
       batchBytes: this.length,
@@ -121,7 +121,7 @@ export class BatchWriter {
     }
   }
 
-  /** Writes header and CRC and returns the batch's length. The writer is done then. */
+  /** Writes the header and CRC, and returns the size of the batch. The writer must not be used afterwards. */
   seal(extra: Pick<BatchHeader, 'isControl' | 'isTransactional' | 'producer'> = {}): number {
     assert(this.#recordCount > 0, 'an empty batch was sealed')
     writeBatchHeader(this.bytes, this.start, { ...this.header(), ...extra })
@@ -129,7 +129,6 @@ export class BatchWriter {
   }
 }
 
-/** A record to be encoded by `encodeBatch`. */
 export interface RecordToEncode {
   readonly key?: Uint8Array
   readonly value?: Uint8Array
@@ -138,7 +137,7 @@ export interface RecordToEncode {
   readonly timestampMs: number
 }
 
-/** One stamped batch of its own, off the hot path: the metadata log, control records, tests. */
+/** Encodes one stamped batch into a new buffer. For the metadata log, control records and tests, not for hot paths. */
 export function encodeBatch(batch: {
   readonly records: readonly RecordToEncode[]
   readonly baseOffset: Offset
@@ -197,13 +196,13 @@ function writeField(bytes: Uint8Array, from: number, field: Uint8Array | undefin
   return at + field.length
 }
 
-/** Bytes of a zigzag varint. The short ones have a path of their own: there are several a record. */
+/** The encoded size of a zigzag varint. Each record has several short ones, so they have a fast path. */
 export function varintBytesOf(value: number): number {
   if (value >= 0 && value < 8192) return value < 64 ? 1 : 2
   return longVarintBytesOf(value)
 }
 
-/** Writes a zigzag varint at `from` and returns the index behind it. */
+/** Writes a zigzag varint at `from` and returns the position after it. */
 export function writeVarint(bytes: Uint8Array, from: number, value: number): number {
   if (value < 0 || value >= 8192) return writeLongVarint(bytes, from, value)
   if (value < 64) {

@@ -1,8 +1,8 @@
 /**
- * Control records of the metadata log, in Kafka's own encoding: the key says which kind (version,
- * type), the value is a flexible message. `leader-change` is a new leader's first entry (KIP-595);
- * `voters` names the voter set with directory ids and endpoints (KIP-853) and is what `format`
- * writes first. Kinds that this build does not know decode as `unknown` and are passed over.
+ * Encodes and decodes the control records of the metadata log in Kafka's format: the key holds a version and a type,
+ * and the value is a flexible-version message. `leader-change` is a new leader's first entry (KIP-595). `voters` lists
+ * the voter set (KIP-853) and is the first record that `format` writes. Other types decode as `unknown` and are
+ * skipped.
  */
 import { ByteReader, ByteWriter, MalformedBytesError, textOf, utf8 } from '../../base/bytes.ts'
 import { directoryId, nodeId, type DirectoryId, type NodeId } from '../../base/id.ts'
@@ -10,13 +10,13 @@ import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
 import { type RecordToEncode } from './batch-writer.ts'
 import { type RecordView } from './batch-reader.ts'
 
-/** A voter by node and directory: a wiped disk is another voter. */
+/** A voter is identified by node and directory, so a node with a wiped disk is a different voter. */
 interface ControlVoter {
   readonly nodeId: NodeId
   readonly directoryId: DirectoryId
 }
 
-/** A voter with the addresses of its controller listeners. */
+/** A voter with the endpoints of its controller listeners. */
 export interface VoterAddress extends ControlVoter {
   readonly endpoints: readonly {
     readonly listener: string
@@ -25,7 +25,7 @@ export interface VoterAddress extends ControlVoter {
   }[]
 }
 
-/** A leader's first entry in its epoch: committing it commits all before. */
+/** A leader's first entry in its epoch. Committing it also commits all earlier entries. */
 export interface LeaderChange {
   readonly type: 'leader-change'
   readonly leaderId: NodeId
@@ -33,18 +33,17 @@ export interface LeaderChange {
   readonly grantingVoters: readonly ControlVoter[]
 }
 
-/** The voter set from this offset on. */
+/** The voter set that applies from this offset on. */
 export interface Voters {
   readonly type: 'voters'
   readonly voters: readonly VoterAddress[]
 }
 
-/** The last record of a snapshot of the metadata log (KIP-630). */
+/** The last record of a metadata snapshot (KIP-630). */
 export interface SnapshotFooter {
   readonly type: 'snapshot-footer'
 }
 
-/** Any control record. */
 export type ControlRecord =
   | LeaderChange
   | Voters
@@ -56,7 +55,7 @@ const leaderChangeVersion = 1
 const votersVersion = 0
 const uuidBytes = 16
 
-/** The record to put into a control batch (`encodeBatch` with `isControl`). */
+/** Returns the record for a control batch. Pass it to `encodeBatch` with `isControl`. */
 export function encodeControlRecord(
   record: LeaderChange | Voters | SnapshotFooter,
   timestampMs: number,
@@ -71,7 +70,7 @@ function encodeValue(record: LeaderChange | Voters | SnapshotFooter): Uint8Array
   return new ByteWriter(3).int16(0).uint8(0).finish()
 }
 
-/** Decodes a record of a control batch; `MalformedBytesError` when it is broken. */
+/** Throws `MalformedBytesError` if the record is malformed. */
 export function decodeControlRecord(record: RecordView): ControlRecord {
   const key = record.key()
   if (key === undefined) throw new MalformedBytesError('a control record without a key')
@@ -171,7 +170,7 @@ function readDirectoryId(reader: ByteReader): DirectoryId {
   return directoryId(uuidFromBytes(reader.bytes(uuidBytes)))
 }
 
-/** Compact lengths and counts are unsigned varints of the value plus one; 0 is null. */
+/** Compact lengths and counts are unsigned varints of the value plus one, because 0 means null. */
 function writeCount(writer: ByteWriter, count: number): void {
   let rest = count + 1
   for (; rest > 127; rest >>>= 7) writer.uint8((rest & 127) | 128)
@@ -210,7 +209,7 @@ function readText(reader: ByteReader): string {
   return textOf(reader.bytes(readCount(reader, 1)))
 }
 
-/** Tagged fields of later versions: passed over. */
+/** Skips the tagged fields that later versions may add. */
 function skipTags(reader: ByteReader): void {
   const count = readUnsigned(reader)
   for (let index = 0; index < count; index++) {

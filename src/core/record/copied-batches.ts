@@ -1,6 +1,7 @@
 /**
- * Checks the batches of another cluster's log before a leader appends them at the offsets that they have. Unlike a producer's
- * claim they may have gaps, markers, times of append and delete horizons. Whatever passes here, every replica can replay.
+ * Validates batches imported from another cluster's log, by a mirror or a restore, before the leader appends them at
+ * their original offsets. Unlike produced batches, they may have offset gaps, markers, LogAppendTime and delete
+ * horizons. Every replica can replay a batch that passes.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { int32At } from '../../base/fields.ts'
@@ -22,18 +23,20 @@ import {
 import { isProducerReset } from './producer-reset.ts'
 import { markerKind } from './transaction-marker.ts'
 
-/** Offsets whose batches had one leader epoch in the other cluster. */
+/** An offset range that was written in one leader epoch of the source cluster. */
 export interface CopiedStretch {
-  /** -1 where the batches have none. */
+  /** -1 if the batches have no leader epoch. */
   readonly epoch: number
-  /** The end of the batch before: a gap belongs to the stretch after it. */
+  /** The end of the previous batch. An offset gap belongs to the range that follows it. */
   readonly startOffset: Offset
   readonly endOffset: Offset
 }
 
 /**
- * `damaged`: other bytes may come when they are asked for again. `overlapping`: a batch has offsets on both sides of the log's
- * end, so it is of another history. `unusable`: no log here can hold it.
+ * Why a batch cannot be imported:
+ * - `damaged`: it is corrupt, and fetching it again may help.
+ * - `overlapping`: it straddles the log end offset, so the source log has diverged from this one.
+ * - `unusable`: Sluice cannot store it.
  */
 export interface WrongBatch {
   readonly ok: false
@@ -41,7 +44,7 @@ export interface WrongBatch {
   readonly message: string
 }
 
-/** The batches to append; none when there is nothing new. */
+/** The batches to append. Empty if the log already has all of them. */
 export interface CopiedBatches {
   readonly ok: true
   readonly batches: Uint8Array
@@ -51,8 +54,9 @@ export interface CopiedBatches {
 const magicAt = 16
 
 /**
- * The batches that go on at `endOffset`, up to the first wrong one; that one only when nothing comes before it. Those below
- * `endOffset` are left out, and so is a last one that is cut off, as in Kafka's answers.
+ * Returns the batches that continue the log at `endOffset`, up to the first invalid one. An invalid batch is reported
+ * only if no valid batch precedes it. Batches below `endOffset` are skipped, and so is a trailing partial batch, which
+ * Kafka's fetch responses may contain.
  */
 export function checkCopied(bytes: Uint8Array, endOffset: Offset): CopiedBatches | WrongBatch {
   const stretches: CopiedStretch[] = []
@@ -75,7 +79,7 @@ export function checkCopied(bytes: Uint8Array, endOffset: Offset): CopiedBatches
   return { ok: true, batches: bytes.subarray(from, at), stretches }
 }
 
-/** Where a log that ends at `endOffset` will end if `checkCopied` passes all of these batches. Only their headers are read. */
+/** The log end offset after appending all of these batches, if `validateImported` accepts them. Reads only headers. */
 export function claimedEnd(bytes: Uint8Array, endOffset: Offset): Offset {
   let end = endOffset
   for (let at = 0; ; at += batchBytes(bytes, at)) {
@@ -84,7 +88,10 @@ export function claimedEnd(bytes: Uint8Array, endOffset: Offset): Offset {
   }
 }
 
-/** Where the first record is missing among sound batches that go on at `endOffset`: between two, or in the one that begins there. */
+/**
+ * Finds the first offset gap in valid batches that continue the log at `endOffset`. Returns the end offset before the
+ * batch that has, or follows, the gap.
+ */
 export function firstGap(batches: Uint8Array, endOffset: Offset): Offset | undefined {
   let end = endOffset
   for (let at = 0; at < batches.length; at += batchBytes(batches, at)) {

@@ -1,27 +1,25 @@
 /**
- * Remembers which leader epoch starts at which offset of one log: with entries 3 at 0 and 5 at 120, the
- * records up to 119 were written in epoch 3 and later ones in epoch 5. Truncation by epoch (KIP-101, KIP-279)
- * and the quorum's comparison of logs work on it. The metadata quorum, replication and storage each hold one;
- * it is small.
+ * Maps the leader epochs of one log to their start offsets, like Kafka's leader epoch cache. With the entries (3, 0)
+ * and (5, 120), offsets up to 119 were written in epoch 3 and later ones in epoch 5. The metadata quorum, replication
+ * and storage use it to compare logs and to truncate by epoch (KIP-101, KIP-279).
  *
- * Invariant: epochs and start offsets both grow strictly from one entry to the next.
+ * Invariant: epochs and start offsets both increase strictly.
  */
 import { assert } from '../../base/assert.ts'
 import { type Epoch, type Offset } from '../../base/id.ts'
 
-/** From `startOffset` on, records are of `epoch`, up to the next entry's start. */
+/** The records from `startOffset` up to the next entry were written in `epoch`. */
 export interface EpochEntry {
   readonly epoch: Epoch
   readonly startOffset: Offset
 }
 
-/** Where a log's last records of an epoch, or of the closest smaller one, end. */
+/** An epoch and the offset after its last record. */
 export interface EpochEnd {
   readonly epoch: Epoch
   readonly endOffset: Offset
 }
 
-/** The epochs of one log. */
 export class EpochHistory {
   #entries: EpochEntry[]
 
@@ -35,12 +33,12 @@ export class EpochHistory {
     return this.#entries
   }
 
-  /** Epoch of the last record; absent for an empty log. */
+  /** The epoch of the last record, or undefined for an empty log. */
   lastEpoch(): Epoch | undefined {
     return this.#entries.at(-1)?.epoch
   }
 
-  /** Records of `epoch` are appended at `startOffset`: a new entry unless it is the last epoch already. */
+  /** Records an append in `epoch` at `startOffset`. Adds an entry only if the epoch is new. */
   assign(epoch: Epoch, startOffset: Offset): void {
     const last = this.#entries.at(-1)
     if (last !== undefined) {
@@ -55,12 +53,12 @@ export class EpochHistory {
     this.#entries.push({ epoch, startOffset })
   }
 
-  /** The log now ends at `endOffset`: epochs that start there or later are gone. */
+  /** Removes the epochs that start at or after the new log end offset. */
   truncateTo(endOffset: Offset): void {
     this.#entries = this.#entries.filter((entry) => entry.startOffset < endOffset)
   }
 
-  /** The log now starts at `startOffset`, and ends at `endOffset`: the epoch in force there starts with it. */
+  /** Advances the log start offset. The epoch that covers `startOffset` now starts there, unless the log is empty. */
   truncateStart(startOffset: Offset, endOffset: Offset): void {
     const inForce = this.#entries.findLast((entry) => entry.startOffset <= startOffset)
     const later = this.#entries.filter((entry) => entry.startOffset > startOffset)
@@ -70,15 +68,16 @@ export class EpochHistory {
         : [{ epoch: inForce.epoch, startOffset }, ...later]
   }
 
-  /** Epoch of the record at `offset`, which is in the log; absent below the log's start. */
+  /**
+   * The epoch of the record at `offset`, which must be below the log end offset. Undefined below the log start offset.
+   */
   epochAt(offset: Offset): Epoch | undefined {
     return this.#entries.findLast((entry) => entry.startOffset <= offset)?.epoch
   }
 
   /**
-   * The largest epoch of this log that is at most `epoch`, and where its records end (`endOffset` of
-   * the log for the last one): what a leader answers to a follower that asks how far they agree.
-   * Absent when every record is of a later epoch, or there is none.
+   * Returns the largest epoch that is at most `epoch`, with its end offset. The last epoch ends at `endOffset`, the log
+   * end offset. This is the lookup behind OffsetForLeaderEpoch. Returns undefined if the log has no such epoch.
    */
   endOffsetFor(epoch: Epoch, endOffset: Offset): EpochEnd | undefined {
     const index = this.#entries.findLastIndex((entry) => entry.epoch <= epoch)

@@ -1,9 +1,9 @@
 /**
- * The two batches that a log needs which continues the log of another cluster: one after which the producers of that
- * cluster are forgotten, and one that only takes up offsets. Clients step over both.
+ * Encodes two special batches for a log that continues another cluster's log: a producer reset, which clears the
+ * producer state, and an empty batch that only advances the log end offset. Clients skip both.
  *
- * Producer ids of every cluster count from 0. Without the first, a new producer that got an id which the other cluster had
- * used would have its records taken for repeated ones: acknowledged, and not written.
+ * Every cluster allocates producer IDs from 0. Without the reset, a new producer could receive an ID that the source
+ * cluster had used, and its records would be acknowledged as duplicates without being written.
  */
 import { ByteWriter } from '../../base/bytes.ts'
 import { int16At } from '../../base/fields.ts'
@@ -12,10 +12,10 @@ import { batchHeaderBytes, isControl, stampBatch, writeBatchHeader } from './bat
 import { RecordCursor } from './batch-reader.ts'
 import { encodeBatch } from './batch-writer.ts'
 
-/** The type in the control record's key, far from Kafka's own, which count from 0. */
+/** The control record type. It is far from Kafka's types, which count up from 0. */
 const typeNumber = 1120
 
-/** The control batch at which every replica forgets all producers, to be stamped by the partition's leader. */
+/** Encodes the control batch at which every replica clears its producer state. The partition leader stamps it. */
 export function encodeProducerReset(timestampMs: number): Uint8Array {
   const key = new ByteWriter(4).int16(0).int16(typeNumber).finish()
   const value = new ByteWriter(2).int16(0).finish()
@@ -27,7 +27,7 @@ export function encodeProducerReset(timestampMs: number): Uint8Array {
   })
 }
 
-/** Whether the sound batch at `at` is that control batch. */
+/** Whether the verified batch at `at` is a producer reset. */
 export function isProducerReset(bytes: Uint8Array, at: number): boolean {
   if (!isControl(bytes, at)) return false
   const cursor = new RecordCursor().open(bytes, at)
@@ -35,7 +35,7 @@ export function isProducerReset(bytes: Uint8Array, at: number): boolean {
   return int16At(cursor.bytes, cursor.keyAt + 2) === typeNumber
 }
 
-/** A batch without records after which a log ends at `endOffset`, as compaction leaves them. */
+/** Encodes an empty batch, like those that compaction leaves, that advances the log end offset to `endOffset`. */
 export function encodeGap(endOffset: Offset): Uint8Array {
   const bytes = new Uint8Array(batchHeaderBytes)
   writeBatchHeader(bytes, 0, {

@@ -1,44 +1,44 @@
 /**
- * The deep look at a producer's batch, for when a leader opens it anyway: its records must be what
- * its header claims. Done in slices, as a batch may inflate to a million records and the event loop
- * has other work.
+ * Validates the individual records of a produced batch against its header and the topic's rules. A leader does this
+ * only when it has to decode the batch anyway. The work is incremental, because a batch may hold a million records and
+ * must not block the event loop.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { baseOffset, maxTimestampMs, recordCount } from './batch-header.ts'
 import { headerCountMax, readHeaders, RecordCursor } from './batch-reader.ts'
 import { refuseClaim, tooOldAdvice, type ClaimRefusal } from './validate.ts'
 
-/** The rules of a topic for each single record. */
+/** The topic's rules for individual records. */
 export interface RecordRules {
-  /** Records of compacted topics have keys. */
+  /** True for compacted topics. */
   readonly needsKeys: boolean
-  /** The earliest time that a record may have, in ms since the Unix epoch; -1 is always taken. */
+  /** The earliest valid timestamp, in ms since the Unix epoch. -1 is always accepted. */
   readonly timestampMinMs: number
 }
 
 const anyRecord: RecordRules = { needsKeys: false, timestampMinMs: 0 }
 
-/** A producer is told the first 1000 records that are wrong, and no more. */
+/** The most invalid records that one response lists. */
 const toldCountMax = 1000
 
-/** This many headers take about as long to check as one more record. */
+/** Validating this many headers takes about as long as validating one record. */
 const headersPerRecord = 10
 
-/** A check under way. */
+/** The validation of one batch. Call `step` until it no longer returns `more`. */
 export class RecordCheck {
   readonly #cursor: RecordCursor
   readonly #count: number
   readonly #baseOffset: number
   readonly #claimedMaxMs: number
   readonly #rules: RecordRules
-  /** The records without a key, the first ones of them, where the topic needs keys. */
+  /** The indexes of the first records without a key, if the topic requires keys. */
   readonly #withoutKey: number[] = []
   #seen = 0
-  /** Records that were checked; one with many headers counts as several. */
+  /** The number of validated records. A record with many headers counts as several. */
   #workCount = 0
   #maxMs = -1
 
-  /** Checks the verified batch at `at`, whose records were inflated to `plain`. */
+  /** `plain` is the decompressed records section of the verified batch at `at`. */
   constructor(bytes: Uint8Array, at: number, plain: Uint8Array, rules = anyRecord) {
     this.#cursor = new RecordCursor().openInflated(bytes, at, plain)
     this.#rules = rules
@@ -47,7 +47,7 @@ export class RecordCheck {
     this.#claimedMaxMs = maxTimestampMs(bytes, at)
   }
 
-  /** Looks at up to `countMax` further records: `more` are left, all are `sound`, or the refusal. */
+  /** Validates up to `countMax` records. Returns `more` if records remain, `sound` if all are valid, or a rejection. */
   step(countMax: number): 'more' | 'sound' | ClaimRefusal {
     try {
       for (const end = this.#workCount + countMax; this.#workCount < end;) {

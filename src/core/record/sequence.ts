@@ -1,15 +1,16 @@
 /**
- * Sequence numbers of idempotent producers: 31 bits, 0 follows on 2^31 - 1. A producer counts its
- * records of one partition and epoch from 0 on; a batch carries the sequence of its first record.
+ * Arithmetic on the sequence numbers of idempotent producers. A producer numbers its records from 0 for each partition
+ * and producer epoch, and a batch carries the sequence number of its first record.
  */
+
+/** Sequence numbers have 31 bits and wrap around from 2^31 - 1 to 0. */
 const sequenceCount = 2147483648
 
-/** The sequence `count` records after another. */
 export function sequencePlus(sequence: number, count: number): number {
   return (sequence + count) % sequenceCount
 }
 
-/** How many records lie between two sequences, going up from the first and round. */
+/** The number of records from `from` forward to `to`, allowing for wraparound. */
 export function sequenceDistance(from: number, to: number): number {
   return to >= from ? to - from : to + sequenceCount - from
 }

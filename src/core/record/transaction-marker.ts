@@ -1,7 +1,7 @@
 /**
- * The marker that ends a transaction in a partition: a control batch of one record, in Kafka's own
- * encoding. It carries the producer and its epoch; under transaction version 2 (KIP-890) that is the
- * epoch of the next transaction, so that a late write of the ended one is refused.
+ * Encodes and decodes transaction markers: control batches of one record, in Kafka's format, that end a transaction in
+ * a partition. Under transaction version 2 (KIP-890) a marker carries the producer epoch of the next transaction, which
+ * fences late writes of the transaction that it ends.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { epoch, offset } from '../../base/id.ts'
@@ -16,11 +16,11 @@ export interface TransactionMarker {
   readonly producerId: number
   readonly producerEpoch: number
   readonly isCommit: boolean
-  /** Leader epoch of the coordinator's partition: a marker of an earlier coordinator is refused. */
+  /** The leader epoch of the coordinator's partition. It fences markers from an earlier coordinator. */
   readonly coordinatorEpoch: number
 }
 
-/** The marker as a batch, to be stamped by the partition's leader. */
+/** Encodes the marker as a batch. The partition leader stamps it. */
 export function encodeMarker(marker: TransactionMarker, timestampMs: number): Uint8Array {
   const { producerId, producerEpoch, isCommit, coordinatorEpoch } = marker
   const type = isCommit ? typeNumbers.commit : typeNumbers.abort
@@ -40,7 +40,7 @@ export function encodeMarker(marker: TransactionMarker, timestampMs: number): Ui
   })
 }
 
-/** Whether the sound batch at `at` is a marker, and of which kind; undefined for any other batch. */
+/** The marker type of the verified batch at `at`, or undefined if it is not a marker. */
 export function markerKind(bytes: Uint8Array, at: number): 'commit' | 'abort' | undefined {
   if (!isControl(bytes, at) || !isTransactional(bytes, at)) return undefined
   const cursor = new RecordCursor().open(bytes, at)
@@ -53,7 +53,7 @@ export function markerKind(bytes: Uint8Array, at: number): 'commit' | 'abort' | 
   return type === typeNumbers.abort ? 'abort' : undefined
 }
 
-/** The coordinator epoch in the sound marker at `at`; 0 if the marker has none. */
+/** The coordinator epoch of the verified marker at `at`, or 0 if it has none. */
 export function markerCoordinatorEpoch(bytes: Uint8Array, at: number): number {
   const cursor = new RecordCursor().open(bytes, at)
   if (!cursor.next() || cursor.valueBytes < 6) return 0

@@ -1,6 +1,6 @@
 /**
- * Checks the batches that a client claims, before a leader gives them offsets. Only headers and the
- * CRC are read: the records are opaque here, and whoever opens them checks them (`record-check.ts`).
+ * Validates produced batches before the leader assigns their offsets, like Kafka's LogValidator. It checks only headers
+ * and CRCs. `record-validator.ts` validates the records when a batch has to be decoded.
  */
 import {
   baseTimestampMs,
@@ -21,7 +21,7 @@ import {
 } from './batch-header.ts'
 import { inflatedBytesMax } from './compression.ts'
 
-/** Why claimed batches are refused: codes of the one union, nothing was appended. */
+/** Why produced batches are rejected. Nothing was appended. */
 export interface ClaimRefusal {
   readonly ok: false
   readonly code:
@@ -30,37 +30,36 @@ export interface ClaimRefusal {
     | 'MESSAGE_TOO_LARGE'
     | 'INVALID_TIMESTAMP'
     | 'UNSUPPORTED_COMPRESSION_TYPE'
-  /** Which batch, what is wrong and what to do; the caller puts the partition in front. */
+  /** Names the batch, the problem and the remedy. The caller prepends the partition. */
   readonly message: string
-  /** The records that are wrong, by their place in the batch, where the others could have been taken. */
+  /** The indexes of the invalid records in the batch, if its other records are valid. */
   readonly wrongRecords?: readonly number[]
 }
 
-/** Counts of a run of sound batches. */
 export interface ClaimedBatches {
   readonly ok: true
   readonly batchCount: number
   readonly recordCount: number
 }
 
-/** The limits that a topic sets for batches. */
+/** The topic's limits for a batch. */
 export interface ClaimLimits {
   readonly batchBytesMax: number
-  /** The earliest and the latest time that a batch may claim, in ms since the Unix epoch; -1 is always taken. */
+  /** The range of valid timestamps, in ms since the Unix epoch. -1 is always accepted. */
   readonly timestampMinMs: number
   readonly timestampMaxMs: number
 }
 
-/** Batches for one partition in one request. Kafka's clients send one, the SDK those of 1 MiB. */
+/** The most batches for one partition in one request. Kafka's clients send one, and the SDK up to 1 MiB of them. */
 export const batchCountMax = 100_000
 
-/** Length, attributes, timestamp, offset, key, value and headers: a byte each at least. */
+/** Length, attributes, timestamp, offset, key, value and header count take at least one byte each. */
 const recordBytesMin = 7
 
-/** Tells the sender of a record that is too old for its topic how it gets in. */
+/** The remedy in the error message for a timestamp that is too old. */
 export const tooOldAdvice = 'correct the producer’s clock or raise message.timestamp.before.max.ms'
 
-/** Checks one or more whole batches back to back. */
+/** Validates one or more consecutive complete batches. */
 export function validateClaim(
   bytes: Uint8Array,
   limits: ClaimLimits,
@@ -84,12 +83,11 @@ export function validateClaim(
   return { ok: true, batchCount: batches, recordCount: records }
 }
 
-/** How refusals name a batch of an entry; `number` counts from 1. */
+/** Identifies a batch in an error message. `number` starts at 1. */
 export function batchName(number: number, at: number): string {
   return `batch ${number} (at byte ${at})`
 }
 
-/** A refusal with its sentence. */
 export function refuseClaim(code: ClaimRefusal['code'], message: string): ClaimRefusal {
   return { ok: false, code, message }
 }
@@ -128,7 +126,7 @@ function validateOne(bytes: Uint8Array, at: number, limits: ClaimLimits): ClaimR
   return validateMarks(bytes, at) ?? validateTimes(bytes, at, limits)
 }
 
-/** Refuses marks that only brokers set, and producer ids that no cluster gives out. */
+/** Rejects attributes that only brokers may set, and producer IDs that no cluster allocates. */
 function validateMarks(bytes: Uint8Array, at: number): ClaimRefusal | undefined {
   if (isControl(bytes, at)) {
     const own = 'which only brokers can write: clear that bit'

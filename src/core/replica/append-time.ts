@@ -1,7 +1,6 @@
 /**
- * LogAppendTime: the leader gives a batch its own time. Only the header changes (attribute bit 3 and
- * the greatest timestamp, which readers then take for every record), and with it the CRC; the
- * records stay as they were sent. Source: KIP-32.
+ * Applies LogAppendTime (KIP-32) to produced batches. Only attribute bit 3, the max timestamp and the CRC change. The
+ * records stay as they were sent, because readers use the max timestamp for every record of such a batch.
  */
 import { crc32c } from '../../base/crc32c.ts'
 import { int16At, setInt16, setInt32, setInt64 } from '../../base/fields.ts'
@@ -12,7 +11,7 @@ const logAppendTimeBit = 8
 const maxTimestampAt = 35
 const crcAt = 17
 
-/** Stamps every batch of a run with the time of append, in place. */
+/** Stamps every batch in `bytes` with the append time, in place. */
 export function stampAppendTime(bytes: Uint8Array, wallMs: number): void {
   forEachBatch(bytes, (at) => {
     setInt16(bytes, at + attributesAt, int16At(bytes, at + attributesAt) | logAppendTimeBit)

@@ -1,28 +1,25 @@
 /**
- * The newest offset of each key in a stretch of a log, in bounded memory: a hash table over typed
- * arrays, a few bytes a key besides the key itself. The keys are kept and compared byte by byte, so
- * two keys with one hash are still two keys: a collision costs time, never a record. When no other
- * key has room, `put` says so, and the stretch ends there; the next compaction goes on behind it.
- * It grows in steps, since millions of keys take a while to move.
+ * Maps each key in a range of a log to its latest offset, for compaction (Kafka's OffsetMap). It is a hash table over
+ * typed arrays with a memory limit. Unlike Kafka, it stores and compares complete keys, so a hash collision never loses
+ * a record. When the map is full, `put` returns false and the next compaction resumes at that offset. It grows
+ * incrementally, because rehashing millions of keys would block the event loop.
  *
- * Invariants: at most half of the slots are used; `bytes()` never exceeds the bound, also while an
- * array grows.
+ * Invariants: at most half of the slots are used, and `bytes()` never exceeds the limit, even while an array grows.
  */
 import { type Offset } from '../../base/id.ts'
 
 const firstKeyCount = 1024
 const firstKeysBytes = 16 * 1024
-/** Slots 2 × 4, offset 8, hash 4, end of the key 4. */
+/** Two slots of 4 bytes, an offset of 8, a hash of 4 and a key end of 4. */
 const entryBytes = 24
-/** Between two pauses of a growth: bytes to copy, entries to put into slots. */
+/** How many bytes are copied, and how many entries rehashed, between two yields while the map grows. */
 const stepBytes = 256 * 1024
 const stepCount = 8192
 
-/** The newest offset of each key. */
 export class KeyOffsets {
   readonly #bytesMax: number
   readonly #seed: number
-  /** Index of an entry + 1; 0: free. */
+  /** The index of an entry plus 1, or 0 for a free slot. */
   #slots: Int32Array
   #hashes: Int32Array
   #offsets: Float64Array
@@ -30,7 +27,7 @@ export class KeyOffsets {
   #keys: Uint8Array
   #count = 0
 
-  /** `seed`: any number that producers do not know, so that they cannot choose keys of one hash. */
+  /** `seed` must be unknown to producers, so that they cannot choose keys that collide. */
   constructor(options: { readonly bytesMax: number; readonly seed: number }) {
     this.#bytesMax = options.bytesMax
     this.#seed = options.seed | 0
@@ -41,28 +38,27 @@ export class KeyOffsets {
     this.#keys = new Uint8Array(firstKeysBytes)
   }
 
-  /** How many keys it holds. */
   count(): number {
     return this.#count
   }
 
-  /** Memory that it takes. */
+  /** The allocated memory. */
   bytes(): number {
     return this.#hashes.length * entryBytes + this.#keys.length
   }
 
-  /** Whether one more key of this length fits in; else `makeRoom` comes first. */
+  /** Whether one more key of this length fits. If not, call `grow` first. */
   hasRoom(length: number): boolean {
     return this.#count < this.#hashes.length && this.#keysEnd() + length <= this.#keys.length
   }
 
-  /** Grows for one more key of this length, unless the bound forbids it. Nothing else is called before its end. */
+  /** Makes space for one more key of this length, if the limit allows. No other method may run until it finishes. */
   *makeRoom(length: number): Generator<undefined, void> {
     yield* this.#growKeys(this.#keysEnd() + length)
     if (this.#count === this.#hashes.length) yield* this.#growEntries()
   }
 
-  /** Notes that the key at `at` is at `offset`, which is greater than all noted before; false when there is no room. */
+  /** Maps the key at `at` to `offset`, which must exceed all earlier offsets. Returns false if the map is full. */
   put(bytes: Uint8Array, at: number, length: number, offset: Offset): boolean {
     const hash = this.#hashOf(bytes, at, length)
     const slot = this.#slotOf(hash, bytes, at, length)
@@ -83,13 +79,13 @@ export class KeyOffsets {
     return true
   }
 
-  /** The newest offset of the key at `at`; -1 for a key that was not noted. */
+  /** The latest offset of the key at `at`, or -1 if the key is not in the map. */
   find(bytes: Uint8Array, at: number, length: number): number {
     const entry = this.#slots[this.#slotOf(this.#hashOf(bytes, at, length), bytes, at, length)] ?? 0
     return entry === 0 ? -1 : (this.#offsets[entry - 1] ?? -1)
   }
 
-  /** The slot that has the key, or the free one where it goes. */
+  /** The slot that holds the key, or the free slot where it belongs. */
   #slotOf(hash: number, bytes: Uint8Array, at: number, length: number): number {
     const mask = this.#slots.length - 1
     let slot = hash & mask

@@ -1,10 +1,10 @@
 /**
- * Which segments of a log to compact, and when: pure, from what the log says of its segments.
+ * Decides when to compact a log and which of its segments, like Kafka's LogCleanerManager (see also KIP-354).
  *
- *   start ── clean ── cleanedTo ── dirty, old enough, committed ── upTo ── too young ── active ── end
+ *     start ── clean ── cleanedTo ── dirty, old enough, committed ── upTo ── too young ── active ── end
  *
- * Everything below `cleanedTo` was looked at before: one record a key, tombstones aside. Compacting
- * reads the keys of the dirty stretch and rewrites both. Sources: Kafka's log cleaner, KIP-354.
+ * The clean section has one record per key, apart from tombstones. Compaction reads the keys of the dirty section and
+ * rewrites both sections.
  */
 import { type AgeOf, storedTimeOf } from '../../base/ages.ts'
 import { offset, type Offset } from '../../base/id.ts'
@@ -13,19 +13,19 @@ export interface PlannedSegment {
   readonly base: Offset
   readonly next: Offset
   readonly bytes: number
-  /** Timestamp of its first records, in ms since the Unix epoch. */
+  /** The timestamp of the segment's first records, in ms since the Unix epoch. */
   readonly firstTimestampMs: number
   readonly maxTimestampMs: number
-  /** Appends go to this segment, so it is never compacted. */
+  /** The active segment receives appends and is never compacted. */
   readonly isActive: boolean
 }
 
-/** The topic's settings, and where its log stands. */
+/** The topic's settings and the state of the log. */
 export interface CompactionRules {
   readonly cleanedTo: Offset
-  /** Nothing at or above it is compacted: it may still be cut off, or belong to an open transaction. */
+  /** Records at or above this offset are not compacted: they may be truncated or belong to an open transaction. */
   readonly highWatermark: Offset
-  /** The ages of segments' first and newest records. */
+  /** Returns the age of a segment's first or newest record. */
   readonly ageOf: AgeOf
   readonly minLagMs: number
   readonly maxLagMs: number
@@ -33,14 +33,14 @@ export interface CompactionRules {
 }
 
 export interface CompactionPlan {
-  /** Compaction notes the newest offset of each key from here up to `upTo`. */
+  /** The offset map is built from this offset up to `upTo`. */
   readonly from: Offset
   readonly upTo: Offset
-  /** Share of dirty bytes in all that would be rewritten; the log with the greatest one goes first. */
+  /** The dirty fraction of the bytes to rewrite. The log with the highest ratio is compacted first. */
   readonly dirtyRatio: number
 }
 
-/** The part of a log to compact now; undefined when that is not worth it yet. */
+/** Returns the range to compact, or undefined if compaction is not due. */
 export function planCompaction(
   segments: readonly PlannedSegment[],
   rules: CompactionRules,
@@ -56,7 +56,7 @@ export function planCompaction(
       cleanBytes += segment.bytes
       continue
     }
-    // Without a least lag, clocks of producers do not count: they may be ahead.
+    // Without a minimum lag, timestamps are ignored, because a producer's clock may be ahead.
     const newestMs = storedTimeOf(segment.maxTimestampMs)
     if (minLagMs > 0 && ageOf(`newest/${segment.next}`, newestMs) < minLagMs) break
     dirtyBytes += segment.bytes
@@ -71,7 +71,7 @@ export function planCompaction(
   return { from: offset(Math.max(start, cleanedTo)), upTo, dirtyRatio }
 }
 
-/** Neighbours to be rewritten as one segment each, all below `upTo`, oldest first. */
+/** Groups the adjacent segments below `upTo`, oldest first. Each group is rewritten as one segment. */
 export function groupSegments<S extends { readonly next: Offset; readonly bytes: number }>(
   segments: readonly S[],
   { upTo, segmentBytes }: { readonly upTo: Offset; readonly segmentBytes: number },

@@ -1,18 +1,18 @@
 /**
- * Compaction of one batch after the other. The first walk notes the newest offset of each key, the
- * second says what is left of each batch. Both are generators that pause every few hundred records,
- * so that whoever runs them can let others go on. Sources: Kafka's log cleaner, KIP-58, KIP-534.
+ * The per-batch logic of log compaction, as in Kafka's LogCleaner (KIP-58, KIP-534). The first pass maps each key to
+ * its latest offset, and the second filters each batch. Both are generators that yield every few hundred records, so
+ * that the caller can release the event loop.
  *
- * These records survive:
- * - of each key the record at its newest offset, and everything behind the stretch that was looked at;
- * - a tombstone (no value) until its batch's delete horizon: set by the first compaction that keeps
- *   it, to then + delete.retention.ms, so that whoever reads from the start has so long to see it;
- * - nothing of an aborted transaction;
- * - a marker as long as records of its transaction are there, and then as long as a tombstone; other control batches;
- * - never a record without key: it stands for no value of anything.
+ * Retention rules:
+ * - The latest record of each key is retained, and so is every record after the mapped range.
+ * - A tombstone is retained until its batch's delete horizon. The first compaction that retains it sets the horizon to
+ *   now + `delete.retention.ms`, which gives a consumer that reads from the start that long to see it.
+ * - A marker is retained while records of its transaction remain, and then expires like a tombstone. Other control
+ *   batches are always retained.
+ * - Aborted records and records without a key are removed.
  *
- * A batch without a record left goes, unless its end is needed (`BatchEnds`): then its header stays.
- * Surviving records keep offsets, leader epoch, timestamps, headers, producer and sequences.
+ * An emptied batch is removed, unless `BatchEnds` requires its header. Retained records keep their offset, leader
+ * epoch, timestamp, headers, producer and sequence number.
  */
 import { type Offset } from '../../base/id.ts'
 import {
@@ -33,29 +33,29 @@ import { varintBytesOf, writeVarint } from '../record/batch-writer.ts'
 import { type KeyOffsets } from './compaction-keys.ts'
 import { type TransactionCleaning } from './transaction-cleaning.ts'
 
-/** Records between two pauses. */
+/** The number of records between two yields. */
 const pauseRecordCount = 256
 
-/** A verified batch and its records, inflated. */
+/** A verified batch and its decompressed records section. */
 export interface InflatedBatch {
   readonly batch: Uint8Array
   readonly records: Uint8Array
 }
 
-/** The rules by which the second walk keeps records. */
+/** The inputs of the second pass. */
 export interface SurvivalRules {
-  /** The newest offsets in the stretch up to `upTo`. */
+  /** The latest offset of each key below `upTo`. */
   readonly keys: KeyOffsets
   readonly upTo: Offset
   /** Milliseconds since the Unix epoch. */
   readonly nowMs: number
   readonly deleteRetentionMs: number
-  /** Keeps tombstones however old they are: a replica that still has older values may not have seen them. */
+  /** Retains expired tombstones, because a replica that still has older values may not have seen them. */
   readonly keepsTombstones?: boolean
   readonly transactions: TransactionCleaning
 }
 
-/** A batch after compaction: unchanged, without records, or with fewer records under a new header. */
+/** The result of filtering a batch: unchanged (`whole`), emptied, or with fewer records and a new header. */
 export type Thinned =
   | { readonly type: 'whole' }
   | { readonly type: 'empty' }
@@ -68,20 +68,17 @@ export type Thinned =
       readonly hasDeleteHorizon: boolean
     }
 
-/** Which batches keep their header when they lose all records. */
+/** Determines which emptied batches keep their header. */
 export interface BatchEnds {
-  /** End of the stretch that is rewritten: the last batch that is left must reach it. */
+  /** The end of the rewritten range. The last remaining batch must reach it. */
   readonly next: Offset
-  /** True where a later leader epoch starts: the history of epochs stays what it was. */
+  /** True if a leader epoch starts at the offset. Keeping the batch before it preserves the epoch history. */
   readonly isEpochStart: (offset: Offset) => boolean
-  /**
-   * Where the last batch of a producer ends: its header stays, so that the producer's sequence can be read
-   * from the log.
-   */
+  /** The end of a producer's last batch. Its header is kept so that the producer state can be rebuilt from the log. */
   readonly producerEnd: (producerId: number) => Offset | undefined
 }
 
-/** Notes the keys of a batch; returns the offset from which on there was no room, if so. */
+/** Adds the keys of a batch to the offset map. If the map fills up, returns the first offset that was not added. */
 export function* noteKeys(
   { batch, records }: InflatedBatch,
   keys: KeyOffsets,
@@ -98,7 +95,7 @@ export function* noteKeys(
   return undefined
 }
 
-/** Returns the batch as compaction leaves it. */
+/** Applies the retention rules to one batch. */
 export function* thinBatch(
   { batch, records }: InflatedBatch,
   rules: SurvivalRules,
@@ -110,7 +107,7 @@ export function* thinBatch(
   const isPastHorizon =
     horizonMs !== undefined && rules.nowMs >= horizonMs && rules.keepsTombstones !== true
   const cursor = new RecordCursor().openInflated(batch, 0, records)
-  /** From and to of neighbouring survivors, by turns. */
+  /** Alternating start and end positions of runs of retained records. */
   const ranges: number[] = []
   let count = 0
   let greatestMs = -1
@@ -122,14 +119,14 @@ export function* thinBatch(
       else ranges.push(from, cursor.recordEnd)
       count += 1
       greatestMs = Math.max(greatestMs, cursor.timestampMs)
-      // Beyond `upTo` older values of the key may still be there: a later pass sets the horizon of those tombstones.
+      // Beyond `upTo`, older values of the key may remain, so a later compaction sets the horizon of those tombstones.
       hasTombstone ||= isMarker || (cursor.valueBytes < 0 && cursor.offset < rules.upTo)
     }
     from = cursor.recordEnd
     if (seen % pauseRecordCount === 0) yield
   }
   if (count > 0 && !isMarker) rules.transactions.kept(batch)
-  // A horizon that is further away was set by a clock that was ahead.
+  // A later horizon than this one was set by a clock that was ahead, and is replaced.
   const newHorizonMs = rules.nowMs + rules.deleteRetentionMs
   const needsHorizon = hasTombstone && (horizonMs === undefined || horizonMs > newHorizonMs)
   if (count === recordCount(batch, 0) && !needsHorizon)
@@ -148,7 +145,7 @@ export function* thinBatch(
   }
 }
 
-/** True for a batch that keeps its header without a record. */
+/** Whether the batch's header must be kept even if no record remains. */
 export function mustKeepHeader(batch: Uint8Array, ends: BatchEnds): boolean {
   const next = nextOffset(batch, 0)
   if (next >= ends.next || ends.isEpochStart(next)) return true
@@ -156,7 +153,7 @@ export function mustKeepHeader(batch: Uint8Array, ends: BatchEnds): boolean {
   return producer >= 0 && ends.producerEnd(producer) === next
 }
 
-/** The batch with fewer records; `packed` is `thinned.records` as the batch's codec has them. */
+/** Builds the filtered batch. `compressed` is `filtered.records`, compressed with the batch's codec. */
 export function sealThinned(
   batch: Uint8Array,
   thinned: Extract<Thinned, { readonly type: 'fewer' }>,
@@ -169,7 +166,7 @@ export function sealThinned(
   return bytes
 }
 
-/** The header of a batch, without any record. */
+/** Builds a copy of the batch that has only its header. */
 export function sealEmpty(batch: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(batchHeaderBytes)
   writeThinnedHeader(bytes, batch, {
@@ -205,7 +202,7 @@ function* joined(records: Uint8Array, ranges: readonly number[]): Generator<unde
   return bytes
 }
 
-/** The records with `byMs` added to each timestamp delta: the base that they count from has moved. */
+/** Adds `byMs` to each timestamp delta, to compensate for a change of the base timestamp. */
 function* shifted(records: Uint8Array, byMs: number): Generator<undefined, Uint8Array> {
   const bytes = new Uint8Array(records.length + (yield* growthOf(records)))
   const source = { bytes: records, at: 0 }
@@ -226,7 +223,7 @@ function* shifted(records: Uint8Array, byMs: number): Generator<undefined, Uint8
   return bytes.subarray(0, to)
 }
 
-/** The most that records can grow by when their timestamp deltas do: 9 bytes each, and 1 of their length. */
+/** How much shifting can enlarge the records: 9 bytes for each timestamp delta and 1 for each length. */
 function* growthOf(records: Uint8Array): Generator<undefined, number> {
   const source = { bytes: records, at: 0 }
   let count = 0
@@ -239,7 +236,7 @@ function* growthOf(records: Uint8Array): Generator<undefined, number> {
   return count * 10
 }
 
-/** A zigzag varint of records that a cursor has walked: it is whole. */
+/** Decodes a zigzag varint without bounds checks. A cursor has already validated these records. */
 function takeVarint(source: { readonly bytes: Uint8Array; at: number }): number {
   let value = 0
   let scale = 1

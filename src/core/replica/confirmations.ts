@@ -1,50 +1,50 @@
 /**
- * Tells a leader that nobody had taken its place when a read was decided (Raft thesis §6.4). The read begins a round, and is
- * answered when every follower in the maximal ISR has said, after that, that it follows this leader's epoch. `leader.ts`
- * has one for its epoch.
+ * Lets a partition leader verify that it was still the leader when it served a read, like ReadIndex (Raft thesis §6.4).
+ * The read starts a round, and completes once every follower in the maximal ISR has since confirmed the leader epoch.
+ * Each `Leader` has one instance.
  *
- * All followers are needed, not a majority: the controller may elect any of them, and then take the others away. The first
- * one that acts as leader knows of its epoch, and confirms the old one no more.
+ * A majority is not enough, because the controller may elect any ISR member and then remove the others from the ISR. A
+ * replica that acts as the new leader knows its new epoch and no longer confirms the old one.
  */
 import { type NodeId } from '../../base/id.ts'
 
 export class Confirmations {
   readonly #followers: () => readonly NodeId[]
-  /** The newest round that each follower has confirmed. */
+  /** The latest round that each follower has confirmed. */
   readonly #confirmed = new Map<NodeId, number>()
-  /** When the first round began for which a follower was needed since it last confirmed one. */
+  /** When each follower's oldest unconfirmed round began. */
   readonly #askedAtMs = new Map<NodeId, number>()
   #round = 0
 
-  /** `followers` gives the maximal ISR without the leader. */
+  /** `followers` returns the maximal ISR without the leader. */
   constructor(followers: () => readonly NodeId[]) {
     this.#followers = followers
   }
 
-  /** Begins a round and returns its number. */
+  /** Starts a round and returns its number. */
   begin(nowMs: number): number {
     for (const id of this.#followers()) if (!this.#askedAtMs.has(id)) this.#askedAtMs.set(id, nowMs)
     this.#round += 1
     return this.#round
   }
 
-  /** The newest round, unless this follower has confirmed it. */
+  /** The latest round, or undefined if the follower has confirmed it. */
   owedBy(id: NodeId): number | undefined {
     return this.#round > (this.#confirmed.get(id) ?? 0) ? this.#round : undefined
   }
 
-  /** A follower named this epoch in a fetch that it sent after `round` began. That confirms all earlier rounds, too. */
+  /** Records a fetch in this leader epoch that was sent after `round` began. It also confirms all earlier rounds. */
   confirm(id: NodeId, round: number): void {
     this.#confirmed.set(id, Math.max(round, this.#confirmed.get(id) ?? 0))
     this.#askedAtMs.delete(id)
   }
 
-  /** Whether the reads of this round may be answered. */
+  /** Whether the reads of this round may complete. */
   isConfirmed(round: number): boolean {
     return this.#followers().every((id) => (this.#confirmed.get(id) ?? 0) >= round)
   }
 
-  /** The followers that were asked before `atMs` and have confirmed nothing since. */
+  /** The followers that have had a confirmation pending since before `atMs`. */
   *owingSince(atMs: number): Generator<NodeId> {
     for (const [id, askedAtMs] of this.#askedAtMs) if (askedAtMs < atMs) yield id
   }

@@ -1,25 +1,25 @@
 /**
- * Decides which copies between brokers are slowed down, and for how long. A copy is what a replica fetches before it is in sync, because
- * a move adds it or because a topic setting names it. Nobody waits for these records: replicas in the ISR, and those that a partition
- * needs to take writes again, are never slowed down. Source: Kafka's replication quotas (KIP-73).
+ * Decides which replicas are subject to replication quotas (KIP-73). An out-of-sync replica is throttled if a
+ * reassignment is adding it or a topic setting lists it. ISR members are never throttled, and neither are replicas that
+ * a partition needs in order to accept writes again.
  */
 import { Budget } from '../../base/budget.ts'
 import { type NodeId, type Offset, type PartitionIndex } from '../../base/id.ts'
 import { type PartitionRegistration } from '../metadata/image/image.ts'
 import { type Leader } from './leader.ts'
 
-/** One end of a copy. */
+/** The leader side or the follower side of one replica's replication. */
 interface ThrottledEnd {
   readonly registration: PartitionRegistration
   readonly partition: PartitionIndex
   readonly followerId: NodeId
-  /** The broker at this end: the leader or the follower. */
+  /** The broker on this side. */
   readonly brokerId: NodeId
-  /** The topic's setting for this end: items are `PARTITION:BROKER`, or `*`. */
+  /** The topic's list of throttled replicas for this side. Each item is `PARTITION:BROKER` or `*`. */
   readonly named: readonly string[]
 }
 
-/** Whether the rate of this end's broker holds for the copy. */
+/** Whether the quota of the broker on this side applies to the replica. */
 export function isThrottled({
   registration,
   partition,
@@ -34,8 +34,8 @@ export function isThrottled({
 }
 
 /**
- * Whether a follower may be kept waiting for records. Once it has all that is committed it may join the ISR at any moment, so it gets the
- * rest at once.
+ * Whether the leader may delay records for a follower. A follower that has reached the high watermark may join the ISR
+ * at any moment, so it is not delayed.
  */
 export function mayWait(leader: Leader, followerId: NodeId, fetchOffset: Offset): boolean {
   return (
@@ -45,7 +45,7 @@ export function mayWait(leader: Leader, followerId: NodeId, fetchOffset: Offset)
   )
 }
 
-/** Bytes that one broker may spend on copies at one end. */
+/** Creates the byte budget for one side of a broker's throttled replication. */
 export function copyBudget(): Budget {
   return new Budget({ spareMs: 100, waitMsMax: 600_000 })
 }

@@ -1,27 +1,27 @@
 /**
- * When a parked produce or fetch may be answered. Pure questions about a partition's present state;
- * `engine/partitions/purgatory.ts` asks them again whenever that state moved, and at the deadline.
+ * The completion conditions of delayed produces and fetches (Kafka's DelayedProduce and DelayedFetch), as pure
+ * functions. `engine/partitions/purgatory.ts` evaluates them whenever the partition changes, and at the deadline.
  */
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { type ErrorCode } from '../api/error-code.ts'
 import { type LogView } from './log-view.ts'
 import { type Partition } from './partition.ts'
 
-/** An acks=all append that waits for the high watermark. */
+/** An `acks=all` append that waits for the high watermark. */
 export interface ParkedAppend {
-  /** Epoch under which it was appended. */
+  /** The leader epoch in which the records were appended. */
   readonly leaderEpoch: Epoch
-  /** Offset after its last record. */
+  /** The offset after the last record. */
   readonly endOffset: Offset
 }
 
 /**
- * `lost`: cut from this log, or never certain to be in it. `unsure`: this broker leads that epoch no
- * more, but still has the records: it learns from the next leader whether they were kept.
+ * `lost` means that the records were truncated, or may never have reached the log. `unsure` means that the epoch has
+ * ended but the log still has the records, so the next leader determines whether they are committed.
  */
 export type AppendVerdict = 'wait' | 'done' | 'unsure' | 'lost'
 
-/** Whether an append is committed, by what the partition knows now. */
+/** Whether an append is committed, given the current state of the partition. */
 export function appendVerdict(
   partition: Partition,
   log: LogView,
@@ -34,7 +34,7 @@ export function appendVerdict(
   return isDone ? 'done' : 'unsure'
 }
 
-/** Whether the records are still in this log: an offset and an epoch name a record for ever. */
+/** Whether the log still has the records. An offset and a leader epoch identify a record uniquely. */
 export function holdsAppend(log: LogView, parked: ParkedAppend): boolean {
   const lastOffset = offset(parked.endOffset - 1)
   return (
@@ -42,7 +42,7 @@ export function holdsAppend(log: LogView, parked: ParkedAppend): boolean {
   )
 }
 
-/** The code for an append whose time ran out. The records are in the leader's log: every code says unknown. */
+/** The error code for an append that timed out. The records are in the leader's log, so the outcome is unknown. */
 export function lateAppendCode(partition: Partition): ErrorCode {
   const leader = partition.leader()
   if (leader !== undefined && !leader.hasEnoughInSync()) return 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'
@@ -50,8 +50,8 @@ export function lateAppendCode(partition: Partition): ErrorCode {
 }
 
 /**
- * Whether a client's fetch position has something to say: records, or an error because the leader
- * changed. `end`: up to where the client may read.
+ * Whether a consumer's fetch would return records, or an error because the leader changed. `end` is the offset up to
+ * which the consumer may read.
  */
 export function hasNewsForClient(
   partition: Partition,

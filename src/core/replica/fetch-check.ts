@@ -1,8 +1,8 @@
 /**
- * Checks a follower's position for the leader, and a leader's answer for the follower's log: fencing by
- * leader epoch (KIP-320), truncation by epoch and never by high watermark (KIP-101, KIP-279), one step a
- * fetch as in KIP-595: the leader names the largest of its epochs that is not past the follower's last one
- * and where it ends, the follower truncates, and asks again.
+ * Validates a follower's fetch position on the leader, and computes the truncation offset on the follower. Fetches are
+ * fenced by leader epoch (KIP-320), and logs are truncated by epoch, never by high watermark (KIP-101, KIP-279). As in
+ * KIP-595, each fetch takes one step: the leader returns the diverging epoch and its end offset, and the follower
+ * truncates and fetches again.
  */
 import { type BrokerEpoch, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { type ErrorCode } from '../api/error-code.ts'
@@ -13,8 +13,8 @@ import { type LogView } from './log-view.ts'
 import { type Partition } from './partition.ts'
 
 /**
- * `later`: this broker's metadata is behind the follower's: it will lead, or know the replica, when
- * the image that the follower has arrives here, so the position stays and is looked at again then.
+ * `later` means that the follower has newer metadata than this broker. The position is retained and validated again
+ * when that image arrives, which will make this broker the leader or add the replica.
  */
 export type FetchVerdict =
   | { readonly type: 'serve' }
@@ -22,7 +22,7 @@ export type FetchVerdict =
   | { readonly type: 'diverging'; readonly epoch: Epoch; readonly endOffset: Offset }
   | { readonly type: 'refuse'; readonly code: ErrorCode; readonly message: string }
 
-/** The follower that fetches. */
+/** The identity of the fetching follower. */
 export interface Fetcher {
   readonly replicaId: NodeId
   readonly brokerEpoch: BrokerEpoch
@@ -33,7 +33,7 @@ interface AskingFollower {
   readonly fetcher: Fetcher
 }
 
-/** Checks a follower's position against the leader's log; changes nothing. */
+/** Validates a follower's position against the leader's log. Has no side effects. */
 export function checkReplicaFetch(
   partition: Partition,
   log: LogView,
@@ -63,8 +63,7 @@ function checkPosition(
   const [start, end] = [log.startOffset(), log.endOffset()]
   if (fetchOffset < start) return refusal('OFFSET_OUT_OF_RANGE', `the log starts at ${start}`)
   if (fetchOffset === start) {
-    // The records before the start are gone: only the epoch that follows tells whether the follower has
-    // another history.
+    // The records before the log start offset are deleted, so only the epoch at that offset can reveal a divergence.
     const epoch = log.epochs().epochAt(start)
     if (lastFetchedEpoch === undefined || lastFetchedEpoch === epoch) return { type: 'serve' }
     if (epoch !== undefined && epoch < lastFetchedEpoch)
@@ -73,8 +72,8 @@ function checkPosition(
   }
   if (lastFetchedEpoch === undefined) {
     if (fetchOffset > end) return refusal('OFFSET_OUT_OF_RANGE', `the log ends at ${end}`)
-    // An empty log says nothing of its history: after an unclean election there would be a hole before it.
-    // A position that was taken once stays good: the leader may be about to ask for the replica's place in the ISR by it.
+    // An empty log has no epoch to compare, so after an unclean election it could hide a gap. A position that was
+    // accepted once stays valid, because the leader may be about to add the replica to the ISR on that basis.
     const wasTaken = leader.follower(fetcher.replicaId)?.durableOffset === fetchOffset
     if (wasTaken || leader.countsOn(fetcher.replicaId)) return { type: 'serve' }
     return refusal(
@@ -92,8 +91,9 @@ function checkPosition(
 }
 
 /**
- * Has a follower begin anew whose records below the leader's start may never have been committed. They cannot be compared any
- * more, and it would remember their producers: as leader it would take a retry of one for a duplicate.
+ * Makes a follower reset its log if its records below the leader's log start offset may never have been committed.
+ * Those records can no longer be compared, but they are part of the follower's producer state. If it became leader, it
+ * would treat a retry of one of them as a duplicate.
  */
 function refusalOfUnproven(
   start: Offset,
@@ -103,7 +103,7 @@ function refusalOfUnproven(
   const { highWatermark, lastFetchedEpoch } = position
   const { leaderEpoch, uncleanElectionCount } = leader.registration()
   const isProven =
-    // An unclean election may have lost records that the follower knows as committed.
+    // An unclean election may have lost records that are below the follower's high watermark.
     (highWatermark >= start && uncleanElectionCount === 0) ||
     lastFetchedEpoch === leaderEpoch ||
     leader.follower(replicaId)?.durableOffset === start ||
@@ -112,7 +112,7 @@ function refusalOfUnproven(
   return refusal('OFFSET_OUT_OF_RANGE', `the records before ${start} cannot be compared`)
 }
 
-/** Where a follower must cut its log after a divergence: both logs agree below, as far as one step tells. */
+/** The offset to which a follower truncates for a diverging epoch. The next fetch may reveal an earlier divergence. */
 export function planTruncation(log: LogView, diverging: EpochEnd): Offset {
   const own = log.epochs().endOffsetFor(diverging.epoch, log.endOffset())
   const ownEnd = own?.endOffset ?? log.startOffset()

@@ -1,29 +1,28 @@
 /**
- * The two ends of a replica fetch stream (KIP-227): the follower sends a position only when it
- * changed, the leader answers only partitions with news. Pure bookkeeping of who must be looked at
- * next; what a position means is decided in `fetch-check.ts`.
+ * The follower's and the leader's state of an incremental fetch session (KIP-227). The follower sends only changed
+ * positions, and the leader responds only for partitions with updates. `fetch-check.ts` validates the positions.
  *
  * Invariants:
- * - A follower sends the position of every partition that the last answer named, changed or not, so
- *   that a partition is never waited for on both sides. What one request cannot hold goes with the next.
- * - A leader keeps a partition among its candidates until it found no news in it, and serves them in
- *   turns, so that a busy partition cannot starve the others of a full answer.
+ * - The follower resends the position of every partition in the last response, changed or not, so that the two sides
+ *   never wait for each other. Positions that do not fit into one request go into the next.
+ * - A partition remains a candidate until the leader has checked it for updates. Candidates are served in FIFO order,
+ *   so a busy partition cannot starve the others by filling every response.
  */
 import { type BrokerEpoch, type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type ReplicaFetchRequest, type ReplicaPosition } from '../api/replica-fetch.ts'
 
-/** Names a partition. */
+/** Identifies a partition, like Kafka's TopicIdPartition. */
 export interface PartitionId {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
 }
 
-/** Key of a partition in maps. */
+/** The partition's key in maps. */
 export function partitionKey(id: PartitionId): string {
   return `${id.topicId}/${id.partition}`
 }
 
-/** The follower's next request. */
+/** The session fields of the follower's next request. */
 export interface PlannedFetch {
   readonly sessionEpoch: number
   readonly sequence: number
@@ -31,10 +30,13 @@ export interface PlannedFetch {
   readonly forgotten: readonly PartitionId[]
 }
 
-/** A request names 4000 partitions of each kind at most, about 250 KB: a listener takes no frame of much more than 1 MiB. */
+/**
+ * The most positions, and the most forgotten partitions, in one request. That is about 250 KB, and listeners reject
+ * frames much larger than 1 MiB.
+ */
 const partitionCountMax = 4000
 
-/** The follower's end: which positions the leader must be told. */
+/** The follower's side of a session. Tracks which positions have to be sent. */
 export class FollowerSession {
   readonly #members = new Map<string, PartitionId>()
   readonly #due = new Set<string>()
@@ -42,7 +44,7 @@ export class FollowerSession {
   #sessionEpoch = 0
   #sequence = 0
 
-  /** Fetches a partition from the next request on; one that is there already is sent again. */
+  /** Adds a partition to the session. If it is already there, its position is resent. */
   add({ topicId, partition }: PartitionId): void {
     const id = { topicId, partition }
     const key = partitionKey(id)
@@ -51,24 +53,24 @@ export class FollowerSession {
     this.#due.add(key)
   }
 
-  /** Stops fetching a partition; true when it was there. */
+  /** Removes a partition from the session. Returns true if it was there. */
   remove({ topicId, partition }: PartitionId): boolean {
     const id = { topicId, partition }
     const key = partitionKey(id)
     if (!this.#members.delete(key)) return false
     this.#due.delete(key)
-    // A copy: callers hand in whatever carries the two names, and this one goes on the wire.
+    // Callers pass larger objects, so copy only the two fields that go on the wire.
     this.#forgotten.set(key, { topicId: id.topicId, partition: id.partition })
     return true
   }
 
-  /** The position may have changed, or the leader waits to hear it. */
+  /** Marks a position to be sent, because it may have changed or the leader is waiting for it. */
   touch(id: PartitionId): void {
     const key = partitionKey(id)
     if (this.#members.has(key)) this.#due.add(key)
   }
 
-  /** The next request starts the session anew, with all positions. */
+  /** Starts a new session epoch. The next request is a full fetch. */
   restart(): void {
     this.#sessionEpoch += 1
     this.#sequence = 0
@@ -76,7 +78,7 @@ export class FollowerSession {
     for (const key of this.#members.keys()) this.#due.add(key)
   }
 
-  /** The next request. A partition without a position now is left out until it is touched. */
+  /** Builds the next request. A partition that has no position now is omitted until `touch` is called for it. */
   plan(positionOf: (id: PartitionId) => ReplicaPosition | undefined): PlannedFetch {
     const positions = []
     for (const key of this.#due) {
@@ -95,20 +97,20 @@ export class FollowerSession {
     return { ...this.planEmpty(), positions, forgotten }
   }
 
-  /** The next request, naming no partition. */
+  /** Builds the next request without any partitions. */
   planEmpty(): PlannedFetch {
     const sequence = this.#sequence
     this.#sequence += 1
     return { sessionEpoch: this.#sessionEpoch, sequence, positions: [], forgotten: [] }
   }
 
-  /** True when the last request could not hold all that the leader must be told. */
+  /** True if the last request could not hold all pending changes. */
   hasMore(): boolean {
     return this.#due.size > 0 || this.#forgotten.size > 0
   }
 }
 
-/** The leader's end: positions of one follower's stream, and which may have news. */
+/** The leader's side of a session. Tracks the follower's positions and which partitions may have updates. */
 export class LeaderSession {
   readonly replicaId: NodeId
   readonly sessionId: number
@@ -124,14 +126,14 @@ export class LeaderSession {
     this.#brokerEpoch = request.brokerEpoch
   }
 
-  /** Broker epoch of the newest request. */
+  /** The broker epoch of the latest request. */
   get brokerEpoch(): BrokerEpoch {
     return this.#brokerEpoch
   }
 
   /**
-   * Takes a request's positions. False when it is out of turn (an older one delivered late, or the
-   * start of the session was lost): then nothing changed and the follower must start anew.
+   * Applies a request to the session. Returns false, and changes nothing, if the request is out of order: it was
+   * delivered late, or the session's first request was lost. The follower must then start a new session.
    */
   accept(request: ReplicaFetchRequest): boolean {
     const { brokerEpoch, sessionEpoch } = request
@@ -140,7 +142,7 @@ export class LeaderSession {
         ? sessionEpoch > this.#sessionEpoch || this.#sequence < 0
         : brokerEpoch > this.#brokerEpoch
     if (request.sequence === 0) {
-      // Sent before the present start, over a connection that was slow: it knows less partitions.
+      // A delayed full fetch from an earlier session may lack partitions, so it must not replace this session.
       if (!isNewer) return false
       this.#positions.clear()
       this.#candidates.clear()
@@ -166,14 +168,14 @@ export class LeaderSession {
     return true
   }
 
-  /** Something happened in a partition; false when this stream does not fetch it. */
+  /** Marks a partition as a candidate for the next response. Returns false if it is not in this session. */
   mark(key: string): boolean {
     if (!this.#positions.has(key)) return false
     this.#candidates.add(key)
     return true
   }
 
-  /** Positions that may have news, the longest waiting first. */
+  /** The positions that may have updates, longest waiting first. */
   *candidates(): Generator<readonly [string, ReplicaPosition]> {
     for (const key of this.#candidates) {
       const position = this.#positions.get(key)
@@ -181,7 +183,7 @@ export class LeaderSession {
     }
   }
 
-  /** A candidate was answered or had no news: it waits until something happens in it. */
+  /** Removes a candidate that was served or had no updates, until `mark` is called for it again. */
   settle(key: string): void {
     this.#candidates.delete(key)
   }

@@ -1,6 +1,6 @@
 /**
- * Hides aborted records from readers that want committed ones but know nothing of transactions: each aborted
- * batch is replaced by its header without records. Offsets stay gapless, and every client steps over it.
+ * Filters aborted records on the broker, for `read_committed` consumers that cannot filter them. Each aborted batch is
+ * replaced by an empty batch with the same offsets, which every client skips.
  */
 import {
   baseOffset,
@@ -14,7 +14,7 @@ import {
 import { sealEmpty } from './compaction.ts'
 import { type AbortedRange } from './transactions.ts'
 
-/** The same batches without aborted records; slices that have none are the same bytes. */
+/** Empties the aborted batches. Slices without any are returned without copying. */
 export function hideAborted(
   slices: readonly Uint8Array[],
   aborted: readonly AbortedRange[],
@@ -23,8 +23,9 @@ export function hideAborted(
 }
 
 /**
- * The ranges that a reader of these slices may be told of. Kafka's clients skip a producer from a range's start until they meet
- * its marker: told of one whose marker compaction has removed, they would skip the producer's next transactions too.
+ * Returns the aborted ranges that are safe to send with these slices. Kafka's clients skip a producer's records from
+ * the start of a range until they see its marker. If compaction has removed the marker, they would also skip the
+ * producer's later transactions.
  */
 export function withMarkers(
   slices: readonly Uint8Array[],

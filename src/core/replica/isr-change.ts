@@ -1,42 +1,42 @@
 /**
- * Which ISR a leader should ask the controller for. Pure functions over what the leader knows of
- * each follower; `leader.ts` keeps that knowledge and remembers what it asked for.
+ * Computes the ISR that a leader should propose to the controller. These are pure functions of the follower state that
+ * `leader.ts` tracks.
  */
 import { type BrokerEpoch, type DirectoryId, type NodeId, type Offset } from '../../base/id.ts'
 
-/** The state of one follower in this leader epoch, as the leader knows it. */
+/** The leader's view of one follower in the current leader epoch. */
 export interface FollowerProgress {
-  /** Broker epoch of the fetches that said so; a newer one starts afresh. */
+  /** The broker epoch of the follower's fetches. A newer epoch resets this state. */
   readonly brokerEpoch: BrokerEpoch | undefined
-  /** The end of the follower's log after a crash; absent until a fetch in this epoch has told it. */
+  /** The log end offset that the follower would have after a crash. Undefined until it fetches in this leader epoch. */
   readonly durableOffset: Offset | undefined
-  /** Where its log starts; 0 until it said so in this epoch. */
+  /** 0 until the follower fetches in this leader epoch. */
   readonly logStartOffset: Offset
-  /** When it last had all that the leader had. */
+  /** When the follower was last caught up with the leader's log end offset. */
   readonly caughtUpAtMs: number
-  /** When it last fetched, and what the leader's end was then. */
+  /** The time of the last fetch, and the leader's log end offset at that time. */
   readonly fetchedAtMs: number
   readonly endAtFetch: Offset
-  /** Connections to the follower are refused, so its process is probably gone; or it confirms no read. */
+  /** The follower refuses connections, so its process has probably exited, or it has stopped confirming reads. */
   readonly isSuspect: boolean
-  /** Bytes of its log are damaged: it can neither keep up nor lead until it was sent them again. */
+  /** The follower's log is corrupt. It cannot be in sync or lead until it has fetched those records again. */
   readonly isDamaged: boolean
 }
 
-/** The facts of the metadata image about a broker. */
+/** A broker's state in the metadata image. */
 export interface BrokerFacts {
   readonly epoch: BrokerEpoch
   /** Neither fenced nor in controlled shutdown (KIP-841). */
   readonly isActive: boolean
-  /** Its directories that are online. */
+  /** The broker's online log directories. */
   readonly directoryIds: readonly DirectoryId[]
 }
 
-/** The facts from which `planIsr` decides. */
+/** The inputs of `planIsr`. */
 export interface IsrSituation {
   readonly localId: NodeId
   readonly replicas: readonly NodeId[]
-  /** Directory of each replica, same order. */
+  /** The log directory of each replica, in the order of `replicas`. */
   readonly directories: readonly DirectoryId[]
   readonly isr: readonly NodeId[]
   readonly followers: ReadonlyMap<NodeId, FollowerProgress>
@@ -49,7 +49,7 @@ export interface IsrSituation {
   readonly lagMsMax: number
 }
 
-/** The ISR to ask for, or undefined when the present one is right. */
+/** Returns the ISR to propose, or undefined if the current one should stay. */
 export function planIsr(situation: IsrSituation): readonly NodeId[] | undefined {
   const kept = situation.isr.filter(
     (id) => id === situation.localId || !mustLeave(situation.followers.get(id), situation),
@@ -64,7 +64,7 @@ export function planIsr(situation: IsrSituation): readonly NodeId[] | undefined 
 function mustLeave(follower: FollowerProgress | undefined, situation: IsrSituation): boolean {
   if (follower === undefined) return false
   if (follower.isSuspect || follower.isDamaged) return true
-  // A member of the ISR had everything below the high watermark once: its disk has lost records.
+  // An ISR member once had everything below the high watermark, so its disk has lost records.
   if ((follower.durableOffset ?? Infinity) < situation.highWatermark) return true
   const hasAll =
     follower.durableOffset !== undefined && follower.durableOffset >= situation.endOffset
@@ -72,8 +72,8 @@ function mustLeave(follower: FollowerProgress | undefined, situation: IsrSituati
 }
 
 /**
- * A replica may join when its durable end reaches the high watermark and the start of the leader's epoch,
- * when it has deleted all that the leader has, and when the controller will take it.
+ * A replica may join once its durable offset has reached both the high watermark and the start of the leader epoch, its
+ * log start offset has reached the leader's, and the controller would accept it.
  */
 function mayJoin(id: NodeId, situation: IsrSituation): boolean {
   const follower = situation.followers.get(id)
@@ -87,8 +87,8 @@ function mayJoin(id: NodeId, situation: IsrSituation): boolean {
 }
 
 /**
- * The controller takes an active broker, under the broker epoch whose fetches the leader saw, if the
- * directory of the replica is online there.
+ * The controller accepts a replica if its broker is active, its log directory is online, and the registered broker
+ * epoch is the one that the leader saw in its fetches.
  */
 function isEligible(id: NodeId, follower: FollowerProgress, situation: IsrSituation): boolean {
   const broker = situation.brokers(id)
@@ -96,7 +96,7 @@ function isEligible(id: NodeId, follower: FollowerProgress, situation: IsrSituat
   return serves(broker, directoryId) && broker?.epoch === follower.brokerEpoch
 }
 
-/** Whether a broker is active, and the directory of its replica online. */
+/** Whether the broker is active and the replica's log directory is online. */
 export function serves(
   broker: BrokerFacts | undefined,
   directoryId: DirectoryId | undefined,

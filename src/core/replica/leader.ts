@@ -1,14 +1,14 @@
 /**
- * One partition as its leader sees it, for one leader epoch: what each follower durably has, the
- * ISR that is committed and the one that was asked for, and the high watermark. `partition.ts` makes
- * one when this broker becomes the leader and drops it with the epoch.
+ * The leader's state of one partition for one leader epoch: each follower's durable offset, the committed ISR, the
+ * pending ISR change and the high watermark. `partition.ts` creates it when this broker becomes leader and discards it
+ * when the epoch ends.
  *
  * Invariants:
- * - The high watermark never decreases, and never passes the durable end of any member of the
- *   maximal ISR, the leader's own included.
- * - It stands still while the committed ISR has fewer members than `min.insync.replicas`.
- * - Only a durable offset acknowledges, only from the newest broker epoch seen of that follower.
- * - While a change of the ISR is asked for, the maximal ISR holds both the old and the new members.
+ * - The high watermark never decreases. It never exceeds the durable offset of any member of the maximal ISR, including
+ *   the leader.
+ * - The high watermark does not advance while the committed ISR is smaller than `min.insync.replicas`.
+ * - Only a durable offset counts as an acknowledgement, and only from the follower's latest known broker epoch.
+ * - While an ISR change is pending, the maximal ISR contains both the old and the new members.
  */
 import { assert } from '../../base/assert.ts'
 import {
@@ -29,14 +29,14 @@ export interface LeaderStart {
   readonly log: LogView
   readonly registration: PartitionRegistration
   readonly minIsrCount: number
-  /** The high watermark that this replica knew before it led. */
+  /** The replica's high watermark before it became leader. */
   readonly highWatermark: Offset
-  /** It has followed another broker since it last led, or since its log was opened. */
+  /** Whether the replica has been a follower since it last led, or since its log was opened. */
   readonly hasFollowed: boolean
   readonly nowMs: number
 }
 
-/** A follower's acknowledgement, from a fetch that passed the checks of `fetch-check.ts`. */
+/** A follower's acknowledgement, taken from a fetch that `fetch-check.ts` has validated. */
 export interface FollowerFetch {
   readonly brokerId: NodeId
   readonly brokerEpoch: BrokerEpoch
@@ -45,29 +45,28 @@ export interface FollowerFetch {
   readonly nowMs: number
 }
 
-/** An ISR to ask the controller for; it names the state that it changes. */
+/** An ISR change for AlterPartition. The epochs identify the state that it is based on. */
 export interface IsrProposal {
   readonly leaderEpoch: Epoch
   readonly partitionEpoch: PartitionEpoch
   readonly newIsr: readonly { readonly brokerId: NodeId; readonly brokerEpoch: BrokerEpoch }[]
-  /** A member of ISR or ELR whose log is damaged, or ends below what is committed: it may lead no more. */
+  /** An ISR or ELR member that must lose its eligibility, because its log is corrupt or lacks committed records. */
   readonly lacking?: NodeId
 }
 
-/** The facts of the image and the settings by which an ISR is decided. */
+/** The metadata, time and settings that ISR decisions depend on. */
 export interface IsrInputs {
   readonly brokers: (id: NodeId) => BrokerFacts | undefined
   readonly nowMs: number
   readonly lagMsMax: number
 }
 
-/** A leader's state in one leader epoch. */
 export class Leader {
   readonly #localId: NodeId
   readonly #log: LogView
   readonly #followers = new Map<NodeId, FollowerProgress>()
   readonly epochStartOffset: Offset
-  /** Which followers have said lately that they still follow this epoch. */
+  /** Tracks the followers' confirmations of this leader epoch. */
   readonly confirmations = new Confirmations(() =>
     this.maximalIsr().filter((id) => id !== this.#localId),
   )
@@ -75,9 +74,9 @@ export class Leader {
   #minIsrCount: number
   #highWatermark: Offset
   #proposal: IsrProposal | undefined
-  /** Where the records end whose producers wait for no follower. */
+  /** The end of the last records that were produced with `acks` 0 or 1. */
   #promisedOffset: Offset
-  /** Since when this leader is the whole ISR and no follower fetches, while others could do its work. */
+  /** Since when the leader has been isolated (see `#isIsolated`) without receiving a fetch. */
   #aloneSinceMs: number | undefined
   #isHandingOver = false
 
@@ -88,20 +87,20 @@ export class Leader {
     this.#minIsrCount = start.minIsrCount
     this.#highWatermark = start.highWatermark
     this.epochStartOffset = start.log.endOffset()
-    // It does not know with which `acks` it took the records of its own earlier epochs.
+    // The `acks` of records from this replica's own earlier epochs is unknown, so assume the worst.
     this.#promisedOffset = start.hasFollowed ? offset(0) : this.epochStartOffset
     for (const id of start.registration.replicas) this.#meet(id, start.nowMs)
     this.advance()
   }
 
-  /** Everything below is on every member of the maximal ISR and may be read. */
+  /** Records below this offset are on every member of the maximal ISR and are visible to consumers. */
   highWatermark(): Offset {
     return this.#highWatermark
   }
 
   /**
-   * The smallest log start of all replicas that may lead next, in the maximal ISR or the ELR: records below
-   * it are deleted on all of them (KIP-107).
+   * The smallest log start offset in the maximal ISR and the ELR. Records below it are deleted on every replica that
+   * can become leader (KIP-107).
    */
   lowWatermark(): Offset {
     let low = this.#log.startOffset()
@@ -112,21 +111,21 @@ export class Leader {
     return low
   }
 
-  /** The committed state that this leader acts under. */
+  /** The committed partition state. */
   registration(): PartitionRegistration {
     return this.#registration
   }
 
-  /** Members of the committed ISR and of the one that was asked for. */
+  /** The union of the committed ISR and the proposed ISR. */
   maximalIsr(): readonly NodeId[] {
     const asked = this.#proposal?.newIsr.map((member) => member.brokerId) ?? []
     return [...new Set([...this.#registration.isr, ...asked])]
   }
 
   /**
-   * Whether a replica may throw its log away and fetch all of it again: it is damaged or lacks committed records,
-   * and neither ISR nor ELR nor a pending change of the ISR counts on it. Only the leader can say so: the
-   * follower's own image may be older than its place in the ISR.
+   * Whether a replica may discard its log and fetch it again. It may if its log is corrupt or lacks committed records,
+   * and it is not electable. Only the leader can decide this, because the follower's metadata may not show yet that it
+   * is in the ISR.
    */
   mayRebuild(id: NodeId, durable: Offset): boolean {
     const follower = this.#followers.get(id)
@@ -135,24 +134,23 @@ export class Leader {
     return lacks && !this.countsOn(id)
   }
 
-  /** Whether a replica may lead after this leader: by ISR, ELR, or a pending change of the ISR. */
+  /** Whether a replica can become the next leader, because it is in the maximal ISR or the ELR. */
   countsOn(id: NodeId): boolean {
     return this.#counted().includes(id)
   }
 
-  /** Whether an acks=all produce may be appended now. */
+  /** Whether the ISR is large enough for an `acks=all` produce. */
   hasEnoughInSync(): boolean {
     return this.#registration.isr.length >= this.#minIsrCount
   }
 
-  /** The state of a follower, as far as the leader knows it. */
   follower(id: NodeId): FollowerProgress | undefined {
     return this.#followers.get(id)
   }
 
-  /** Adopts a newer committed state of the same leader epoch; whatever was asked for is settled by it. */
+  /** Applies a newer committed state of the same leader epoch. A higher partition epoch ends the pending proposal. */
   replay(registration: PartitionRegistration, minIsrCount: number, nowMs: number): void {
-    assert(registration.leaderEpoch === this.#registration.leaderEpoch, 'another leader epoch')
+    assert(registration.leaderEpoch === this.#registration.leaderEpoch, 'the registration belongs to a different leader epoch')
     if (registration.partitionEpoch > this.#registration.partitionEpoch) this.#proposal = undefined
     this.#registration = registration
     this.#minIsrCount = minIsrCount
@@ -163,24 +161,24 @@ export class Leader {
     this.advance()
   }
 
-  /** A broker has registered anew: what its earlier process acknowledged does not count any more. */
+  /** Discards the acknowledgements of a broker's previous incarnation when it registers again. */
   brokerRegistered(id: NodeId, brokerEpoch: BrokerEpoch, nowMs: number): void {
     const follower = this.#followers.get(id)
     if (follower?.brokerEpoch === undefined || follower.brokerEpoch >= brokerEpoch) return
     this.#followers.set(id, this.#fresh(nowMs, brokerEpoch))
   }
 
-  /** True when the fetch comes from an older life of the follower than one already seen. */
+  /** True if a later broker epoch of this follower has been seen. */
   isStale(id: NodeId, brokerEpoch: BrokerEpoch): boolean {
     const known = this.#followers.get(id)?.brokerEpoch
     return known !== undefined && brokerEpoch < known
   }
 
-  /** Takes a follower's acknowledgement; true when the high or the low watermark moved. */
+  /** Records a follower's acknowledgement. Returns true if the high or low watermark advanced. */
   followerFetched(fetch: FollowerFetch): boolean {
     const before = this.#followers.get(fetch.brokerId)
-    assert(before !== undefined, 'a fetch of a broker that is no replica was not refused')
-    assert(!this.isStale(fetch.brokerId, fetch.brokerEpoch), 'a stale fetch was not refused')
+    assert(before !== undefined, 'a fetch from a non-replica was not rejected')
+    assert(!this.isStale(fetch.brokerId, fetch.brokerEpoch), 'a stale fetch was not rejected')
     this.#aloneSinceMs = undefined
     const lowBefore = this.lowWatermark()
     const isSameLife = before.brokerEpoch === fetch.brokerEpoch
@@ -202,20 +200,20 @@ export class Leader {
     return this.advance() || this.lowWatermark() > lowBefore
   }
 
-  /** A follower's fetch says that its log is damaged. That holds until a later fetch says otherwise. */
+  /** Marks a follower's log as corrupt, until a later fetch no longer reports that. */
   followerDamaged({
     brokerId,
     brokerEpoch,
     nowMs,
   }: Pick<FollowerFetch, 'brokerId' | 'brokerEpoch' | 'nowMs'>): void {
     const before = this.#followers.get(brokerId)
-    assert(before !== undefined, 'a fetch of a broker that is no replica was not refused')
+    assert(before !== undefined, 'a fetch from a non-replica was not rejected')
     const isSameLife = before.brokerEpoch === brokerEpoch
     const known = isSameLife ? before : this.#fresh(nowMs, brokerEpoch)
     this.#followers.set(brokerId, { ...known, isDamaged: true })
   }
 
-  /** The leader appended: followers that had everything up to then were caught up until now. */
+  /** Called after an append. Followers that had reached the previous log end offset were caught up until now. */
   appended(endBefore: Offset, nowMs: number): void {
     for (const [id, follower] of this.#followers) {
       if (follower.durableOffset === undefined || follower.durableOffset < endBefore) continue
@@ -223,12 +221,12 @@ export class Leader {
     }
   }
 
-  /** The records below this offset count as written for their producer, whether or not a follower gets them. */
+  /** Notes that producers consider the records below `end` written, whether or not they are replicated. */
   promised(end: Offset): void {
     if (end > this.#promisedOffset) this.#promisedOffset = end
   }
 
-  /** Evidence that the process of this broker epoch is gone; true when that is news here. */
+  /** Marks a follower as probably down. Returns true if it was not marked before. */
   suspect(id: NodeId): boolean {
     const follower = this.#followers.get(id)
     if (follower === undefined || follower.isSuspect) return false
@@ -236,7 +234,7 @@ export class Leader {
     return true
   }
 
-  /** Raises the high watermark as far as the maximal ISR allows; true when it moved. */
+  /** Advances the high watermark as far as the maximal ISR allows. Returns true if it changed. */
   advance(): boolean {
     if (!this.hasEnoughInSync()) return false
     let durable = this.#log.durableOffset()
@@ -251,9 +249,9 @@ export class Leader {
     return true
   }
 
-  /** The change of the ISR to ask the controller for now; undefined when there is none, or one is pending. */
+  /** Starts and returns an ISR change. Returns undefined if none is needed or one is already pending. */
   decideIsr(inputs: IsrInputs): IsrProposal | undefined {
-    // A follower that has every record never lags, but reads wait for its confirmation.
+    // A fully caught-up follower never counts as lagging, but it blocks reads if it stops confirming them.
     for (const id of this.confirmations.owingSince(inputs.nowMs - inputs.lagMsMax)) this.suspect(id)
     if (this.#proposal !== undefined || this.#isAtRest()) return undefined
     const lacking = this.#lacking()
@@ -284,9 +282,9 @@ export class Leader {
   }
 
   /**
-   * True once, when the lead is to go to a member of the ELR. A leader from which no follower fetches for half of
-   * `lagMsMax`, though enough of them serve, is probably itself behind the bad link. It stays while it alone may have
-   * records that it has promised: the next leader would cut them off.
+   * Returns true, once, when leadership should be transferred to an ELR member. If enough followers are online but none
+   * has fetched for half of `lagMsMax`, the faulty link is probably the leader's. The leader stays while it may have
+   * uncommitted records that were produced with `acks` 0 or 1, because the next leader would truncate them.
    */
   decideHandOver({ brokers, nowMs, lagMsMax }: IsrInputs): boolean {
     if (this.#isHandingOver) return false
@@ -297,17 +295,17 @@ export class Leader {
     return this.#isHandingOver
   }
 
-  /** Whether it has decided to hand over. Another broker may lead already, so it promises nothing more. */
+  /** Whether a leadership transfer was decided. Another broker may already lead, so this one must reject produces. */
   isHandingOver(): boolean {
     return this.#isHandingOver
   }
 
-  /** The pending change of the ISR. */
+  /** The pending ISR change. */
   proposal(): IsrProposal | undefined {
     return this.#proposal
   }
 
-  /** The controller certainly did not and will not do what was asked for: only the committed ISR counts again. */
+  /** Drops a proposal that the controller has definitely rejected. Returns true if the high watermark advanced. */
   proposalRefused(proposal: IsrProposal): boolean {
     if (this.#proposal !== proposal) return false
     this.#proposal = undefined
@@ -315,9 +313,9 @@ export class Leader {
   }
 
   /**
-   * A member of ISR or ELR that is damaged, or whose log ends below the high watermark: it had all of that once, so
-   * damage took it. A leader that does not know yet what is committed has only the follower's word: after a restart
-   * of all replicas its high watermark stands at the start of the log until enough of them are in sync.
+   * Finds an ISR or ELR member whose log is corrupt, or ends below the high watermark and so has lost records. The
+   * follower's corruption report is needed too: after all replicas restart, the high watermark stays at the log start
+   * offset until enough of them are in sync.
    */
   #lacking(): NodeId | undefined {
     const { isr, elr } = this.#registration
@@ -329,7 +327,7 @@ export class Leader {
     })
   }
 
-  /** Whether every replica is in the ISR, sound, and has the whole log. Most partitions of a large broker are so. */
+  /** Whether every replica is in the ISR, healthy and caught up. This is the fast path for most partitions. */
   #isAtRest(): boolean {
     const { isr, replicas } = this.#registration
     if (isr.length < replicas.length) return false
@@ -339,7 +337,10 @@ export class Leader {
     return true
   }
 
-  /** Whether too few are in sync, nobody is about to join, and the other replicas would be enough by themselves. */
+  /**
+   * Whether the leader is the whole ISR, below the minimum and without a pending change, while the other online
+   * replicas would reach the minimum on their own and include an ELR member.
+   */
   #isAloneAmong(brokers: IsrInputs['brokers']): boolean {
     const { isr, elr, replicas, directories } = this.#registration
     if (isr.length > 1 || this.hasEnoughInSync() || this.#proposal !== undefined) return false

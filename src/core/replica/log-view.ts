@@ -1,19 +1,18 @@
 /**
- * The facts that replication reads from a log, synchronously. The engine's `PartitionLog` has this shape;
- * tests give a plain object. Replication decides from them and never writes the log itself.
+ * The synchronous, read-only view of a log on which replication decisions are based. The engine's `PartitionLog`
+ * implements it, and tests use a plain object.
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
 import { type EpochHistory } from '../record/epoch-history.ts'
 
 export interface LogView {
-  /** First offset that can be read. */
+  /** The log start offset. */
   readonly startOffset: () => Offset
-  /** Offset that the next append gets; counts appends in flight. */
+  /** The log end offset, including appends in flight. */
   readonly endOffset: () => Offset
-  /** End of what would be left after a crash, by the log's flush mode; at most `endOffset`. */
+  /** The log end offset that would remain after a crash, given the flush mode. At most `endOffset`. */
   readonly durableOffset: () => Offset
-  /** Which leader epoch starts at which offset. */
   readonly epochs: () => EpochHistory
-  /** Leader epoch of the last batch; absent when the log is empty. */
+  /** The leader epoch of the last batch, or undefined if the log is empty. */
   readonly lastEpoch: () => Epoch | undefined
 }

@@ -1,15 +1,15 @@
 /**
- * One partition on one broker: leader, follower or idle, as the committed metadata says. The engine
- * feeds it images, fetches, answers and failures, synchronously; it decides who may append, what may
- * be read, and which error a stranger gets. One object lives as long as its log is open.
+ * The replication state machine of one partition on one broker: leader, follower or idle, according to the committed
+ * metadata. The engine feeds it images, fetch results and failures. It decides whether the broker may append, how far
+ * clients may read, and which error a misdirected request gets. It lives as long as the log is open.
  *
  * Invariants:
- * - It leads an epoch only if the image shows this incarnation's registration, and never an epoch in
- *   which a write failed or that an earlier incarnation may have led.
- * - It follows nobody until an image shows that registration: only then is it known whether its log is from an
- *   earlier stay of the replica and has to go. The leader would count on a log whose end it was told before.
- * - Leader epoch and partition epoch never decrease.
- * - The high watermark decreases only by a truncation below it, and is at least the log's start.
+ * - The replica leads only if the image contains this incarnation's broker registration. It never leads an epoch in
+ *   which a write failed, or which an earlier incarnation may have led.
+ * - The replica does not follow until an image contains that registration. Only then is it known whether the log is
+ *   left over from an earlier assignment and must be deleted, and the leader would rely on any offset reported sooner.
+ * - The leader epoch and the partition epoch never decrease.
+ * - The high watermark decreases only through truncation, and is at least the log start offset.
  */
 import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
@@ -17,32 +17,30 @@ import { type PartitionRegistration } from '../metadata/image/image.ts'
 import { Leader } from './leader.ts'
 import { type LogView } from './log-view.ts'
 
-/** The leader that this replica follows. */
 export interface FollowedLeader {
   readonly leaderId: NodeId
   readonly leaderEpoch: Epoch
 }
 
-/** The partition's state in an image, and whether that image may be acted upon. */
+/** The partition's state in a metadata image. */
 export interface PartitionNews {
   readonly registration: PartitionRegistration
   readonly minIsrCount: number
   /**
-   * The image holds the registration of this very process. A process that starts replays images from before its
-   * start first.
+   * Whether the image contains this incarnation's broker registration. At startup a broker first replays older images,
+   * which it must not act on.
    */
   readonly isPresent: boolean
   readonly nowMs: number
 }
 
-/** Whether a client's idea of the leader is right. */
+/** The result of validating a request's leader epoch. */
 export type EpochVerdict =
   | 'right'
   | 'NOT_LEADER_OR_FOLLOWER'
   | 'FENCED_LEADER_EPOCH'
   | 'UNKNOWN_LEADER_EPOCH'
 
-/** The replication state of one partition here. */
 export class Partition {
   readonly #localId: NodeId
   readonly #log: LogView
@@ -50,7 +48,7 @@ export class Partition {
   #leader: Leader | undefined
   #following: FollowedLeader | undefined
   #highWatermark: Offset
-  /** The greatest leader epoch under which this log must not be appended to as leader. */
+  /** The highest leader epoch in which this replica must not append as leader. */
   #spentEpoch = -1
   #hasFollowed = false
 
@@ -60,27 +58,26 @@ export class Partition {
     this.#highWatermark = options.log.startOffset()
   }
 
-  /** The leader's state while this broker leads. */
+  /** Undefined unless this broker is the leader. */
   leader(): Leader | undefined {
     return this.#leader
   }
 
-  /** Whom this replica follows, if anybody. */
+  /** Undefined unless this replica is a follower. */
   following(): FollowedLeader | undefined {
     return this.#following
   }
 
-  /** The newest committed state, if any arrived. */
+  /** The latest committed partition state, or undefined before the first image. */
   registration(): PartitionRegistration | undefined {
     return this.#registration
   }
 
-  /** Below it records may be read by clients. */
   highWatermark(): Offset {
     return this.#leader?.highWatermark() ?? this.#highWatermark
   }
 
-  /** Takes the newest committed state; true when the role or the leader epoch changed. */
+  /** Applies the latest committed state. Returns true if the role or the leader epoch changed. */
   replay(news: PartitionNews): boolean {
     const { registration } = news
     const before = this.#registration
@@ -88,7 +85,7 @@ export class Partition {
       before === undefined ||
         (registration.partitionEpoch >= before.partitionEpoch &&
           registration.leaderEpoch >= before.leaderEpoch),
-      'the metadata of a partition went back',
+      'the leader epoch or partition epoch decreased',
     )
     this.#registration = registration
     const isLed = registration.leader === this.#localId
@@ -107,7 +104,10 @@ export class Partition {
     return !wasSame
   }
 
-  /** A write of this log failed or may have failed: whatever epoch it leads ends here; true when it led. */
+  /**
+   * Ends leadership of the current epoch after a write failed or may have failed. Returns true if this broker was
+   * leader.
+   */
   storageFailed(): boolean {
     const epoch = this.#registration?.leaderEpoch
     if (epoch !== undefined && this.#registration?.leader === this.#localId) this.#spend(epoch)
@@ -116,7 +116,7 @@ export class Partition {
     return true
   }
 
-  /** Whether the epoch that a client names is the one led here; absent is not checked. */
+  /** Checks that this broker is the leader, and that the request's leader epoch, if it has one, is current. */
   checkEpoch(leaderEpoch: Epoch | undefined): EpochVerdict {
     const known = this.#registration?.leaderEpoch
     if (leaderEpoch !== undefined && known !== undefined) {
@@ -126,10 +126,7 @@ export class Partition {
     return this.#leader === undefined ? 'NOT_LEADER_OR_FOLLOWER' : 'right'
   }
 
-  /**
-   * Takes the high watermark that the leader sent, once the records that came with it are appended; true when
-   * it moved.
-   */
+  /** Applies the high watermark of a fetch response, after its records were appended. Returns true if it advanced. */
   leaderToldHighWatermark(highWatermark: Offset): boolean {
     if (this.#leader !== undefined) return false
     const known = offset(Math.min(highWatermark, this.#log.endOffset()))
@@ -138,7 +135,7 @@ export class Partition {
     return true
   }
 
-  /** The log may be shorter than it was: the high watermark stays inside it. */
+  /** Clamps the high watermark to the log, which may have become shorter. */
   truncated(): void {
     assert(this.#leader === undefined, 'a leader truncated its log')
     const inside = Math.min(this.#highWatermark, this.#log.endOffset())
@@ -157,7 +154,7 @@ export class Partition {
   }
 
   #lead(news: PartitionNews): void {
-    // As a follower it counted writes in flight, and the log may have been opened again without them.
+    // The follower's high watermark included writes in flight, and the log may have been reopened without them.
     this.truncated()
     this.#following = undefined
     this.#leader = new Leader({

@@ -1,23 +1,27 @@
 /**
- * A partition's producers as bytes, for the segment table. Only the content: where it belongs (log,
- * offset, epoch) and its CRC are its row's. Ages are kept, not times: a clock that starts anew with
- * the process expires nobody too early.
+ * Encodes and decodes producer state snapshots. The row in the segment table adds the log, offset, epoch and CRC.
+ * Snapshots store idle durations rather than timestamps, so that a restart of the monotonic clock expires no producer
+ * early.
  *
- *   format u8 | may have forgotten u8 | count varint | producers
- *   producer: id i64 | epoch u16 | idle ms i64 | count u8 | stretches
- *   stretch: first sequence i32 | records i32 | base offset i64 | append time i64
+ *     format u8 | may have forgotten u8 | count varint | producers
+ *     producer: id i64 | epoch u16 | idle ms i64 | count u8 | sequence ranges
+ *     sequence range: first sequence i32 | records i32 | base offset i64 | append time i64
  *
- * Format 2 follows them with the transactions, three lists with their counts before them. It is written
- * only where there are some, so that a log without transactions stays readable by older builds.
+ * Format 2 appends three lists of transactions, each preceded by its count. It is written only when needed, so that
+ * older releases can read the snapshots of logs without transactions.
  *
- *   open: id i64 | epoch u16 | first i64      ended: first i64 | last i64      aborted: id i64 | first i64 | last i64
+ *     open: id i64 | epoch u16 | first i64
+ *     ended: first i64 | last i64
+ *     aborted: id i64 | first i64 | last i64
  *
- * If a producer has a coordinator epoch above 0, that of each producer follows as an i32. Older builds ignore them.
+ * If any producer has a coordinator epoch above 0, the coordinator epoch of each producer follows as an i32. Older
+ * releases ignore them.
  *
- * Format 3 is written while the log has a corrupt range that the state has skipped. It always has the coordinator epochs,
- * then a u8 for each producer (1: its next sequence is not known) and the list of ranges. Older builds replay the log instead.
+ * Format 3 is written while the log contains a corrupt range that the state has skipped. It always has the coordinator
+ * epochs, followed by a u8 for each producer (1 if its next sequence number is unknown) and the list of skipped ranges.
+ * Older releases ignore such a snapshot and replay the log.
  *
- *   skipped: first i64 | next i64 | start of the oldest open transaction i64, or -1
+ *     skipped: first i64 | next i64 | start of the oldest open transaction i64, or -1
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { offset, type Offset } from '../../base/id.ts'
@@ -33,7 +37,6 @@ import { Transactions, type TransactionEntries } from './transactions.ts'
 const formats = { withoutTransactions: 1, withTransactions: 2, withSkipped: 3 } as const
 const producerBytesMin = 19
 
-/** The bytes of a state. */
 export function encodeProducers(state: ProducerState, nowMs: number): Uint8Array {
   const entries = state.entries(nowMs)
   const writer = new ByteWriter(16 + entries.length * 64)
@@ -76,7 +79,7 @@ function writeTransactions(writer: ByteWriter, entries: TransactionEntries): voi
     writer.int64(producerId).int64(first).int64(last)
 }
 
-/** The state at `endOffset`; undefined when the bytes are of a format that this build does not know. */
+/** Decodes the state at `endOffset`. Returns undefined if the snapshot is malformed or its format is unknown. */
 export function decodeProducers(
   bytes: Uint8Array,
   at: { readonly endOffset: Offset; readonly nowMs: number },
@@ -133,7 +136,7 @@ function readMany<T>(
 
 function readOffset(reader: ByteReader): Offset {
   const value = reader.int64()
-  if (value < 0) throw new MalformedBytesError('no offset')
+  if (value < 0) throw new MalformedBytesError('a negative offset')
   return offset(value)
 }
 
@@ -142,7 +145,7 @@ function readEntry(reader: ByteReader): ProducerEntry {
   const producerEpoch = reader.uint16()
   const idleMs = reader.int64()
   const count = reader.uint8()
-  if (count > stretchCountMax) throw new MalformedBytesError(`${count} stretches`)
+  if (count > stretchCountMax) throw new MalformedBytesError(`too many sequence ranges: ${count}`)
   const stretches = Array.from({ length: count }, () => readStretch(reader))
   return { producerId, producerEpoch, idleMs, stretches }
 }

@@ -1,16 +1,17 @@
 /**
- * A partition remembers the idempotent producers that write to it, so that a retry is
- * recognised: for each its epoch and its newest stretches of the log. A leader checks claims against
- * it in the turn of the append; every replica replays each batch into it, and from a snapshot and the
- * headers of the batches behind it the same state comes about on any replica. Sources: KIP-98,
- * KIP-360, KIP-447.
+ * Tracks the idempotent producers of one partition, to detect duplicates and sequence gaps (KIP-98, KIP-360, KIP-447).
+ * It stores each producer's epoch and latest sequence ranges. The leader checks produced batches against it in the same
+ * turn as the append. Every replica replays its log into it, so a snapshot plus the later batch headers yields the same
+ * state everywhere.
  *
- *   claim ─▶ check ─┬─ accept ─▶ append ─▶ replay
- *                   ├─ duplicate ─▶ answered with the offset that it has
- *                   └─ out of order, old epoch ─▶ refused, nothing appended
+ *     batches ─▶ check ─┬─ accept ─▶ append ─▶ replay
+ *                       ├─ duplicate ─▶ respond with the original offset
+ *                       └─ out of order or old epoch ─▶ reject, nothing appended
  *
- * Invariants: sequences and offsets of a stretch run in step; a producer has at most five stretches,
- * oldest first, and none only behind a marker that gave it a new epoch; nothing is kept per record.
+ * Invariants:
+ * - Within a range, sequence numbers and offsets are both consecutive.
+ * - A producer has at most five ranges, oldest first. It has none only after a marker bumped its epoch.
+ * - No state is kept per record.
  */
 import { type Offset, offset } from '../../base/id.ts'
 import { type ActiveProducer } from '../api/describe-producers.ts'
@@ -33,7 +34,7 @@ import { sequenceDistance, sequencePlus } from '../record/sequence.ts'
 import { markerCoordinatorEpoch, markerKind } from '../record/transaction-marker.ts'
 import { Transactions } from './transactions.ts'
 
-/** The producer and sequences that a run of batches claims: one claim for all, since they follow on each other. */
+/** The producer and sequence numbers of one or more consecutive batches. */
 export interface ProducerClaim {
   readonly producerId: number
   readonly producerEpoch: number
@@ -41,41 +42,40 @@ export interface ProducerClaim {
   readonly recordCount: number
 }
 
-/** A batch in the log that has a producer. */
+/** A batch of an idempotent producer in the log. */
 export interface ProducerBatch extends ProducerClaim {
   readonly baseOffset: Offset
-  /** The broker's time of append; -1 when the records carry the producer's. */
+  /** The LogAppendTime, or -1 for CreateTime. */
   readonly appendTimeMs: number
 }
 
-/** Consecutive sequences at consecutive offsets: one batch, or more that were appended in a row. */
+/** Consecutive sequence numbers at consecutive offsets: one batch, or several that were appended back to back. */
 export type Stretch = Omit<ProducerBatch, 'producerId' | 'producerEpoch'>
 
-/** One producer, as snapshots have it. */
+/** One producer in a snapshot. */
 export interface ProducerEntry {
   readonly producerId: number
   readonly producerEpoch: number
-  /** How long ago its last batch came. */
+  /** The time since the producer's last batch. */
   readonly idleMs: number
   readonly stretches: readonly Stretch[]
-  /** The highest in its markers; absent: 0. */
+  /** The highest coordinator epoch in the producer's markers. Default: 0. */
   readonly coordinatorEpoch?: number
-  /** Its next sequence is not known. */
+  /** The producer's next sequence number is unknown. */
   readonly mayBeFurther?: boolean
 }
 
-/** A corrupt range that a state has skipped. */
+/** A corrupt range that replay has skipped. */
 export interface SkippedRange {
   readonly first: Offset
   readonly next: Offset
-  /** Where the oldest transaction began that was open at `first`: its marker may lie in the range. */
+  /** The start of the oldest transaction that was open at `first`. Its marker may lie in the range. */
   readonly openFrom: Offset | undefined
 }
 
-/** Why a claim is refused. */
 export type ClaimError = 'OUT_OF_ORDER_SEQUENCE_NUMBER' | 'INVALID_PRODUCER_EPOCH'
 
-/** Whether a claim is accepted, a duplicate, or refused. */
+/** The result of the sequence check. */
 export type ClaimVerdict =
   | { readonly type: 'accept' }
   | { readonly type: 'duplicate'; readonly baseOffset: Offset; readonly appendTimeMs: number }
@@ -83,29 +83,27 @@ export type ClaimVerdict =
 
 interface Remembered {
   epoch: number
-  /** Some of its batches could not be read, so its next sequence is not known. */
+  /** Some of the producer's batches may have been unreadable, so its next sequence number is unknown. */
   mayBeFurther: boolean
-  /** The highest in its markers, since it has had this epoch. */
+  /** The highest coordinator epoch in the producer's markers. A data batch of another producer epoch resets it. */
   coordinatorEpoch?: number
   seenAtMs: number
   stretches: readonly Stretch[]
 }
 
-/** As many requests as a producer may have in flight to a partition (KIP-98). */
+/** The maximum number of requests that a producer may have in flight for a partition (KIP-98). */
 export const stretchCountMax = 5
-/** Far below 2^31, so that "in it" and "next after it" never mean the same sequence. */
+/** Far below 2^31, so that wraparound never makes a sequence number both a duplicate and the next expected one. */
 const stretchRecordsMax = 1 << 30
 
-/** The producers of one partition. */
 export class ProducerState {
-  /** Which of them have a transaction here. */
   readonly transactions: Transactions
   readonly #producers = new Map<number, Remembered>()
   #endOffset: Offset
   #mayHaveForgotten: boolean
   #skipped: readonly SkippedRange[] = []
 
-  /** Knows of all producers in a log from its very first record up to `endOffset`, which has none. */
+  /** Creates an empty state at `endOffset`. Set `mayHaveForgotten` if producers may have written below that offset. */
   constructor(endOffset: Offset, mayHaveForgotten = false, transactions = new Transactions()) {
     this.#endOffset = endOffset
     this.#mayHaveForgotten = mayHaveForgotten
@@ -130,29 +128,28 @@ export class ProducerState {
     return state
   }
 
-  /** Offset after the last batch that was replayed. */
+  /** The offset after the last replayed batch. */
   endOffset(): Offset {
     return this.#endOffset
   }
 
-  /** How many producers are remembered. */
   producerCount(): number {
     return this.#producers.size
   }
 
-  /** True when producers may be missing that once wrote: expired ones, or those of records that are gone. */
+  /** True if producers may be missing, because they expired or their records were deleted. */
   mayHaveForgotten(): boolean {
     return this.#mayHaveForgotten
   }
 
-  /** Producers may be missing from now on. */
+  /** Notes that producers may be missing from now on. */
   haveForgotten(): void {
     this.#mayHaveForgotten = true
   }
 
   /**
-   * All producers, for a snapshot. One whose next sequence is not known is left out once the skipped range is deleted: a
-   * forgotten producer may go on with any sequence, too.
+   * Returns the producers for a snapshot. A producer with an unknown sequence number is omitted once the skipped range
+   * is deleted, because a forgotten producer may also resume at any sequence number.
    */
   entries(nowMs: number): readonly ProducerEntry[] {
     const hasSkipped = this.#skipped.length > 0
@@ -167,7 +164,7 @@ export class ProducerState {
     }))
   }
 
-  /** All producers, for people who look for the one that holds readers back. */
+  /** Returns the producers for DescribeProducers, which operators use to find hanging transactions. */
   describe(nowMs: number): readonly ActiveProducer[] {
     const starts = new Map(this.transactions.open().map((open) => [open.producerId, open.first]))
     return [...this.#producers].map(([id, { epoch, seenAtMs, stretches }]) => {
@@ -183,7 +180,7 @@ export class ProducerState {
     })
   }
 
-  /** Where the last batch of each producer ends. */
+  /** The end offset of each producer's last batch. */
   ends(): ReadonlyMap<number, Offset> {
     const ends = new Map<number, Offset>()
     for (const [id, { stretches }] of this.#producers) {
@@ -193,12 +190,12 @@ export class ProducerState {
     return ends
   }
 
-  /** Whether a marker gave the producer this epoch or a later one, and it has written nothing since. */
+  /** Whether the producer has reached this epoch and has no open transaction, so its marker has been written. */
   hasEnded(id: number, epoch: number): boolean {
     return (this.#producers.get(id)?.epoch ?? -1) >= epoch && !this.transactions.isOpen(id)
   }
 
-  /** The newest coordinator epoch in a producer's markers, and how long ago its last batch came. */
+  /** The latest coordinator epoch in a producer's markers, and the time since its last batch. */
   lastCoordinator(
     id: number,
     nowMs: number,
@@ -207,12 +204,12 @@ export class ProducerState {
     return known && { coordinatorEpoch: known.coordinatorEpoch ?? 0, ageMs: nowMs - known.seenAtMs }
   }
 
-  /** Judges a claim; changes nothing. */
+  /** Validates the producer epoch and sequence numbers. Has no side effects. */
   check(claim: ProducerClaim): ClaimVerdict {
     const known = this.#producers.get(claim.producerId)
     const { firstSequence } = claim
     if (known === undefined) {
-      // As in Kafka, a producer that was forgotten may go on with any sequence.
+      // As in Kafka, a forgotten producer may resume at any sequence number.
       if (firstSequence === 0 || this.#mayHaveForgotten) return { type: 'accept' }
       return outOfOrder(claim, 0)
     }
@@ -231,14 +228,14 @@ export class ProducerState {
     return duplicate ?? outOfOrder(claim, next)
   }
 
-  /** Takes a run of stamped batches that is in the log now; nothing is checked. */
+  /** Applies stamped batches that are already in the log, without validating them. */
   replayRun(bytes: Uint8Array, nowMs: number): void {
     forEachBatch(bytes, (at) => {
       const id = producerId(bytes, at)
       if (id >= 0 && Number.isSafeInteger(id)) {
         if (isControl(bytes, at)) this.#replayMarker(bytes, at, nowMs)
         else {
-          // A header without records is what compaction left: its transaction ended long ago.
+          // An empty batch was left by compaction, so its transaction has already ended.
           if (isTransactional(bytes, at) && recordCount(bytes, at) > 0)
             this.transactions.wrote({
               producerId: id,
@@ -252,7 +249,7 @@ export class ProducerState {
     })
   }
 
-  /** Takes one batch of a producer. */
+  /** Applies one data batch. */
   replay(batch: ProducerBatch, nowMs: number): void {
     const { producerId: id, producerEpoch: epoch, ...stretch } = batch
     const known = this.#producers.get(id)
@@ -271,7 +268,7 @@ export class ProducerState {
     this.#endOffset = offset(batch.baseOffset + batch.recordCount)
   }
 
-  /** A marker ends the transaction; one with a greater epoch shuts out whatever its producer sent under the old one. */
+  /** A marker ends the open transaction. A marker with a higher epoch also fences the producer's old epoch. */
   #replayMarker(bytes: Uint8Array, at: number, nowMs: number): void {
     const kind = markerKind(bytes, at)
     if (kind === undefined) return
@@ -291,26 +288,28 @@ export class ProducerState {
     this.#producers.set(id, { ...kept, coordinatorEpoch, seenAtMs: nowMs })
   }
 
-  /** Takes over the producers of a state at the same offset that has seen earlier records. Transactions stay as they are. */
+  /**
+   * Copies the producers of a state at the same offset that has also seen earlier records. Transactions are unchanged.
+   */
   learnFrom(other: ProducerState): void {
     for (const [id, known] of other.#producers) this.#producers.set(id, known)
   }
 
-  /** The corrupt ranges that it has skipped, in order. */
+  /** The skipped corrupt ranges, in offset order. */
   skipped(): readonly SkippedRange[] {
     return this.#skipped
   }
 
-  /** Forgets the aborted transactions and skipped ranges below the log's new start. */
+  /** Drops the aborted transactions and skipped ranges below the new log start offset. */
   startMoved(start: Offset): void {
     this.transactions.startMoved(start)
     this.#skipped = this.#skipped.filter(({ next }) => next > start)
   }
 
   /**
-   * Records up to `endOffset` could not be read, so their producers are not known. An open transaction may have ended
-   * among them, and then no marker would ever close it. Its earlier records therefore have no known outcome, and its
-   * later ones count as a new transaction.
+   * Skips unreadable records up to `endOffset`, whose producers are unknown. An open transaction may have ended in that
+   * range, and then no marker would ever close it. Its earlier records therefore have an unknown outcome, and its later
+   * records count as a new transaction.
    */
   skipTo(endOffset: Offset): void {
     const openFrom = this.transactions.forgetOpen()
@@ -320,7 +319,7 @@ export class ProducerState {
     for (const known of this.#producers.values()) known.mayBeFurther = true
   }
 
-  /** Forgets producers that wrote nothing for `idleMsMax`, but for those with an open transaction. */
+  /** Removes producers that have been idle for `idleMsMax`, unless they have an open transaction. */
   expire(nowMs: number, idleMsMax: number): void {
     for (const [id, { seenAtMs }] of this.#producers) {
       if (nowMs - seenAtMs < idleMsMax || this.transactions.isOpen(id)) continue
@@ -330,7 +329,10 @@ export class ProducerState {
   }
 }
 
-/** The claim of sound batches, `none` without a producer, or undefined when its batches do not follow on each other. */
+/**
+ * Extracts the producer and sequence numbers of verified batches. Returns `none` if they have no producer ID, and
+ * undefined if they are not consecutive batches of one producer.
+ */
 export function claimOf(bytes: Uint8Array): ProducerClaim | 'none' | undefined {
   const id = producerId(bytes, 0)
   const epoch = producerEpoch(bytes, 0)
@@ -338,7 +340,7 @@ export function claimOf(bytes: Uint8Array): ProducerClaim | 'none' | undefined {
   let count = 0
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
     if (producerId(bytes, at) !== id) return undefined
-    if (id < 0) continue // then epoch and sequence mean nothing: JavaScript clients leave 0 in them
+    if (id < 0) continue // Ignore epoch and sequence: JavaScript clients leave them at 0.
     if (producerEpoch(bytes, at) !== epoch) return undefined
     if (isTransactional(bytes, at) !== isTransactional(bytes, 0)) return undefined
     if (baseSequence(bytes, at) !== sequencePlus(firstSequence, count)) return undefined
@@ -354,7 +356,7 @@ function batchAt(bytes: Uint8Array, at: number): ProducerBatch {
     producerId: producerId(bytes, at),
     producerEpoch: producerEpoch(bytes, at),
     firstSequence: baseSequence(bytes, at),
-    // Not its record count: compaction takes records out, their sequences stay used.
+    // Use the offset span, because records that compaction removed still use their sequence numbers.
     recordCount: nextOffset(bytes, at) - baseOffset(bytes, at),
     baseOffset: baseOffset(bytes, at),
     appendTimeMs: hasLogAppendTime(bytes, at) ? maxTimestampMs(bytes, at) : -1,
@@ -366,7 +368,7 @@ function nextSequenceOf({ stretches }: Remembered): number {
   return last === undefined ? 0 : sequencePlus(last.firstSequence, last.recordCount)
 }
 
-/** The stretch that holds all records of a claim says where they are. */
+/** Finds the original offset of a retry. One range must contain all of its records. */
 function duplicateOf(
   claim: ProducerClaim,
   stretches: readonly Stretch[],
@@ -380,7 +382,7 @@ function duplicateOf(
   return undefined
 }
 
-/** A batch right behind the newest stretch makes it longer; else the oldest of too many goes. */
+/** Extends the latest range if the batch continues it. Otherwise adds a range, evicting the oldest if necessary. */
 function withStretch(stretches: readonly Stretch[], next: Stretch): readonly Stretch[] {
   const last = stretches.at(-1)
   if (last === undefined || !continues(last, next))

@@ -1,6 +1,6 @@
 /**
- * Which segments of a log are too old or too many: the retention of Kafka. Whole segments go, oldest
- * first, none that is not wholly below the high watermark, and a younger one keeps all that follow it.
+ * Decides which segments time-based and size-based retention delete, as in Kafka. Only whole segments below the high
+ * watermark are deleted, oldest first. Time-based retention stops at the first segment that has not expired.
  */
 import { type AgeOf, storedTimeOf } from '../../base/ages.ts'
 import { type Offset } from '../../base/id.ts'
@@ -9,21 +9,24 @@ export interface RetainedSegment {
   readonly base: Offset
   readonly next: Offset
   readonly bytes: number
-  /** -1 when no record has a time, or compaction left none: then it expires with a later segment, or by the time since it was first seen. */
+  /**
+   * -1 if no record has a timestamp or compaction removed all records. Such a segment expires together with a later
+   * segment, or by the time since it was first seen.
+   */
   readonly maxTimestampMs: number
 }
 
-/** How long and how much a log keeps; -1: no bound. */
+/** The retention limits of a log. -1 means unlimited. */
 export interface Retention {
   readonly retentionMs: number
   readonly retentionBytes: number
-  /** Nothing goes that is not below it. */
+  /** Records at or above this offset are never deleted. */
   readonly highWatermark: Offset
-  /** The ages of segments, by where they end: one that grew is as old as its newest record. */
+  /** Returns a segment's age. Segments are keyed by end offset, so one that grew is as old as its newest record. */
   readonly ageOf: AgeOf
 }
 
-/** Where the log is to start from now on; undefined when everything stays. `segments` are oldest first. */
+/** Returns the new log start offset, or undefined if nothing is deleted. `segments` is ordered oldest first. */
 export function planRetention(
   segments: readonly RetainedSegment[],
   { retentionMs, retentionBytes, highWatermark, ageOf }: Retention,
@@ -31,7 +34,7 @@ export function planRetention(
   const candidates = segments.filter(({ next }) => next <= highWatermark)
   const isExpired = ({ next, maxTimestampMs }: RetainedSegment): boolean =>
     retentionMs >= 0 && ageOf(String(next), storedTimeOf(maxTimestampMs)) > retentionMs
-  // Every segment is asked about, so that its age grows from now on.
+  // Query every segment, because the first query starts tracking its age.
   const expired = candidates.map(isExpired)
   const young = candidates.findIndex(
     ({ maxTimestampMs }, at) => maxTimestampMs >= 0 && expired[at] === false,

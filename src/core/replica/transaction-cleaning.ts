@@ -1,15 +1,15 @@
 /**
- * Tells compaction about transactions while it walks a log from its start. Aborted records do not count, so
- * an older value of their key stays the newest. A marker has done its work once no record of its transaction
- * is left: then it goes like a tombstone, after a delete horizon.
+ * Tracks transactions while compaction scans a log from its start, like Kafka's CleanedTransactionMetadata. Aborted
+ * records do not supersede earlier values of their key. Once no record of a transaction remains, its marker expires
+ * like a tombstone, after a delete horizon.
  */
 import { baseOffset, isControl, isTransactional, producerId } from '../record/batch-header.ts'
 import { type AbortedRange } from './transactions.ts'
 
-/** The transactions that one walk has met. */
+/** The transaction state of one compaction pass. */
 export class TransactionCleaning {
   readonly #aborted = new Map<number, AbortedRange[]>()
-  /** Producers of which records were kept since their last marker. */
+  /** Producers with retained records since their last marker. */
   readonly #withRecords = new Set<number>()
 
   constructor(aborted: readonly AbortedRange[]) {
@@ -20,7 +20,6 @@ export class TransactionCleaning {
     }
   }
 
-  /** True for a batch whose transaction was aborted. */
   isAborted(batch: Uint8Array): boolean {
     if (!isTransactional(batch, 0) || isControl(batch, 0)) return false
     const at = baseOffset(batch, 0)
@@ -28,15 +27,12 @@ export class TransactionCleaning {
     return ranges.some(({ first, last }) => first <= at && at < last)
   }
 
-  /** Notes that records of a batch stay. */
+  /** Notes that records of this batch are retained. */
   kept(batch: Uint8Array): void {
     if (isTransactional(batch, 0)) this.#withRecords.add(producerId(batch, 0))
   }
 
-  /**
-   * Whether the control batch ends a transaction of which nothing is left. Asked once for each, in the order
-   * of the log.
-   */
+  /** Whether the control batch ends a transaction that has no records left. Call once per batch, in log order. */
   isDone(marker: Uint8Array): boolean {
     return isTransactional(marker, 0) && !this.#withRecords.delete(producerId(marker, 0))
   }

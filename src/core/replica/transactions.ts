@@ -1,31 +1,30 @@
 /**
- * The transactions of one partition: which are open, up to where everything is decided (the last
- * stable offset), and which ranges were aborted. Each replica replays the headers of its batches into
- * it, so any replica knows the same. Sources: KIP-98, KIP-890.
+ * Tracks the open and aborted transactions of one partition, and its last stable offset (KIP-98, KIP-890). Every
+ * replica replays its batch headers into this state, so all replicas agree on it.
  *
- *   offset      0    1    2    3    4    5         producer 7: 0, 2, aborted by the marker at 4
- *   batch of    7    8    7    8    ✗7   —         producer 8: 1, 3, still open
- *                    └ last stable offset: 1       aborted: { producerId: 7, first: 0, last: 4 }
+ *     offset      0    1    2    3    4    5         producer 7: 0, 2, aborted by the marker at 4
+ *     batch of    7    8    7    8    ✗7   —         producer 8: 1, 3, still open
+ *                      └ last stable offset: 1       aborted: { producerId: 7, first: 0, last: 4 }
  *
- * Invariants: a producer has at most one open transaction; `aborted` is in the order of `last`.
+ * Invariants: a producer has at most one open transaction, and `aborted` is sorted by `last`.
  */
 import { offset, type Offset } from '../../base/id.ts'
 
-/** An aborted transaction: the records of that producer from `first` up to its marker at `last` do not count. */
+/** An aborted transaction: the producer's records from `first` up to its marker at `last`. */
 export interface AbortedRange {
   readonly producerId: number
   readonly first: Offset
   readonly last: Offset
 }
 
-/** A transaction whose marker has not come. */
+/** A transaction without a marker. */
 export interface OpenTransaction {
   readonly producerId: number
   readonly producerEpoch: number
   readonly first: Offset
 }
 
-/** The transactions of a partition, as a snapshot holds them. */
+/** The transaction state in a snapshot. */
 export interface TransactionEntries {
   readonly open: readonly OpenTransaction[]
   /** Transactions whose marker may not be committed yet. */
@@ -33,15 +32,14 @@ export interface TransactionEntries {
   readonly aborted: readonly AbortedRange[]
 }
 
-/** A transaction that has its marker: readers wait for it until the marker is committed. */
+/** A transaction with a marker. It holds back the last stable offset until the marker is below the high watermark. */
 interface EndedTransaction {
   readonly first: Offset
   readonly last: Offset
 }
 
-/** The transactions of one partition. */
 export class Transactions {
-  /** In the order of their first offsets, since each is put in when it begins. */
+  /** Insertion order is the order of the first offsets. */
   readonly #open = new Map<number, OpenTransaction>()
   #ended: EndedTransaction[] = []
   #aborted: AbortedRange[] = []
@@ -55,44 +53,43 @@ export class Transactions {
     return transactions
   }
 
-  /** The state, for a snapshot. */
+  /** Returns the state for a snapshot. */
   entries(): TransactionEntries {
     return { open: [...this.#open.values()], ended: this.#ended, aborted: this.#aborted }
   }
 
-  /** True when there is nothing to remember. */
   isEmpty(): boolean {
     return this.#open.size === 0 && this.#ended.length === 0 && this.#aborted.length === 0
   }
 
-  /** Whether this producer has an open transaction here; with an epoch, whether it is the one of that epoch. */
+  /** Whether the producer has an open transaction. If an epoch is given, the transaction must belong to that epoch. */
   isOpen(producerId: number, producerEpoch?: number): boolean {
     const open = this.#open.get(producerId)
     return open !== undefined && (producerEpoch ?? open.producerEpoch) === open.producerEpoch
   }
 
   /**
-   * Whether a marker is for an earlier transaction than the one that its producer has open. Such a marker was
-   * sent again though it had arrived, perhaps by a coordinator that is none any more, and would end the wrong one.
+   * Whether a marker belongs to an earlier transaction than the producer's open one. Such a marker is a retry, possibly
+   * from a former coordinator, and would end the wrong transaction.
    */
   isLate({ producerId, producerEpoch, hasNewEpoch }: MarkerClaim): boolean {
     const endedEpoch = hasNewEpoch === true ? producerEpoch - 1 : producerEpoch
     return (this.#open.get(producerId)?.producerEpoch ?? -1) > endedEpoch
   }
 
-  /** The open ones, oldest first. */
+  /** The open transactions, oldest first. */
   open(): readonly OpenTransaction[] {
     return this.entries().open
   }
 
-  /** Takes a batch of records that belongs to a transaction. */
+  /** Applies a transactional data batch. The first one opens the transaction. */
   wrote(batch: OpenTransaction): void {
     if (!this.#open.has(batch.producerId)) this.#open.set(batch.producerId, batch)
   }
 
   /**
-   * Takes the marker at `last`; one without records before it (a retry, or all of them compacted away)
-   * changes nothing.
+   * Applies the marker at `last`. It has no effect without an open transaction, which happens if it is a retry or
+   * compaction removed all of its records.
    */
   marked({ producerId, last, isCommit }: Marked): void {
     const first = this.#open.get(producerId)?.first
@@ -102,14 +99,14 @@ export class Transactions {
     if (!isCommit) this.#aborted.push({ producerId, first, last })
   }
 
-  /** Forgets the open transactions, whose markers may have been lost. Returns where the oldest began. */
+  /** Drops the open transactions, whose markers may have been lost. Returns the first offset of the oldest. */
   forgetOpen(): Offset | undefined {
     const first = this.open()[0]?.first
     this.#open.clear()
     return first
   }
 
-  /** Everything below it is decided: no open transaction, and no marker that could still be cut off. */
+  /** The offset below which every transaction has a marker that can no longer be truncated. */
   lastStableOffset(highWatermark: Offset): Offset {
     if (this.#ended.length > 0 && (this.#ended[0]?.last ?? 0) < highWatermark)
       this.#ended = this.#ended.filter(({ last }) => last >= highWatermark)
@@ -122,7 +119,7 @@ export class Transactions {
     return offset(stable)
   }
 
-  /** Aborted transactions with records in a stretch of the log. */
+  /** The aborted transactions that overlap an offset range. */
   abortedIn(from: Offset, upTo: Offset): readonly AbortedRange[] {
     const ranges = this.#aborted
     const found: AbortedRange[] = []
@@ -133,13 +130,13 @@ export class Transactions {
     return found
   }
 
-  /** Forgets aborted transactions that lie wholly below the log's new start. */
+  /** Drops the aborted transactions that end below the new log start offset. */
   startMoved(start: Offset): void {
     const count = this.#firstEndingAt(start)
     if (count > 0) this.#aborted.splice(0, count)
   }
 
-  /** Index of the first aborted range whose marker is at or behind an offset. */
+  /** The index of the first aborted range whose marker is at or after an offset. */
   #firstEndingAt(at: Offset): number {
     let [low, high] = [0, this.#aborted.length]
     while (low < high) {
@@ -151,15 +148,14 @@ export class Transactions {
   }
 }
 
-/** A marker that a coordinator wants to have written. */
+/** A marker that a coordinator requests. */
 export interface MarkerClaim {
   readonly producerId: number
   readonly producerEpoch: number
-  /** The transaction was written in the epoch before. */
+  /** The marker carries the bumped epoch, so the transaction was written in the previous one (KIP-890). */
   readonly hasNewEpoch?: true
 }
 
-/** A marker in the log. */
 export interface Marked {
   readonly producerId: number
   readonly last: Offset

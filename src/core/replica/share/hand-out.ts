@@ -1,6 +1,6 @@
 /**
- * Chooses the records that one request of a member gets of one partition, from batches that were read for it. A batch
- * of which the member gets a small part is cut down to that part, so that 32 members do not each get all its bytes.
+ * Acquires records for one share fetch in one partition, from the batches that were read for it. If the member acquires
+ * only a small part of a batch, the batch is sliced, so that 32 members do not each receive all of its bytes.
  */
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import { offset } from '../../../base/id.ts'
@@ -22,23 +22,23 @@ import {
 import { RecordCursor } from '../../record/batch-reader.ts'
 import { type Holder, type SharePartition, type ShareRules, sizeOf } from './share-partition.ts'
 
-/** How much one request may still get, of all its partitions. */
+/** The remaining record and byte limits of one request, across all of its partitions. */
 export interface HandOutRoom {
   readonly holder: Holder
   readonly takesWholeBatches: boolean
   leftCount: number
   leftBytes: number
-  /** Set with the request's first batch, which alone may be larger than `leftBytes`. */
+  /** Set once the request has a batch. Only the first batch may exceed `remainingBytes`. */
   hasBatch?: true
 }
 
-/** Smaller batches are sent as they are. */
+/** Smaller batches are never sliced. */
 const cutFromBytes = 4096
 
 export class HandOut {
   readonly acquired: AcquiredRange[] = []
   readonly records: Uint8Array[] = []
-  /** The offset after the last batch that was looked at. */
+  /** The offset after the last examined batch. */
   position = 0
   readonly #share: SharePartition
   readonly #room: HandOutRoom
@@ -48,7 +48,7 @@ export class HandOut {
     this.#room = room
   }
 
-  /** Takes what can be had of batches that were read from offset `from` on. Aborted batches come without records. */
+  /** Acquires the available records of batches that were read from offset `from`. Aborted batches arrive empty. */
   add(slices: readonly Uint8Array[], from: number, rules: ShareRules): void {
     this.position = from
     for (const slice of slices) {
@@ -92,15 +92,15 @@ export class HandOut {
   }
 }
 
-/** Whether a request may get another batch. */
+/** Whether the request may receive another batch. */
 export function hasRoom({ leftCount, leftBytes }: HandOutRoom): boolean {
   return leftCount > 0 && leftBytes > 0
 }
 
-/** The batch with the records from `first` to `last` alone, as compaction would leave it. */
+/** Returns a batch with only the records from `first` to `last`, in the form that compaction would leave. */
 function cutTo(batch: Uint8Array, first: number, last: number): Uint8Array {
   if (batch.length < cutFromBytes || compression(batch, 0) !== 'none') return batch
-  // A damaged batch goes as it is: with a new CRC its reader could not tell.
+  // Send a corrupt batch unchanged, because a new CRC would hide the corruption from the consumer.
   if (verifyBatch(batch, 0) !== undefined) return batch
   const cursor = new RecordCursor().open(batch, 0)
   let [from, to, count] = [batchHeaderBytes, batchHeaderBytes, 0]

@@ -1,42 +1,42 @@
 /**
- * The whole state of a share group in one partition, as it is stored, and its bytes. `core/coordinator/README.md` has
- * the layout. The leader of the partition writes it; the group's coordinator reads it to say how far the group is.
+ * Encodes and decodes the persisted state of one share-partition. `core/coordinator/README.md` describes the layout.
+ * The partition leader writes the state, and the group coordinator reads it to report the group's progress.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../../base/bytes.ts'
 
 /**
- * `free`: to be delivered again. `held`: a member has it. `rejected`, `exhausted`: never to be delivered again, and its
- * dead letter is not written yet.
+ * The record states. `free` is KIP-932's Available and `held` is Acquired. `rejected` and `exhausted` records are never
+ * redelivered, and are waiting to be dead-lettered.
  */
 const phases = ['free', 'held', 'rejected', 'exhausted'] as const
 export type Phase = (typeof phases)[number]
 
-/** Neighbouring offsets that were handed out and are not done, all in the same state. */
+/** Consecutive in-flight offsets that share one state. */
 export interface SavedStretch {
   readonly first: number
   readonly last: number
   readonly deliveryCount: number
   readonly phase: Phase
-  /** The rest of the wait, for a free stretch; the time that the lock lasts, for a worker's. */
+  /** The remaining redelivery delay of a free range, or the lock duration of a range that a worker holds. */
   readonly waitMs: number
-  /** The worker that holds it; '' for all others. */
+  /** The SDK worker that holds the range, or '' if no worker does. */
   readonly workerId: string
 }
 
 export interface SavedShare {
-  /** The first offset that was never handed out. Offsets before it are done, unless `open` has them. */
+  /** The first offset that was never delivered. Earlier offsets are complete unless they are in `open`. */
   readonly endOffset: number
   readonly deadCount: number
-  /** Time of day from which waits count. */
+  /** The wall-clock time from which redelivery delays are measured. */
   readonly savedAtMs: number
-  /** Ascending. */
+  /** The in-flight ranges, in ascending order. */
   readonly open: readonly SavedStretch[]
 }
 
 const version = 0
 const stretchBytesMin = 6
 
-/** The state of a group that begins at an offset. */
+/** The state of a group that starts at `startOffset`. */
 export function shareFrom(startOffset: number): SavedShare {
   return { endOffset: startOffset, deadCount: 0, savedAtMs: 0, open: [] }
 }
@@ -58,7 +58,7 @@ export function encodeShare({ endOffset, deadCount, savedAtMs, open }: SavedShar
   return to.finish()
 }
 
-/** Throws `MalformedBytesError` for bytes that `encodeShare` did not write. */
+/** Throws `MalformedBytesError` if the state is malformed. */
 export function decodeShare(bytes: Uint8Array): SavedShare {
   const from = new ByteReader(bytes)
   const number = (): number => {

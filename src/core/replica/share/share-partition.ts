@@ -1,13 +1,14 @@
 /**
- * Who has which record of one partition in one share group. The partition's leader keeps it (`engine/broker/share`),
- * and saves it before it tells a member of any change. It holds a cursor and the stretches of offsets before the cursor
- * that are not done, so a record that waits takes one place, however far the others get ahead of it.
+ * The delivery state of one partition in one share group (KIP-932), like Kafka's SharePartition. The partition leader
+ * (`engine/broker/share`) persists it before it reports any change to a member. It consists of a cursor and the
+ * in-flight offset ranges below the cursor, so a delayed record uses one in-flight slot however far the cursor
+ * advances.
  *
  * Invariants:
- * - Stretches are ascending, do not overlap, and lie before the cursor. An offset before the cursor that is in no
- *   stretch is done, and is never handed out again.
- * - An offset has one holder at most. Each hand-out adds 1 to its count; only a `return` takes that back.
- * - `version` grows with each change that has to be saved. A renewed lock is none.
+ * - Ranges are ascending, disjoint and below the cursor. An offset below the cursor that is in no range is complete and
+ *   is never delivered again.
+ * - An offset has at most one holder. Each acquisition increments its delivery count, and only a `return` undoes that.
+ * - `version` increases with every change that must be persisted. Renewing a lock is not such a change.
  */
 import { assert } from '../../../base/assert.ts'
 import { offset } from '../../../base/id.ts'
@@ -19,28 +20,28 @@ import {
 } from '../../api/share-groups.ts'
 import { type Phase, type SavedShare, type SavedStretch } from './saved-share.ts'
 
-/** A member, as of one request. */
+/** The member that holds a lock, as described by one of its requests. */
 export interface Holder {
   readonly memberId: string
-  /** A worker of the SDK: see `worker` in `core/api/share-groups.ts`. */
+  /** Whether the member is an SDK worker. See `worker` in `core/api/share-groups.ts`. */
   readonly isWorker: boolean
   readonly lockMs: number
-  /** Stands for the connection over which the request came; 0 for none. */
+  /** Identifies the connection of the request, or 0 if there is none. */
   readonly line: number
 }
 
-/** The group's settings, and the monotonic time. */
+/** The group's settings and the current monotonic time. */
 export interface ShareRules {
   readonly nowMs: number
   readonly openCountMax: number
-  /** The next three hold for members that are no workers. */
+  /** This setting and the next two do not apply to SDK workers. */
   readonly deliveryCountMax: number
   readonly releaseWaitMs: (deliveryCount: number) => number
-  /** Records that are set aside stay open until their dead letters are written. */
+  /** If true, archived records stay in flight until they are written to the dead-letter topic. */
   readonly hasDeadLetters: boolean
 }
 
-/** Offsets that are never delivered again, though nobody accepted them. */
+/** Offsets that were never accepted and will not be delivered again. */
 export interface SetAside extends AcquiredRange {
   readonly phase: 'rejected' | 'exhausted'
 }
@@ -51,7 +52,7 @@ interface Stretch {
   deliveryCount: number
   phase: Phase
   holder: Holder | undefined
-  /** When the lock ends, or the wait of a free stretch. */
+  /** When the lock expires or, for a free range, when its redelivery delay ends. */
   untilMs: number
 }
 
@@ -64,8 +65,9 @@ export class SharePartition {
   #exhausted: SetAside[] = []
 
   /**
-   * Goes on from what was saved. A worker keeps its records for one more lock. The other members drop theirs when the
-   * leader changes, so those are free at once. A log that lost its end in an unclean election takes the cursor back.
+   * Restores the persisted state. An SDK worker keeps its records for one more lock duration. Other members discard
+   * their records on a leader change, so those become available immediately. If an unclean election shortened the log,
+   * the cursor moves back.
    */
   constructor(
     saved: SavedShare,
@@ -94,7 +96,7 @@ export class SharePartition {
     return this.#version
   }
 
-  /** The first offset from `from` on that could be handed out, if the log has it. */
+  /** The first offset at or after `from` that could be acquired. It may be beyond the end of the log. */
   next(from: number, { nowMs, openCountMax }: ShareRules): number | undefined {
     for (let index = this.#indexOf(from); index < this.#open.length; index++) {
       const stretch = this.#open[index]
@@ -103,7 +105,7 @@ export class SharePartition {
     return this.#openCount < openCountMax && this.#cursor >= from ? this.#cursor : undefined
   }
 
-  /** Hands out up to `countMax` of the offsets of one batch: those that came back, then new ones. */
+  /** Acquires up to `countMax` offsets of one batch: redeliveries first, then new records. */
   take(
     batch: OffsetRange,
     taker: { readonly holder: Holder; readonly countMax: number },
@@ -133,7 +135,7 @@ export class SharePartition {
     return taken
   }
 
-  /** These offsets have no record for anybody: markers, aborted records, and what compaction or retention removed. */
+  /** Completes offsets that have no deliverable record: markers, aborted records, and compacted or deleted records. */
   pass(range: OffsetRange): void {
     this.#edit(range, ({ phase }) => phase === 'held')
     if (range.first > this.#cursor || range.last < this.#cursor) return
@@ -141,7 +143,7 @@ export class SharePartition {
     this.#version += 1
   }
 
-  /** Takes a member's word. Returns the offsets for which it came too late. */
+  /** Applies an acknowledgement. Returns the offsets for which it came too late. */
   acknowledge(word: Acknowledgement, holder: Holder, rules: ShareRules): readonly OffsetRange[] {
     const lost: OffsetRange[] = []
     const lose = (first: number, last: number): void => {
@@ -149,7 +151,8 @@ export class SharePartition {
     }
     const isFinal = word.type === 'accept' || word.type === 'reject'
     const isWorkDone = holder.isWorker && isFinal
-    // A final word about what is done already is no news: Kafka says so of all before the first open offset.
+    // Accepting or rejecting a completed offset is not an error. Kafka allows this below the share-partition start
+    // offset.
     const doneBefore = isWorkDone ? this.#cursor : isFinal ? this.#startOffset() : 0
     let next: number = word.first
     this.#edit(word, (stretch) => {
@@ -165,7 +168,7 @@ export class SharePartition {
     return lost
   }
 
-  /** Frees the records whose locks have ended. */
+  /** Releases the records whose locks have expired. */
   expire(rules: ShareRules): void {
     this.#keep((stretch) => {
       const isOver = stretch.holder !== undefined && stretch.untilMs <= rules.nowMs
@@ -173,7 +176,7 @@ export class SharePartition {
     })
   }
 
-  /** Frees all that a member holds. A worker has answered for all that it began, so the rest does not count. */
+  /** Releases all records of a member. A worker acknowledges every record it started, so its others cost no attempt. */
   leave(memberId: string, rules: ShareRules): void {
     this.#keep((stretch) => {
       if (stretch.holder?.memberId !== memberId) return true
@@ -181,13 +184,13 @@ export class SharePartition {
     })
   }
 
-  /** A connection is gone: the locks that were taken or last renewed over it end at `atMs` at the latest. */
+  /** Makes the locks that were acquired or last renewed over a closed connection expire by `atMs`. */
   hurry(line: number, atMs: number): void {
     for (const stretch of this.#open)
       if (stretch.holder?.line === line) stretch.untilMs = Math.min(stretch.untilMs, atMs)
   }
 
-  /** When a lock ends next, or a wait that is not over at `nowMs`; Infinity when there is neither. */
+  /** When the next lock expires or pending redelivery delay ends, or Infinity if there is neither. */
   nextDeadlineMs(nowMs: number): number {
     let atMs = Infinity
     for (const { holder, untilMs } of this.#open)
@@ -195,7 +198,7 @@ export class SharePartition {
     return atMs
   }
 
-  /** The first offsets that wait for their dead letters. */
+  /** The first range that is waiting to be dead-lettered. */
   nextSetAside(): SetAside | undefined {
     for (const stretch of this.#open) {
       const { phase } = stretch
@@ -204,14 +207,17 @@ export class SharePartition {
     return undefined
   }
 
-  /** The offsets that ran out of deliveries since the last call, and get no dead letter. */
+  /**
+   * Returns the ranges that reached the delivery limit since the last call and were discarded without a dead-letter
+   * record.
+   */
   takeExhausted(): readonly SetAside[] {
     const exhausted = this.#exhausted
     this.#exhausted = []
     return exhausted
   }
 
-  /** The state to store. */
+  /** Returns the state to persist. */
   saved(nowMs: number, wallMs: number): SavedShare {
     this.#assertInvariants()
     const open = this.#open.map(
@@ -226,7 +232,7 @@ export class SharePartition {
     return { endOffset: this.#cursor, deadCount: this.#deadCount, savedAtMs, open }
   }
 
-  /** Runs once per save, which visits every stretch anyway. `decodeShare` rejects a stored state that would fail here. */
+  /** Runs once per save, which visits every range anyway. `decodeShare` rejects a stored state that would fail here. */
   #assertInvariants(): void {
     let [next, count] = [0, 0]
     for (const stretch of this.#open) {
@@ -249,7 +255,7 @@ export class SharePartition {
     assert(count === this.#openCount, 'the count of open offsets is wrong')
   }
 
-  /** Does to a stretch what its holder says. Like the next three, it returns whether the stretch stays open. */
+  /** Applies an acknowledgement to a range. Like the next three methods, returns whether the range stays in flight. */
   #follow(
     stretch: Stretch,
     said: { readonly word: Acknowledgement; readonly holder: Holder; readonly rules: ShareRules },
@@ -305,7 +311,7 @@ export class SharePartition {
     return this.#open[0]?.first ?? this.#cursor
   }
 
-  /** Adds offsets at the cursor. Those of one request become one stretch, however many batches they lie in. */
+  /** Adds offsets at the cursor. Offsets acquired by one request merge into one range, even across batches. */
   #append(fresh: Stretch): void {
     const before = this.#open.at(-1)
     const isSame =
@@ -319,7 +325,7 @@ export class SharePartition {
     this.#cursor = fresh.last + 1
   }
 
-  /** Calls `stays` for the stretches within a range. Those for which it says false are done. */
+  /** Calls `retain` for each in-flight range within `range`, and completes those for which it returns false. */
   #edit(range: OffsetRange, stays: (stretch: Stretch) => boolean): void {
     const within = this.#within(range)
     const kept = within.filter((stretch) => stays(stretch) || this.#close(stretch))
@@ -327,7 +333,7 @@ export class SharePartition {
       this.#open.splice(this.#indexOf(range.first), within.length, ...kept)
   }
 
-  /** As `#edit`, for all stretches. */
+  /** Like `#updateRange`, for all in-flight ranges. */
   #keep(stays: (stretch: Stretch) => boolean): void {
     this.#open = this.#open.filter((stretch) => stays(stretch) || this.#close(stretch))
   }
@@ -338,7 +344,7 @@ export class SharePartition {
     return false
   }
 
-  /** The stretches within a range, after those at its ends were cut to fit. */
+  /** Returns the in-flight ranges within a range, after splitting those that cross its boundaries. */
   #within({ first, last }: OffsetRange): readonly Stretch[] {
     this.#splitAt(first)
     this.#splitAt(last + 1)
@@ -353,7 +359,7 @@ export class SharePartition {
     stretch.last = at - 1
   }
 
-  /** Index of the first stretch that ends at `at` or later. */
+  /** The index of the first in-flight range that ends at or after `at`. */
   #indexOf(at: number): number {
     let [low, high] = [0, this.#open.length]
     while (low < high) {
@@ -369,7 +375,6 @@ function isDue({ phase, untilMs }: Stretch, nowMs: number): boolean {
   return phase === 'free' && untilMs <= nowMs
 }
 
-/** How many offsets a range has. */
 export function sizeOf({ first, last }: { readonly first: number; readonly last: number }): number {
   return last - first + 1
 }
