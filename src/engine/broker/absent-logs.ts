@@ -1,6 +1,7 @@
 /**
- * Which logs may be in a directory that this process could not open. Nothing takes the place of such a log: an empty
- * one, or what a move has left behind, would count for all records that the replica has acknowledged.
+ * Tracks the replicas whose log may be in a directory that failed to open. Such a log must not be replaced: an empty
+ * log, or the stale source of a log directory move, would be trusted to hold all records that the replica has
+ * acknowledged.
  */
 import { type DirectoryId, type NodeId } from '../../base/id.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -13,7 +14,7 @@ export class AbsentLogs {
   readonly #identity: BrokerIdentity
   readonly #directories: LogDirectories
   readonly #telemetry: Telemetry
-  /** Replicas that counted as complete when this process registered, and have no log in an open directory. */
+  /** Replicas that were considered complete when this process registered, but have no log in any open directory. */
   readonly #missed = new Set<string>()
 
   constructor(parts: {
@@ -26,12 +27,12 @@ export class AbsentLogs {
     this.#telemetry = parts.ports.telemetry
   }
 
-  /** Whether the replica has to do without a log, by this image. */
+  /** Whether the replica must stay offline, given this image. */
   has(image: MetadataImage, id: PartitionId): boolean {
     const directories = this.#directories
     const { nodeId } = this.#identity
     if (directories.unopened.length === 0) return false
-    // An image from before the start may name the directory that the log has left since.
+    // An image from before startup may name a directory that the log has since left.
     if (!isPresentImage(image, this.#identity)) return true
     if (directories.withId(directoryOf(image, id, nodeId)) === undefined) return true
     if (directories.find(id.topicId, id.partition) !== undefined) return false
@@ -39,8 +40,8 @@ export class AbsentLogs {
   }
 
   /**
-   * The old log of a move may have the only records that can still be read, and a new log would drop it. Once the partition
-   * has a leader, that one's records count, and it may need this replica to fill its ISR.
+   * The source log of a move may hold the only readable records, and creating a new log would delete it. Once the
+   * partition has a leader, that leader's log is authoritative, and it may need this replica to reach its minimum ISR.
    */
   #isLastResort(image: MetadataImage, id: PartitionId): boolean {
     const { leader, lastKnownElr = [] } =
@@ -50,8 +51,8 @@ export class AbsentLogs {
   }
 
   /**
-   * The process before may have ended between a move and its report to the controller. A registration takes a broker out of
-   * every ISR, so a replica that still counts is in the ELR at first.
+   * The previous process may have stopped after a move but before reporting it to the controller. Registration removes
+   * a broker from every ISR, so a replica that is still considered complete first appears in the ELR.
    */
   #isMissed(image: MetadataImage, id: PartitionId): boolean {
     const { nodeId } = this.#identity
@@ -72,7 +73,7 @@ export class AbsentLogs {
   }
 }
 
-/** The directory in which the controller wants a broker's replica. */
+/** The directory to which the metadata assigns a broker's replica. */
 export function directoryOf(
   image: MetadataImage,
   id: PartitionId,

@@ -1,4 +1,4 @@
-/** The ids by which other nodes know this broker. They stay the same as long as the process runs. */
+/** The IDs that identify this broker to other nodes. They do not change while the process runs. */
 import { type ClusterId, type DirectoryId, type IncarnationId, type NodeId } from '../../base/id.ts'
 import { protocolVersions, type Hello } from '../../core/api/hello.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -7,16 +7,19 @@ import { type Standing } from './standing.ts'
 export interface BrokerIdentity {
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
-  /** New at each start. */
+  /** Regenerated at each start. */
   readonly incarnationId: IncarnationId
 }
 
-/** Whether an image has the registration of this process: then it is not one from before its start. */
+/**
+ * Whether an image is up to date, which means that it contains this incarnation's registration. Any other image
+ * predates the start of this process.
+ */
 export function isPresentImage(image: MetadataImage, identity: BrokerIdentity): boolean {
   return image.brokers.get(identity.nodeId)?.incarnationId === identity.incarnationId
 }
 
-/** The Hello with which the broker opens its connections to other nodes. */
+/** The handshake with which the broker opens connections to other nodes. */
 export function brokerHello(
   identity: BrokerIdentity,
   standing: Standing,

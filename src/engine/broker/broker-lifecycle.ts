@@ -1,10 +1,9 @@
 /**
- * Keeps this broker registered with the controller: registers it, keeps a heartbeat under way on a connection
- * of its own, unfences it when it is caught up, registers it again when told that its registration is gone,
- * and asks for a controlled shutdown. Only this file changes `Standing`.
+ * Registers this broker with the controller, sends its heartbeats and requests its controlled shutdown, like Kafka's
+ * BrokerLifecycleManager. The broker is unfenced once it has caught up with the metadata log.
  *
- *   starting ──registered──▶ fenced ◀──────▶ running ──shutdown──▶ stopping ──▶ stopped
- *                              └── told stale or unknown: registers again
+ *     starting ──registered──▶ fenced ◀──────▶ running ──shutdown──▶ stopping ──▶ stopped
+ *                                └── stale epoch or unknown broker: registers again
  */
 import { nodeId } from '../../base/id.ts'
 import {
@@ -34,27 +33,27 @@ export interface BrokerLifecycleParts {
   readonly directories: LogDirectories
   readonly replicas: Replicas
   readonly standing: Standing
-  /** For heartbeats and registration only, so that no large request delays them. */
+  /** Dedicated to registration and heartbeats, so that large requests cannot delay them. */
   readonly link: ControllerLink
-  /** Rings when the controller may have moved. */
+  /** Notified when the active controller may have changed. */
   readonly controllerMoved: Bell
 }
 
-/** The controller's reason for never taking this broker. */
+/** A permanent rejection of this broker's registration. */
 export interface RegistrationRefused {
   readonly code: ErrorCode
   readonly message: string
 }
 
-/** Pause between two heartbeats of a broker that waits for something: its unfencing, its shutdown. */
+/** The heartbeat interval while the broker waits to be unfenced or to shut down. */
 const eagerPauseMs = 100
 const silentPauseMs = 50
-/** Longer than an election of the quorum takes. */
+/** Longer than a quorum election takes. */
 const forsakenMs = 3000
 const requestTimeoutMsMin = 1000
-/** A broker may be fenced so much later than its session ends. */
+/** How long after its session expires a broker may still be unfenced. */
 const sessionMarginMs = 1000
-/** The log says why a broker is not registered: after this time, and from then on once in the second one. */
+/** When the reason for a pending registration is first logged, and how often after that. */
 const firstTellMs = 2000
 const tellAgainMs = 30_000
 
@@ -63,10 +62,10 @@ export class BrokerLifecycle {
   readonly #hurry = new Bell()
   #wantsShutdown = false
   #mayShutdown = false
-  /** No controller answered for so long that the quorum itself must be down: the whole cluster stops. */
+  /** No controller has responded for so long during shutdown that the whole cluster must be stopping. */
   #isForsaken = false
   #refused: RegistrationRefused | undefined
-  /** The controller's reason for not taking this broker yet. */
+  /** Why the last registration attempt failed. */
   #waitsFor: string | undefined
   readonly #beatRefusals: RefusalWatch
 
@@ -75,20 +74,17 @@ export class BrokerLifecycle {
     this.#beatRefusals = new RefusalWatch(parts.ports, 'broker-heartbeat')
   }
 
-  /** Set when the controller refused the registration for good. */
+  /** Set if the controller permanently rejected the registration. */
   refused(): RegistrationRefused | undefined {
     return this.#refused
   }
 
-  /** Why this broker is not registered yet, as far as a controller has said so. */
+  /** Why this broker is not registered yet, if known. */
   whyNot(): string | undefined {
     return this.#waitsFor
   }
 
-  /**
-   * Registers and sends heartbeats, again and again, until `signal` aborts or the registration is refused for
-   * good.
-   */
+  /** Registers and sends heartbeats until `signal` aborts or the registration is permanently rejected. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted && this.#refused === undefined) {
       if (await this.#register(signal)) await this.#beat(signal)
@@ -96,8 +92,8 @@ export class BrokerLifecycle {
   }
 
   /**
-   * Asks the controller to move all leadership away. False when that takes longer than `timeoutMs`, or when
-   * there is no controller any more.
+   * Requests a controlled shutdown, which moves leadership to other brokers. Returns false if that takes longer than
+   * `timeoutMs` or the controller quorum is down.
    */
   async shutdown(timeoutMs: number): Promise<boolean> {
     this.#wantsShutdown = true
@@ -111,11 +107,11 @@ export class BrokerLifecycle {
     return this.#mayShutdown
   }
 
-  /** True when this incarnation is registered under a new epoch. */
+  /** Returns true once this incarnation is registered with a new broker epoch. */
   async #register(signal: AbortSignal): Promise<boolean> {
     const { ports, settings, identity, standing } = this.#parts
     const backoff = new Backoff({ initialMs: 20, maxMs: 300 }, ports.entropy)
-    // An earlier process with this id that died before this start is fenced so long after a controller has become active.
+    // A crashed predecessor with this node ID is fenced at most this long after a controller becomes active.
     const sessionMs = settings['broker.session.timeout.ms'] + sessionMarginMs
     let duplicateSinceMs: number | undefined
     let toldAtMs = ports.clock.nowMs() + firstTellMs - tellAgainMs
@@ -132,7 +128,7 @@ export class BrokerLifecycle {
         const pauseMs = backoff.nextMs()
         const pausedAtMs = ports.clock.nowMs()
         await this.#pause(pauseMs, signal)
-        // The pause was cut short: there is a new controller, which will be active in a moment.
+        // The backoff was interrupted by a new controller, which is about to become active.
         if (ports.clock.nowMs() - pausedAtMs < pauseMs) backoff.reset()
         continue
       }
@@ -144,7 +140,7 @@ export class BrokerLifecycle {
         })
         return true
       }
-      // The other process with this id may be an earlier one of this node, on another disk, and dead.
+      // The duplicate may be a crashed predecessor of this node that used a different disk.
       if (duplicateSinceMs !== undefined && nowMs - duplicateSinceMs < sessionMs) {
         await this.#pause(300, signal)
         continue
@@ -187,12 +183,12 @@ export class BrokerLifecycle {
     }
   }
 
-  /** Sends heartbeats until the controller says that this registration is gone. */
+  /** Sends heartbeats until the controller reports that this registration no longer exists. */
   async #beat(signal: AbortSignal): Promise<void> {
     const { settings, ports, standing } = this.#parts
     let heardAtMs = ports.clock.nowMs()
     while (!signal.aborted) {
-      // News may cancel one heartbeat after the other; after a while one has to be answered.
+      // Updates could cancel heartbeats indefinitely, so an overdue heartbeat must run to completion.
       const isOverdue = ports.clock.nowMs() - heardAtMs > settings['broker.session.timeout.ms'] / 2
       const sentAtMs = ports.clock.nowMs()
       const answer = await this.#beatOnce(signal, isOverdue)
@@ -210,7 +206,7 @@ export class BrokerLifecycle {
         this.#isForsaken = true
         standing.changed.ring()
       } else if (nowMs - heardAtMs > settings['broker.session.timeout.ms']) {
-        // By now the controller has fenced this broker, since it did not hear from it for so long.
+        // The session has expired, so the controller has fenced this broker.
         standing.become('fenced')
       }
       if (answer === 'silent') await this.#pause(silentPauseMs, signal)
@@ -221,9 +217,9 @@ export class BrokerLifecycle {
   }
 
   /**
-   * Sends one heartbeat; the controller may hold the answer back while the broker is running. `woken`: there
-   * is news to send, so the heartbeat was cancelled, which counts neither as an answer nor as silence. An
-   * overdue heartbeat is not held and not cancelled.
+   * Sends one heartbeat, which the controller may hold as a long poll while the broker is running. Returns `woken` if
+   * it was cancelled in order to send an update, which counts neither as a response nor as a failure. An overdue
+   * heartbeat is neither held nor cancelled.
    */
   async #beatOnce(
     signal: AbortSignal,
@@ -233,7 +229,7 @@ export class BrokerLifecycle {
     const brokerEpoch = standing.brokerEpoch()
     if (brokerEpoch === undefined) return 'gone'
     const mayHold = standing.state() === 'running' && !this.#wantsShutdown && !isOverdue
-    // An answer tells how long the session lasts, so several have to come in each session.
+    // Each response extends the session, so several must arrive per session timeout.
     const quarterMs = Math.floor(settings['broker.session.timeout.ms'] / 4)
     const holdMs = Math.min(settings['broker.heartbeat.interval.ms'], quarterMs)
     const request = {
@@ -257,7 +253,9 @@ export class BrokerLifecycle {
     return goneCodes.has(outcome.code) ? 'gone' : 'silent'
   }
 
-  /** The controller's answer, or `woken` when there was news while the heartbeat was held. */
+  /**
+   * Returns the controller's response, `silent` on a transport failure, or `woken` if an update cancelled the request.
+   */
   async #send(
     request: BrokerHeartbeatRequest,
     signal: AbortSignal,
@@ -270,7 +268,7 @@ export class BrokerLifecycle {
       over.abort('woken')
     }
     signal.addEventListener('abort', stop, { once: true })
-    // The applied offset is news too: the controller waits for it before the broker may shut down.
+    // A new applied offset is also an update, because the controller waits for it before allowing a shutdown.
     const bells = [this.#hurry, controllerMoved, directories.stateChanged, replicas.applied]
     const news = isOverdue ? undefined : Bell.any(bells, { signal: answered.signal }).then(stop)
     try {
@@ -297,15 +295,15 @@ export class BrokerLifecycle {
   }
 
   /**
-   * How long an answer of the controller may take. Several tries fit into a session, and a busy controller that
-   * takes two seconds for each does not make brokers believe that they are fenced.
+   * The timeout for a controller response. Several attempts fit into one session, yet a busy controller that takes two
+   * seconds per request does not make brokers assume that they are fenced.
    */
   #answerMsMax(): number {
     const sessionMs = this.#parts.settings['broker.session.timeout.ms']
     return Math.max(requestTimeoutMsMin, Math.floor(sessionMs / 4))
   }
 
-  /** Waits for `ms`, or until there is news to send or another controller to send it to. */
+  /** Waits for `ms`, or until there is an update to send or the controller changes. */
   async #pause(
     ms: number,
     signal: AbortSignal,
@@ -314,8 +312,7 @@ export class BrokerLifecycle {
     const { ports, controllerMoved, directories, replicas, standing } = this.#parts
     const timeout = { clock: ports.clock, ms }
     const bells = [this.#hurry, controllerMoved, directories.stateChanged]
-    // The controller waits for this broker to catch up, or a fenced broker waits itself: it reports as soon
-    // as it has.
+    // A lagging or fenced broker reports new metadata immediately, because it or the controller is waiting for that.
     if (isBehind || standing.state() === 'fenced') bells.push(replicas.applied)
     await Bell.any(bells, { signal, timeout })
   }
@@ -345,7 +342,7 @@ function isOfNamesake(outcome: object): boolean {
 function reasonToWait({ code, message }: RegistrationRefused): string {
   if (code === 'DUPLICATE_BROKER_REGISTRATION')
     return 'An earlier process with this node.id and different directories is still registered. Waiting for its session to expire (broker.session.timeout.ms).'
-  // The controller's message names this node as super.users has to spell it.
+  // The controller's message contains this node's principal exactly as `super.users` must list it.
   if (code === 'CLUSTER_AUTHORIZATION_FAILED')
     return `Add the principal of each node to super.users. ${message}`
   return message

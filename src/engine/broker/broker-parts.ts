@@ -1,4 +1,6 @@
-/** Makes the parts of one broker, each from those before it; the handlers of requests use them. */
+/**
+ * Constructs the components of a broker in dependency order. `broker.ts` runs them, and the request handlers use them.
+ */
 import { type Offset } from '../../base/id.ts'
 import { dynamicSetting, type ConfigViewer } from '../../core/config/effective-config.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
@@ -45,25 +47,24 @@ import { Standing } from './standing.ts'
 import { type SchemaRegistry } from '../schemas/schema-registry.ts'
 import { makeSchedules, makeSchemaRegistry, makeTiers } from './wiring.ts'
 
-/** The options with which a broker is made. */
 export interface OpenBroker {
   readonly ports: Ports
   readonly settings: Settings
   readonly identity: BrokerIdentity
-  /** The addresses at which clients and other brokers are told to reach this broker. */
+  /** The advertised listeners. */
   readonly endpoints: readonly Endpoint[]
   readonly directories: LogDirectories
   readonly metadata: MetadataPublisher
   readonly quorum: Pick<Quorum, 'leadership' | 'leadershipChanged' | 'committed'>
-  /** Absent: everybody may do everything. */
+  /** Undefined if authorization is disabled. */
   readonly authorizer?: Authorizer | undefined
-  /** Absent without an object store. */
+  /** Undefined if no object store is configured. */
   readonly storeCheck?: StoreCheck | undefined
-  /** Called with background work that failed for a reason that no code handles. */
+  /** Called when a background task fails with an unhandled error. */
   readonly onFailure: (name: string, cause: unknown) => void
 }
 
-/** The parts that handlers use. */
+/** The components that request handlers use. */
 export interface BrokerParts extends Ground, Leading, FollowingParts {
   readonly enlist: Enlist
   readonly entrance: TransactionEntrance
@@ -72,18 +73,18 @@ export interface BrokerParts extends Ground, Leading, FollowingParts {
   readonly times: TimeLookup
   readonly producerIds: ProducerIds
   readonly schedules: Schedules
-  /** The leader of the metadata quorum, as far as this node knows. */
+  /** The leader of the metadata quorum, as known to this node. */
   readonly leadership: () => Leadership
-  /** Rings when `leadership` changed. */
+  /** Notified when `leadership` changes. */
   readonly controllerMoved: Bell
-  /** Committed batches of the metadata log from an offset on, a piece of them; waits at its end. */
+  /** Reads a chunk of committed batches from the metadata log. Waits if `from` is the end of the log. */
   readonly readMetadataLog: (from: Offset) => Promise<readonly Uint8Array[]>
 }
 
-/** The parts that need no other part. */
+/** The components that all others are built on. */
 interface Ground {
   readonly ports: Ports
-  /** The time of day by which things grow old. */
+  /** The wall clock that retention and expiry use. */
   readonly time: SteadyTime
   readonly identity: BrokerIdentity
   readonly viewer: ConfigViewer
@@ -97,19 +98,18 @@ interface Ground {
   readonly purgatory: Purgatory
   readonly announcer: Announcer
   readonly throttle: CopyThrottle
-  /** To other brokers. */
   readonly peerLinks: PeerLinks
-  /** To the leader of a partition, over `peerLinks`. */
+  /** Sends requests to partition leaders over `peerConnections`. */
   readonly leaderCalls: LeaderCalls
-  /** To the active controller, for requests that clients make of it. */
+  /** The controller connection for forwarded client requests. */
   readonly adminLink: ControllerLink
-  /** To the active controller, for changes of ISRs only. */
+  /** The controller connection for AlterPartition only. */
   readonly isrLink: ControllerLink
-  /** To the active controller, for registration and heartbeats only. */
+  /** The controller connection for registration and heartbeats only. */
   readonly lifeLink: ControllerLink
 }
 
-/** The parts that serve partitions led here. */
+/** The components that serve the partitions that this broker leads. */
 interface Leading {
   readonly isr: IsrChanges
   readonly storage: StorageFailures
@@ -118,19 +118,19 @@ interface Leading {
   readonly sessions: ReplicaSessions
 }
 
-/** The parts that follow metadata images and other leaders. */
+/** The components that apply metadata images and replicate from other leaders. */
 interface FollowingParts {
   readonly links: ReplicaLinks
   readonly moves: LogMoves
   readonly replicas: Replicas
-  /** Absent without an object store. */
+  /** Undefined if no object store is configured. */
   readonly tiers: Tiers | undefined
 }
 
 const waitingCountMax = 100_000
 const wheelSlotMs = 10
 
-/** Makes the parts; none of them runs yet. */
+/** Constructs the components without starting them. */
 export function makeParts(options: OpenBroker): BrokerParts {
   const { ports, identity, quorum } = options
   const ground = makeGround(options)

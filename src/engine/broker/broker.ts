@@ -1,7 +1,7 @@
 /**
- * A broker: hosts partitions, serves clients and followers, replicates from other leaders, and is registered
- * with the controller. This file starts and stops the parts, which `broker-parts.ts` makes, and routes
- * requests to them. `engine/node` starts the broker.
+ * The broker hosts partitions, serves clients and followers, replicates from other leaders and registers with the
+ * controller. This file starts and stops the components that `broker-deps.ts` constructs, and routes requests to them.
+ * `engine/node` starts the broker.
  */
 import { type BrokerEpoch } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
@@ -37,7 +37,7 @@ import { shareStorage } from './share/share-storage.ts'
 import { groupConfig } from '../../core/config/group-settings.ts'
 import { makeMirrors, tierChores } from './wiring.ts'
 
-/** Numbers of a broker, for operators. */
+/** The broker's status, for operators. */
 export interface BrokerStatus {
   readonly state: BrokerState
   readonly epoch?: BrokerEpoch
@@ -116,7 +116,7 @@ export class Broker {
     })
   }
 
-  /** Starts the background work: following images, registering, replicating. */
+  /** Starts the background tasks, such as metadata replay, registration and replication. */
   start(): void {
     const { background, replicas, upkeep, isr, groups, transactions } = this.#parts
     background.spawn('replay-images', async (signal) => replicas.run(signal))
@@ -142,12 +142,12 @@ export class Broker {
     background.spawn('follower-evidence', async (signal) => watchFollowers(this.#parts, signal))
   }
 
-  /** Runs a machine on each partition of a topic that this broker hosts. To be called once for a topic. */
+  /** Runs a state machine on each local replica of a topic. Call at most once per topic. */
   coordinate<M extends Machine<R>, R>(plan: MachinePlan<M, R>): Coordinator<M, R> {
     return coordinate(this.#parts, plan)
   }
 
-  /** Answers a request. Appends to one partition happen in the order of the calls. */
+  /** Handles a request. Appends to a partition happen in call order. */
   async handle<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
@@ -157,12 +157,11 @@ export class Broker {
     return answer(this.#parts, api, request, context)
   }
 
-  /** Whether the newest metadata image is a present one: a restarted broker replays old ones first. */
+  /** Whether the latest metadata image is up to date. A restarted broker first replays older images. */
   knowsPresent(): boolean {
     return knowsPresent(this.#parts)
   }
 
-  /** The state of the broker's registration. */
   state(): BrokerState {
     return this.#parts.standing.state()
   }
@@ -177,44 +176,44 @@ export class Broker {
     }
   }
 
-  /** The positions of the groups that this broker coordinates, for metrics. */
+  /** The committed offsets and lag of the groups that this broker coordinates, for metrics. */
   async groupProgress(): Promise<readonly GroupPosition[]> {
     return groupProgress(this.#parts, this.#parts.groups)
   }
 
-  /** Metrics of the records for later whose partitions this broker leads. */
+  /** Metrics for the partitions of `__scheduled` that this broker leads. */
   scheduleMetrics(): readonly Metric[] {
     return this.#parts.schedules.metrics()
   }
 
-  /** Metrics of the copies that this broker leads. */
+  /** Metrics for the mirror partitions that this broker leads. */
   mirrorMetrics(): readonly Metric[] {
     return this.#parts.mirrors.metrics()
   }
 
-  /** The replicas hosted here, for the simulator's checks and for tools. */
+  /** The local replicas, for the simulator's checkers and for tools. */
   hosted(): Iterable<HostedPartition> {
     return this.#parts.partitions.all()
   }
 
-  /** Resolves once the broker serves, or with the reason why it never will. */
+  /** Resolves once the broker is serving, or with the rejection that prevents it from ever serving. */
   async ready(): Promise<RegistrationRefused | undefined> {
     const { standing } = this.#parts
     await standing.changed.until(() => standing.isServing() || standing.state() === 'stopped')
     return this.#life.refused()
   }
 
-  /** A sentence that says why the controller has not registered this broker yet; undefined when nothing is known. */
+  /** Why the broker is not registered yet, if known. */
   whyNot(): string | undefined {
     return this.#life.whyNot()
   }
 
-  /** Asks the controller to move leadership away; false when it did not within `timeoutMs`. */
+  /** Requests a controlled shutdown. Returns false if leadership was not moved within `timeoutMs`. */
   async shutdown(timeoutMs: number): Promise<boolean> {
     return this.#life.shutdown(timeoutMs)
   }
 
-  /** Stops at once: answers all waiting requests and ends background work. The directories stay open. */
+  /** Stops immediately: completes all delayed requests and ends background tasks. The log directories stay open. */
   async close(): Promise<void> {
     const { standing, sessions, background, partitions, wheel } = this.#parts
     const { lifeLink, isrLink, adminLink, peerLinks } = this.#parts
@@ -246,7 +245,7 @@ export class Broker {
     })
   }
 
-  /** Regularly asks for ISRs without followers that run but do not fetch, and reports damage that no reader met. */
+  /** Periodically removes lagging followers from ISRs, and handles corruption that no read has encountered. */
   async #checkLag(signal: AbortSignal): Promise<void> {
     const { ports, settings } = this.#options
     const { partitions, isr, storage } = this.#parts
@@ -261,8 +260,8 @@ export class Broker {
   }
 
   /**
-   * Logs that opened unclean are reported at each start, until all of them are back in their ISRs: then the
-   * report ends.
+   * Logs that were opened unclean are reported at every start. Clears that report once all of them have rejoined their
+   * ISRs.
    */
   async #forgetUnclean(signal: AbortSignal): Promise<void> {
     const { directories } = this.#options
@@ -278,7 +277,7 @@ export class Broker {
     if (await replicas.applied.until(areBack, { signal })) await directories.reportIsTaken(signal)
   }
 
-  /** When a directory stops taking writes, or takes them again, changes what its replicas fetch. */
+  /** Pauses and resumes replication when a log directory stops or resumes accepting writes. */
   async #followDirectories(signal: AbortSignal): Promise<void> {
     const { stateChanged } = this.#options.directories
     while (!signal.aborted) {

@@ -1,7 +1,6 @@
 /**
- * Requests to the active controller, wherever it is. One link is one connection, so heartbeats have a link of
- * their own. The link connects anew when the controller moves, or when this broker's epoch changes, which its
- * Hello carries.
+ * A lazily opened connection to one node: the active controller or another broker. It reconnects when the target
+ * endpoint changes, or when this broker's epoch changes, because the handshake carries that epoch.
  */
 import { refuse, type Outcome } from '../../core/api/error-code.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
@@ -10,7 +9,7 @@ import { type Hello } from '../../core/api/hello.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Channel, type RequestOptions, type Transport } from '../ports/transport.ts'
 
-/** How a link finds the controller and introduces itself. */
+/** How a connection finds its target and identifies this broker. */
 export interface ControllerLinkParts {
   readonly transport: Transport
   readonly controller: () => Endpoint | undefined
@@ -27,19 +26,19 @@ export class ControllerLink {
     this.#parts = parts
   }
 
-  /** The controller's answer, or `NOT_CONTROLLER` while no controller is known. Rejects with `TransportFault`. */
+  /** Sends a request. Returns `NOT_CONTROLLER` while the target is unknown, and throws `TransportFault` on failure. */
   async request<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
     const endpoint = this.#parts.controller()
-    if (this.#isClosed) throw new TransportFault('closed', 'the link to the controller is closed')
+    if (this.#isClosed) throw new TransportFault('closed', 'the connection to the node is closed')
     if (endpoint === undefined) return refuse('NOT_CONTROLLER', 'no active controller is known')
     return this.#channel(endpoint).request(api, request, options)
   }
 
-  /** Closes the connection. A second call waits for it too. */
+  /** Closes the connection. Concurrent calls all wait until it is closed. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#drop()

@@ -1,7 +1,7 @@
 /**
- * Keeps the copies between this broker and others to the rates of the settings `leader.replication.throttled.rate` (what it sends) and
- * `follower.replication.throttled.rate` (what it fetches). The leader's end of a fetch stream holds records back for both: the follower
- * says in each request from when on it takes some.
+ * Enforces `leader.replication.throttled.rate` and `follower.replication.throttled.rate` on this broker (KIP-73). The
+ * leader delays records for both quotas, and the follower states in each fetch request when it can accept throttled
+ * records again.
  */
 import { type Budget } from '../../base/budget.ts'
 import { type NodeId } from '../../base/id.ts'
@@ -20,28 +20,28 @@ interface CopyThrottleParts {
   readonly clock: Clock
   readonly localId: NodeId
   readonly viewer: ConfigViewer
-  /** Called for each request, so that rates can change. */
+  /** Called for each request, because the rates are dynamic. */
   readonly layers: () => ConfigLayers
 }
 
 export class CopyThrottle {
   readonly #parts: CopyThrottleParts
   readonly #budgets = { leader: copyBudget(), follower: copyBudget() }
-  /** The configs from which the rates were read. */
+  /** The configuration from which the current rates were read. */
   #configs: ConfigLayers['configs'] | undefined
 
   constructor(parts: CopyThrottleParts) {
     this.#parts = parts
   }
 
-  /** How long this broker, as a follower, takes no more copies, in ms. */
+  /** How long this broker, as a follower, must wait before it accepts more throttled records. */
   fetchAfterMs(): number {
     return this.#budget('follower').waitMs(this.#parts.clock.nowMs())
   }
 
   /**
-   * How long a follower has to wait for records of a partition that is led here, in ms; 0 without a throttle. From `takesAtMs` on the
-   * follower takes copies.
+   * How long the leader must delay this partition's records for a follower, or 0 if it is not throttled. The follower
+   * accepts throttled records from `acceptsAtMs` on.
    */
   holdMs(
     hosted: HostedPartition,
@@ -66,7 +66,7 @@ export class CopyThrottle {
     )
   }
 
-  /** Counts bytes that went to a follower (`leader`) or came from a leader (`follower`), if the rate holds for them. */
+  /** Charges bytes that were sent (`leader`) or received (`follower`) to the quota, if the replica is throttled. */
   count(
     end: CopyEnd,
     hosted: HostedPartition,

@@ -1,4 +1,4 @@
-/** Asks the coordinator of a transactional ID to add partitions to the producer's transaction (KIP-890). */
+/** Sends AddPartitionsToTxn to a producer's transaction coordinator on the producer's behalf (KIP-890). */
 import { refuse, type Outcome } from '../../core/api/error-code.ts'
 import { transactionsTopic } from '../../core/api/internal-topics.ts'
 import {

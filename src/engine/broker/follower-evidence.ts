@@ -1,8 +1,8 @@
 /**
- * Finds out whether a follower's process is gone, for the partitions led here: its fetch streams are silent
- * and two connections, 100 ms apart, are refused. Then it asks at once for an ISR without that follower,
- * since every acks=all produce waits for it. Silence alone is no evidence: a slow or cut-off follower leaves
- * the ISR after `replica.lag.time.max.ms`, or the controller fences it.
+ * Detects crashed followers, so that the leader can shrink the ISR immediately instead of blocking every `acks=all`
+ * produce. A follower counts as crashed if it has stopped fetching and refuses two connections 100 ms apart. Silence
+ * alone is not enough: a slow or partitioned follower leaves the ISR after `replica.lag.time.max.ms`, or when the
+ * controller fences it.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -18,19 +18,19 @@ export interface FollowerEvidenceParts {
   readonly sessions: ReplicaSessions
   readonly partitions: Partitions
   readonly peers: Peers
-  /** Asks the controller for ISRs without the follower. */
+  /** Proposes the ISR changes. */
   readonly isr: IsrChanges
 }
 
 const silenceMs = 300
 const lookIntervalMs = 150
-/** A look at many partitions is followed by a longer pause: 1 s after 20 000. */
+/** The pause grows with the number of partitions scanned: 1 s for 20,000. */
 const lookCountPerMs = 20
 const probeCount = 2
 const probeGapMs = 100
 const probeTimeoutMs = 100
 
-/** Looks for such followers until `signal` aborts. */
+/** Runs until `signal` aborts. */
 export async function watchFollowers(
   parts: FollowerEvidenceParts,
   signal: AbortSignal,
@@ -38,7 +38,7 @@ export async function watchFollowers(
   const { clock } = parts.ports
   for (let pauseMs = lookIntervalMs; !signal.aborted;) {
     await sleep(clock, pauseMs, signal)
-    // A broker that is fenced is in no ISR, and may be silent for days: no partition is looked at for it.
+    // A fenced broker is in no ISR and may be silent for days, so it must not trigger a partition scan.
     const active = parts.peers.ids().filter((id) => parts.peers.facts(id)?.isActive === true)
     const suspects = new Set(active.filter((id) => isSilent(parts, id)))
     const hosted = suspects.size === 0 ? [] : [...parts.partitions.all()]
@@ -62,7 +62,7 @@ function suspect(
   }
 }
 
-/** Silent followers that are not suspected yet, with the partitions led here in whose ISRs they are. */
+/** Maps each silent follower to the locally led partitions in which it is an ISR member and not yet suspected. */
 function silentFollowers(
   all: readonly HostedPartition[],
   suspects: ReadonlySet<NodeId>,

@@ -1,6 +1,6 @@
 /**
- * Finds the positions of the groups that this broker coordinates, for a scrape of its metrics. The coordinator knows the
- * committed offsets, the leaders of the partitions know their ends. Nothing is counted between scrapes.
+ * Collects the committed offsets and lag of the groups that this broker coordinates, for a metrics scrape. It queries
+ * the partition leaders for their end offsets on demand and keeps no state between scrapes.
  */
 import { type NodeId, type Offset, type PartitionIndex } from '../../base/id.ts'
 import { shareStateTopic } from '../../core/api/internal-topics.ts'
@@ -11,12 +11,12 @@ import { mapBounded } from '../runtime/gate.ts'
 import { consumerLag } from '../../core/coordinator/lag.ts'
 import { type BrokerParts } from './broker-parts.ts'
 
-/** One broker tells the lag of at most 5000 partitions of groups, so that a scrape stays small. */
+/** Limits the group partitions that one broker reports, so that a scrape stays small. */
 const partitionCountMax = 5000
 const timeoutMs = 2000
 const groupsAtOnce = 16
 
-/** The position of a group in one partition. */
+/** A group's committed offset in one partition. */
 export interface GroupPosition {
   readonly group: string
   readonly topic: string
@@ -26,7 +26,6 @@ export interface GroupPosition {
   readonly lag?: number
 }
 
-/** The positions of all groups that this broker coordinates. */
 export async function groupProgress(
   parts: Pick<BrokerParts, 'metadata' | 'peerLinks' | 'ports'>,
   groups: GroupCoordinator,
@@ -46,7 +45,7 @@ export async function groupProgress(
   return [...ofConsumers, ...(await sharePositions(parts, groups))].slice(0, partitionCountMax)
 }
 
-/** The positions of the share groups that answer in time. */
+/** Omits share groups that do not respond in time. */
 async function sharePositions(
   { metadata, ports }: Pick<BrokerParts, 'metadata' | 'ports'>,
   groups: GroupCoordinator,
@@ -82,7 +81,7 @@ async function sharePositions(
   return found.flat()
 }
 
-/** The ends of partitions, or their starts, by `partitionKey`; without those whose leaders do not say. */
+/** Fetches the latest or earliest offsets, keyed by `partitionKey`. Omits partitions whose leader returns none. */
 export async function endsOf(
   parts: Pick<BrokerParts, 'metadata' | 'peerLinks'>,
   positions: readonly PartitionId[],

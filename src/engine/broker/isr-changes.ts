@@ -1,6 +1,7 @@
 /**
- * Sends the leaders' proposals for their ISRs to the controller: gathers them, sends one request at a time,
- * and repeats each proposal until the controller refuses it for good or the image shows it.
+ * Sends this broker's ISR changes to the controller, like Kafka's AlterPartitionManager. It batches proposals, keeps
+ * one request in flight, and retries each proposal until the controller accepts or definitely rejects it, or the
+ * metadata supersedes it.
  *
  * Invariant: as long as the controller may still accept a proposal, the leader's maximal ISR includes it
  * (`core/replica/leader.ts`).
@@ -33,13 +34,13 @@ export interface IsrChangesParts {
   readonly localId: NodeId
   readonly lagMsMax: number
   readonly brokers: (id: NodeId) => BrokerFacts | undefined
-  /** Whether every controller knows `hasAll`. An older one would take a leader that hands over for unclean. */
+  /** Whether all controllers support `hasAll`. An older one would mark the log of a resigning leader as unclean. */
   readonly mayHandOver: () => boolean
-  /** Told when a high watermark moves because a refused proposal no longer counts. */
+  /** Notified when dropping a rejected proposal may have advanced a high watermark. */
   readonly announcer: Announcer
 }
 
-/** Codes which say that the controller did not make the change and never will. */
+/** Errors that guarantee that the controller did not and will not apply the change. */
 const finalCodes: ReadonlySet<ErrorCode> = new Set([
   'INELIGIBLE_REPLICA',
   'INVALID_REQUEST',
@@ -49,10 +50,9 @@ const finalCodes: ReadonlySet<ErrorCode> = new Set([
 
 const requestTimeoutMs = 2000
 const countMaxPerRequest = 1000
-/** A request for more partitions is one line of the log: a broker that comes back changes the ISRs of all. */
+/** A larger request is logged as one summary line, because a returning broker changes all of its ISRs at once. */
 const loggedCountMax = 20
 
-/** The proposals of one broker. */
 export class IsrChanges {
   readonly #parts: IsrChangesParts
   readonly #asking = new Map<string, HostedPartition>()
@@ -68,17 +68,14 @@ export class IsrChanges {
     this.#refusals = new RefusalWatch(parts, 'alter-partition')
   }
 
-  /**
-   * Proposes another ISR if a follower of this partition may join it or has to leave it, or another leader if no
-   * follower gets records from this one.
-   */
+  /** Proposes an ISR change if a follower may join or must leave. Resigns if no follower can fetch from this leader. */
   consider(hosted: HostedPartition): void {
     const leader = hosted.state.leader()
     if (leader === undefined || leader.proposal() !== undefined) return
     const { brokers, lagMsMax, clock } = this.#parts
     const inputs = { brokers, lagMsMax, nowMs: clock.nowMs() }
     const proposal = leader.decideIsr(inputs)
-    // A damaged log gives its lead up by `storage-failures.ts`, and never as one that has all.
+    // The leader of a corrupt log resigns through `storage-failure-handler.ts` instead, and never with `hasAll`.
     const isWhole = hosted.log.damagedFrom() === undefined
     if (isWhole && this.#parts.mayHandOver() && leader.decideHandOver(inputs)) {
       const { topicName: topic, partition } = hosted
@@ -91,8 +88,8 @@ export class IsrChanges {
   }
 
   /**
-   * This leader cannot go on: asks for another leader, or for itself under a higher epoch. `hasAll` says that the log
-   * still has all that is committed.
+   * Requests a new leader epoch, with another leader if possible. `hasAll` states that the log still has all committed
+   * records.
    */
   resign(hosted: HostedPartition, leader: Leader, hasAll: boolean): void {
     const { leaderEpoch, partitionEpoch, isr } = leader.registration()
@@ -125,7 +122,7 @@ export class IsrChanges {
     }
   }
 
-  /** The proposals that still have to be sent. Those that the image has overtaken are dropped. */
+  /** Returns the changes to send, and drops those that the metadata has superseded. */
   #gather(): readonly PartitionAlteration[] {
     const alterations: PartitionAlteration[] = []
     for (const [key, { hosted, alteration }] of this.#resigning) {
@@ -149,7 +146,7 @@ export class IsrChanges {
     return alterations.slice(0, countMaxPerRequest)
   }
 
-  /** True when no proposal has to be sent again. */
+  /** Returns true if no change needs a retry. */
   async #send(alterations: readonly PartitionAlteration[], signal: AbortSignal): Promise<boolean> {
     const { link, standing, localId } = this.#parts
     const brokerEpoch = standing.brokerEpoch()
@@ -182,14 +179,14 @@ export class IsrChanges {
     }
   }
 
-  /** Takes the controller's answer for one partition; true when it has not to be asked again. */
+  /** Handles the result for one partition. Returns true if it needs no retry. */
   #answered(
     key: string,
     asked: PartitionAlteration | undefined,
     code: ErrorCode | undefined,
   ): boolean {
     if (asked?.resigns === true) {
-      // The new epoch may have come by the metadata log before this answer, and may have been given up in its turn.
+      // The new epoch may have arrived through the metadata log first, and this broker may have resigned from it too.
       const isSame = this.#resigning.get(key)?.alteration.leaderEpoch === asked.leaderEpoch
       if (code === undefined && isSame) this.#resigning.delete(key)
       return code === undefined
@@ -205,7 +202,7 @@ export class IsrChanges {
     }
     if (!finalCodes.has(code)) return false
     this.#asking.delete(key)
-    // The high watermark, or a read, may have waited only for the replica that was proposed.
+    // The high watermark or a read may have been waiting only for the proposed replica.
     leader.proposalRefused(proposal)
     this.#parts.announcer.moved(hosted)
     this.#parts.announcer.flush()

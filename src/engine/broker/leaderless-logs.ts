@@ -1,6 +1,7 @@
 /**
- * This broker's replicas of partitions that have no leader. Heartbeats report where their logs end, so that the
- * controller can elect the most complete one. No leader appends to such a log, so a report holds for its leader epoch.
+ * Tracks this broker's replicas of leaderless partitions. Heartbeats report their log end offsets, so that the
+ * controller can elect the most complete log. Nothing is appended without a leader, so a report stays valid for its
+ * leader epoch.
  */
 import { offset, type Epoch, type NodeId } from '../../base/id.ts'
 import { type LeaderlessLog } from '../../core/api/broker-heartbeat.ts'
@@ -21,7 +22,7 @@ export class LeaderlessLogs {
     this.#logOf = logOf
   }
 
-  /** Takes a partition's new state; undefined when its topic is deleted. */
+  /** Applies a partition's new state, which is undefined if its topic was deleted. */
   note(id: PartitionId, registration: PartitionRegistration | undefined): void {
     if (
       registration?.leader === undefined &&
@@ -31,7 +32,7 @@ export class LeaderlessLogs {
     else if (this.#replicas.size > 0) this.#replicas.delete(partitionKey(id))
   }
 
-  /** The reports for the next heartbeat. If there are too many for one, they take turns. */
+  /** Returns the reports for the next heartbeat, in round-robin order if they do not all fit. */
   next(): readonly LeaderlessLog[] {
     const due = [...this.#replicas].slice(0, reportedCountMax)
     return due.map(([key, replica]) => {

@@ -1,6 +1,6 @@
 /**
- * Creates the logs of new replicas, as soon as their directories take writes. A directory that rejects them is logged
- * once, not once for each partition and attempt.
+ * Creates the logs of new replicas, retrying until their directory accepts writes. A failing directory is logged once,
+ * not for each partition and attempt.
  */
 import { type DirectoryId } from '../../base/id.ts'
 import { type TopicConfig } from '../../core/config/topic-settings.ts'
@@ -11,7 +11,7 @@ import { type Ports } from '../ports/ports.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 
-/** Where and how the newest image wants a log. */
+/** The log's directory and configuration in the latest image. */
 export interface LogPlan {
   readonly directoryId: DirectoryId | undefined
   readonly config: TopicConfig
@@ -33,7 +33,7 @@ export class LogCreator {
     this.#parts = parts
   }
 
-  /** Undefined when `plan` no longer wants the log, or its directory is not open here. */
+  /** Returns undefined if the log is no longer needed or its directory is not open. */
   async create(
     wanted: {
       readonly topicName: string

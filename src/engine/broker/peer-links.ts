@@ -1,6 +1,6 @@
 /**
- * Sends requests to brokers: one connection to each, opened by the first request. Those to this broker itself are
- * answered without one: with three brokers that is a third of what transactions ask of each other.
+ * Sends requests to other brokers, over one lazily opened connection each. Requests to this broker itself are handled
+ * in process, which covers a third of the transaction traffic in a three-broker cluster.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
@@ -13,7 +13,7 @@ import { type RequestOptions, type Transport } from '../ports/transport.ts'
 import { ControllerLink } from './controller-link.ts'
 import { type Peers } from './peers.ts'
 
-/** Answers a request of this broker to itself. */
+/** Handles a request that this broker sends to itself. */
 type AnswerHere = <A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
@@ -32,19 +32,18 @@ export class PeerLinks {
   readonly #parts: PeerLinksParts
   readonly #links = new Map<NodeId, ControllerLink>()
   #answerHere: AnswerHere | undefined
-  /** Each ends the wait for an answer of this broker to itself. */
+  /** One cancel function for each local request in flight. */
   readonly #waiting = new Set<() => void>()
 
   constructor(parts: PeerLinksParts) {
     this.#parts = parts
   }
 
-  /** Requests to this broker are answered by `answer` from now on. */
   answerHere(answer: AnswerHere): void {
     this.#answerHere = answer
   }
 
-  /** The broker's answer; undefined when none came, for whatever reason. */
+  /** Returns the broker's response, or undefined if none arrived for any reason. */
   async request<A extends ApiName>(
     to: NodeId,
     call: { readonly api: A; readonly request: Apis[A]['request'] },
@@ -60,7 +59,6 @@ export class PeerLinks {
     }
   }
 
-  /** Closes all connections. */
   async close(): Promise<void> {
     for (const end of this.#waiting) end()
     await Promise.all(Array.from(this.#links.values(), async (link) => link.close()))
@@ -80,7 +78,7 @@ export class PeerLinks {
     }
   }
 
-  /** The answer, or undefined when this is closed before it comes. */
+  /** Resolves with the response, or with undefined if `close` is called first. */
   async #ask<T>(answer: Promise<T>): Promise<T | undefined> {
     let end = (): void => undefined
     const closed = new Promise<undefined>((resolve) => {

@@ -1,4 +1,4 @@
-/** The brokers of the newest image, as this broker sees them. */
+/** Looks up the state and inter-broker endpoints of brokers in the latest metadata image. */
 import { type NodeId } from '../../base/id.ts'
 import { findListener } from '../../base/listener-name.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
@@ -12,7 +12,7 @@ export class Peers {
 
   constructor(options: {
     readonly metadata: Pick<MetadataPublisher, 'current'>
-    /** Name of the listener by which brokers reach each other. */
+    /** The name of the inter-broker listener. */
     readonly listener: string
     readonly localId: NodeId
   }) {
@@ -21,7 +21,7 @@ export class Peers {
     this.#localId = options.localId
   }
 
-  /** The facts on which a broker's place in an ISR depends. This broker has them too. */
+  /** The state that determines a broker's ISR eligibility. Also works for this broker. */
   facts(id: NodeId): BrokerFacts | undefined {
     const broker = this.#metadata.current().brokers.get(id)
     if (broker === undefined) return undefined
@@ -29,13 +29,12 @@ export class Peers {
     return { epoch, isActive: !isFenced && !inControlledShutdown, directoryIds }
   }
 
-  /** The broker's address for other brokers. */
   endpoint(id: NodeId): Endpoint | undefined {
     const endpoints = this.#metadata.current().brokers.get(id)?.endpoints
     return endpoints && findListener(endpoints, this.#listener)
   }
 
-  /** Ids of all brokers but this one. */
+  /** The IDs of all other brokers. */
   ids(): readonly NodeId[] {
     return [...this.#metadata.current().brokers.keys()].filter((id) => id !== this.#localId)
   }

@@ -1,7 +1,6 @@
 /**
- * Gives producer ids to clients. The active controller hands them out in blocks; when a block is used up, the
- * next one is asked for. If the answer is lost, nobody ever uses that block, so asking again is always safe.
- * The rest of a block is lost with the process.
+ * Assigns producer IDs from blocks that the active controller allocates, like Kafka's ProducerIdManager. A block whose
+ * response is lost is never used, so retrying is always safe. The rest of a block is discarded when the process exits.
  */
 import {
   type AllocateProducerIdsRequest,
@@ -29,7 +28,6 @@ export interface ProducerIdsParts {
 const retryMs = 100
 const requestTimeoutMs = 2000
 
-/** Gives out producer ids, each once. */
 export class ProducerIds {
   readonly #parts: ProducerIdsParts
   readonly #refusals: RefusalWatch
@@ -42,7 +40,7 @@ export class ProducerIds {
     this.#refusals = new RefusalWatch(parts, 'allocate-producer-ids')
   }
 
-  /** A producer id that nobody has. */
+  /** Returns an unused producer ID. */
   async take(context: Pick<RequestContext, 'deadlineAtMs' | 'signal'>): Promise<Outcome<number>> {
     const { clock, controllerMoved } = this.#parts
     for (;;) {
@@ -57,13 +55,13 @@ export class ProducerIds {
     }
   }
 
-  /** A producer id that nobody has, and under which only transactions are written. */
+  /** Returns an unused producer ID from the range that is reserved for transactional producers. */
   async takeForTransactions(context: RequestContext): Promise<Outcome<number>> {
     const taken = await this.take(context)
     return taken.ok ? { ok: true, value: transactionalProducerIdMin + taken.value } : taken
   }
 
-  /** Asks for a block. All callers wait for the same request. */
+  /** Concurrent callers share one request. */
   async #ask(): Promise<void> {
     this.#asking ??= this.#askOnce().finally(() => {
       this.#asking = undefined

@@ -1,14 +1,14 @@
 /**
- * Assigns each partition that is followed here to a stream from its leader. A stream fetches again when all of
- * its last answer is written, so there are three for each leader: one for replicas that are catching up, whose
- * answers are large, and two for those that keep up. Of these, logs that are synced before each answer have one
- * for themselves: else every record of other logs would wait for their syncs.
+ * Assigns each followed partition to a fetcher for its leader, like Kafka's ReplicaFetcherManager. A fetcher sends its
+ * next request only after writing the previous response, so slow partitions delay the others. Each leader therefore has
+ * three fetchers: one for replicas that are catching up, whose responses are large, one for caught-up logs that fsync
+ * before each acknowledgement, and one for all other logs.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ReplicaStream, type ReplicaStreamName, type ReplicaStreamParts } from './replica-stream.ts'
 
-/** The streams from one leader. */
+/** The fetchers for one leader. */
 type Link = { readonly [K in ReplicaStreamName['kind']]: ReplicaStream }
 
 export class ReplicaLinks {
@@ -19,7 +19,7 @@ export class ReplicaLinks {
     this.#parts = parts
   }
 
-  /** The partition's role may have changed: fetches it from the leader that it follows now, or not at all. */
+  /** Starts, moves or stops fetching a partition to match its current role and leader. */
   assign(hosted: HostedPartition): void {
     const following = hosted.state.following()
     for (const [leaderId, link] of this.#links) {
@@ -31,19 +31,21 @@ export class ReplicaLinks {
     else keepUp(link, hosted)
   }
 
-  /** The log changed other than by its stream's own fetch, or it can be fetched again: tells its leader at once. */
+  /**
+   * Sends the leader a new position immediately, after the log changed outside its fetcher or became writable again.
+   */
   refresh(hosted: HostedPartition): void {
     this.assign(hosted)
     for (const link of this.#links.values())
       for (const stream of Object.values(link)) stream.refresh(hosted)
   }
 
-  /** Stops fetching a partition that left this broker. */
+  /** Stops fetching a partition that is no longer hosted here. */
   remove(hosted: HostedPartition): void {
     for (const link of this.#links.values()) leave(link, hosted)
   }
 
-  /** A broker registered anew or moved: connects to it again. */
+  /** Reconnects to a broker whose registration or endpoint changed. */
   leaderMoved(id: NodeId): void {
     for (const stream of Object.values(this.#links.get(id) ?? {})) stream.leaderMoved()
   }
@@ -70,7 +72,7 @@ export class ReplicaLinks {
   }
 }
 
-/** Fetches a partition on the stream of its flush mode, which may have changed. */
+/** Assigns a caught-up partition to the fetcher for its flush mode, which may have changed. */
 function keepUp({ synced, written }: Link, hosted: HostedPartition): void {
   const [stream, other] = hosted.config().flush === 'ack' ? [synced, written] : [written, synced]
   other.remove(hosted)

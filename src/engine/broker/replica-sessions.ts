@@ -1,12 +1,13 @@
 /**
- * The leader's end of the replica fetch streams: takes the followers' positions, counts their durable
- * offsets, and answers a parked fetch in the same turn in which its partitions change: by an append (before
- * the leader's own disk has it) or by an image. A move of the high watermark is told a moment later.
+ * Serves follower fetches on the leader. It records the followers' durable offsets and completes a delayed fetch in the
+ * same turn as the append or metadata change, before the leader's own write is durable. A change of only the high
+ * watermark is sent after a short delay.
  *
  * Invariants:
- * - A stream has at most one request parked; a newer request of the stream ends the older one.
- * - The offsets that a fetch acknowledges are counted before any request is answered.
- * - A position confirms only a round that began before the stream's last answer left: the follower sent it after that answer.
+ * - A session has at most one delayed fetch. A newer request completes the older one.
+ * - A fetch's acknowledgements are applied before any response with updates is sent.
+ * - A position confirms only a round that began before the session's last response was sent, because the follower sent
+ *   the position after that response.
  */
 import { unreachable } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
@@ -46,13 +47,13 @@ export interface ReplicaSessionsParts {
 
 interface Parked {
   readonly bytesMax: number
-  /** From then on the follower takes records that its throttle slows down; 0: it always does. */
+  /** When the follower accepts throttled records again, or 0 if it accepts them now. */
   readonly takesAtMs: number
   readonly answer: (response: ReplicaFetchResponse) => void
   readonly timer: WheelEntry
 }
 
-/** A round of confirmations that had begun when an answer named its partition. */
+/** A confirmation round that was pending when a response included its partition. */
 interface AskedRound {
   readonly confirmations: Confirmations
   readonly round: number
@@ -69,24 +70,24 @@ interface Stream {
   /** The rounds that the follower's next position confirms, by partition. */
   readonly asked: Map<string, AskedRound>
   parked: Parked | undefined
-  /** When the stream is told of a high watermark that moved, unless records come before. */
+  /** Sends an advanced high watermark, unless records are sent first. */
   telling: WheelEntry | undefined
-  /** Partitions whose records a throttle holds back, and when they are looked at again. */
+  /** The throttled partitions, and the timer that rechecks them. */
   readonly held: Set<string>
   releasing: WheelEntry | undefined
   seenAtMs: number
 }
 
 /**
- * How long a follower that waits for records is not told that the high watermark moved: the next records
- * bring it along. Each commit made every follower fetch twice without it (RF3, fsync, 20 000 rec/s).
+ * How long a high watermark update waits for records to travel with. Without this delay every commit made each follower
+ * fetch twice (measured with replication factor 3, fsync and 20,000 records/s).
  */
 const tellAfterMs = 10
 
-/** A throttle may be lifted while it holds records back, so that is looked at again after this time at the latest. */
+/** Throttled partitions are rechecked at least this often, because the throttle may be lifted. */
 const holdMsMax = 1000
 
-/** When a follower was last heard of, and whether a fetch of it is parked. */
+/** When a follower last fetched, and whether it has a delayed fetch. */
 export interface FollowerContact {
   readonly isWaiting: boolean
   readonly seenAtMs: number
@@ -102,7 +103,7 @@ export class ReplicaSessions {
     this.#parts = parts
   }
 
-  /** Answers one fetch: at once if there is news, else when there is some, or empty when its wait ends. */
+  /** Responds as soon as a partition has an update, or with an empty response when the wait expires. */
   async fetch(
     request: ReplicaFetchRequest,
     context: RequestContext,
@@ -115,10 +116,10 @@ export class ReplicaSessions {
     stream.seenAtMs = nowMs
     stream.parked?.answer({ partitions: [] })
     const response = this.#park(stream, request, context)
-    // The first request of a session waits for no answer: it may be older than the rounds.
+    // The first request of a session does not follow a response, so it may predate the pending rounds.
     if (request.sequence === 0) stream.asked.clear()
     for (const position of request.positions) {
-      // Confirmed first: a follower that owes a confirmation for long may not join the ISR.
+      // Confirm first, because a follower with an overdue confirmation may not join the ISR.
       if (stream.asked.size > 0) this.#confirm(stream, position)
       this.#acknowledge(stream, position)
     }
@@ -127,14 +128,14 @@ export class ReplicaSessions {
     return { ok: true, value: await response }
   }
 
-  /** A partition changed; `flush` answers the fetches that wait for it. */
+  /** Marks a partition as changed. `flush` completes the fetches that wait for it. */
   mark(hosted: HostedPartition): void {
     for (const stream of this.#streams.values()) {
       if (stream.session.mark(hosted.key) && stream.parked !== undefined) this.#due.add(stream)
     }
   }
 
-  /** Answers the parked fetches of marked partitions now. */
+  /** Completes the delayed fetches of the marked partitions. */
   flush(): void {
     if (this.#isFlushing) return
     this.#isFlushing = true
@@ -148,7 +149,7 @@ export class ReplicaSessions {
     }
   }
 
-  /** When a follower was last heard of on any of its streams. */
+  /** Combines all sessions of the follower. Undefined if it has none. */
   contact(replicaId: NodeId): FollowerContact | undefined {
     let contact: FollowerContact | undefined
     for (const { session, parked, seenAtMs } of this.#streams.values()) {
@@ -161,7 +162,7 @@ export class ReplicaSessions {
     return contact
   }
 
-  /** Ends all waits with an empty answer. */
+  /** Completes all delayed fetches with an empty response. */
   close(): void {
     for (const stream of this.#streams.values()) stream.parked?.answer({ partitions: [] })
     this.#streams.clear()
@@ -220,7 +221,7 @@ export class ReplicaSessions {
     })
   }
 
-  /** Counts the durable offset of a position, if the position fits this leader's log. */
+  /** Records the follower's durable offset, if its position is valid for the leader's log. */
   #acknowledge(stream: Stream, position: ReplicaPosition): void {
     const hosted = this.#parts.partitions.withKey(partitionKey(position))
     const leader = hosted?.state.leader()
@@ -241,7 +242,7 @@ export class ReplicaSessions {
     this.mark(hosted)
   }
 
-  /** Counts a position as the follower's word that it still follows the epoch that is led here. */
+  /** Counts a position as the follower's confirmation of the current leader epoch. */
   #confirm(stream: Stream, position: ReplicaPosition): void {
     const key = partitionKey(position)
     const asked = stream.asked.get(key)
@@ -266,14 +267,14 @@ export class ReplicaSessions {
     }
     stream.parked = undefined
     for (const [key, round] of asked) stream.asked.set(key, round)
-    // The answer tells all news up to now; a later move of the high watermark starts its own wait.
+    // This response carries the current high watermark. A later advance starts a new delay.
     stream.telling?.cancel()
     stream.telling = undefined
     if (reading === undefined) {
       parked.answer({ partitions: told })
       return
     }
-    // The news is now taken off the session, so this answer has to carry it.
+    // The updates are no longer marked in the session, so this response must not expire without them.
     parked.timer.cancel()
     this.#parts.background.spawn('replica-read', async () => {
       parked.answer({ partitions: [...told, await reading] })
@@ -288,10 +289,7 @@ export class ReplicaSessions {
     })
   }
 
-  /**
-   * Collects news for the answer, partition by partition. A read from disk ends the round: its size is not
-   * known yet.
-   */
+  /** Collects the updates for a response. Stops at the first disk read, because its size is not known yet. */
   #collect(stream: Stream, { bytesMax, takesAtMs }: Parked): Collected {
     const told: ReplicaFetched[] = []
     const asked: [string, AskedRound][] = []
@@ -299,7 +297,7 @@ export class ReplicaSessions {
     for (const [key, position] of stream.session.candidates()) {
       if (bytesLeft <= 0) break
       const hosted = this.#parts.partitions.withKey(key)
-      // A partition that is not hosted here yet is looked at again when it is.
+      // A partition that is not hosted yet is marked again once it is.
       const isHeld = hosted !== undefined && this.#hold(stream, hosted, { position, takesAtMs })
       const news =
         isHeld || hosted === undefined
@@ -317,7 +315,7 @@ export class ReplicaSessions {
     return { told, asked }
   }
 
-  /** Holds a partition back whose records a throttle slows down; true when it does. */
+  /** Postpones a throttled partition. Returns true if it did. */
   #hold(
     stream: Stream,
     hosted: HostedPartition,
@@ -368,7 +366,7 @@ export class ReplicaSessions {
     }
   }
 
-  /** Counts a position that came before this broker led the partition. */
+  /** Records a position that arrived before this broker became the leader. */
   #acknowledgeLate(stream: Stream, position: ReplicaPosition, hosted: HostedPartition): void {
     const known = hosted.state.leader()?.follower(stream.session.replicaId)
     if (known?.durableOffset === undefined || known.brokerEpoch !== stream.session.brokerEpoch) {
@@ -391,7 +389,7 @@ export class ReplicaSessions {
       return hasMoved || owes(hosted, want.followerId) ? fetchedOf(hosted, {}) : undefined
     }
     try {
-      // A follower must not copy damaged records: those read from disk are verified, bodies included.
+      // Verify the CRCs of batches read from disk, so that corruption is not replicated.
       const query = { from: fetchOffset, bytesMax: want.bytesMax, provesBodies: true }
       const read = hosted.log.read(query)
       if (read instanceof Promise) return this.#readLater(hosted, read, want)
@@ -432,12 +430,12 @@ export class ReplicaSessions {
   }
 }
 
-/** Whether the news is only a high watermark and a log start. */
+/** Whether an update has only a high watermark and a log start offset. */
 function isWordOnly({ error, diverging, mayRebuild: rebuilds, records }: ReplicaFetched): boolean {
   return error === undefined && diverging === undefined && rebuilds !== true && records.length === 0
 }
 
-/** Whether a follower's log is damaged below where it leaves the leader's: a cut there does not mend it. */
+/** Whether the follower's log is corrupt below any point of divergence, so that truncation would not repair it. */
 function isDamagedFor(verdict: FetchVerdict, position: ReplicaPosition): boolean {
   if (position.isDamaged !== true) return false
   if (verdict.type === 'diverging') return position.durableOffset < verdict.endOffset
@@ -445,9 +443,9 @@ function isDamagedFor(verdict: FetchVerdict, position: ReplicaPosition): boolean
 }
 
 /**
- * Whether to tell a follower that it may rebuild its log. Its durable offset is below the one that it fetches
- * from: either its log is damaged, or it is about to write the records. A leader that is damaged itself cannot send
- * all of them again, and the follower may have the only copy of what the leader lacks.
+ * Whether to let a follower rebuild its log. A durable offset below the fetch offset means that its log is corrupt or
+ * that its writes are still in flight. A leader with a corrupt log never allows it, because it cannot resend every
+ * record and the follower may have the only intact copy.
  */
 function mayRebuild(
   { state, log }: HostedPartition,

@@ -1,7 +1,7 @@
 /**
- * A follower's long-lived fetch stream to one leader. One request is in flight; the next follows when the
- * records of its answer are written, so that each request tells what this disk really has. When a partition
- * joins, the leader is asked to answer the parked request. When a log changes under it, that request is cancelled.
+ * Replicates a set of partitions from one leader, like Kafka's ReplicaFetcherThread. One fetch is in flight, and the
+ * next is sent after the response has been written, so each request reports what is really on disk. Adding a partition
+ * makes the leader complete the delayed fetch early. An outside change to a log cancels that fetch.
  */
 import { offset, type NodeId, type Offset } from '../../base/id.ts'
 import {
@@ -32,7 +32,7 @@ import { type CopyThrottle } from './copy-throttle.ts'
 import { type Peers } from './peers.ts'
 import { type Standing } from './standing.ts'
 
-/** The parts that all streams of a broker share. */
+/** The dependencies that all fetchers of a broker share. */
 export interface ReplicaStreamParts {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry' | 'transport'>
   readonly localId: NodeId
@@ -50,17 +50,17 @@ export interface ReplicaStreamParts {
   readonly throttle: CopyThrottle
 }
 
-/** Names one of the streams to a leader. */
+/** Identifies one of the fetchers for a leader. */
 export interface ReplicaStreamName {
   readonly leaderId: NodeId
-  /** `synced` and `written` are for replicas that keep up; the logs of the first are synced before each answer. */
+  /** `synced` and `written` fetch caught-up replicas. The logs of `synced` fsync before each acknowledgement. */
   readonly kind: 'synced' | 'catching-up' | 'written'
 }
 
-/** The number of each stream in requests to the leader. */
+/** The fetch session ID of each kind of fetcher. */
 const sessionIds = { synced: 1, 'catching-up': 2, written: 3 } as const
 
-/** A fetch may take so much longer than it is parked at the leader. */
+/** The fetch timeout exceeds the leader's maximum wait by this much. */
 const answerGraceMs = 5000
 const retryMs = 200
 
@@ -74,11 +74,13 @@ export class ReplicaStream {
   readonly #refusals: RefusalWatch
   readonly #moveOver: (hosted: HostedPartition) => void
   #waiting: AbortController | undefined
-  /** Has the leader answer the request in flight; absent when that was asked for, or none is in flight. */
+  /** Makes the leader complete the fetch in flight. Undefined if there is none or this was already requested. */
   #hurry: (() => void) | undefined
   #open: { readonly key: string; readonly channel: Channel } | undefined
 
-  /** `moveOver` is called for a partition that now belongs on the other stream to this leader. */
+  /**
+   * `switchFetcher` is called for a partition that has caught up or fallen behind, and so belongs to another fetcher.
+   */
   constructor(
     parts: ReplicaStreamParts,
     name: ReplicaStreamName,
@@ -91,26 +93,26 @@ export class ReplicaStream {
   }
 
   /**
-   * Whether it fetches this partition. A replica that left this broker and came back is another one, while work on the
-   * first may still be under way.
+   * Compares by identity, because a replica that was removed and added again is a new object, while work on the old one
+   * may still be in flight.
    */
   has(hosted: HostedPartition): boolean {
     return this.#members.get(hosted.key) === hosted
   }
 
-  /** Fetches a partition from now on, under the epoch that it follows. */
+  /** Starts fetching a partition in its current leader epoch. */
   add(hosted: HostedPartition): void {
     const isSent = this.#sent.get(hosted.key)?.leaderEpoch === hosted.followedEpoch()
     if (this.has(hosted) && isSent && !hosted.onlyConfirms()) return
     this.#members.set(hosted.key, hosted)
-    // The answer in flight does not count for it.
+    // Ignore this partition in the response that is in flight.
     this.#sent.delete(hosted.key)
     this.#session.add(hosted)
     this.#hurry?.()
     this.#changed.ring()
   }
 
-  /** The log changed other than by this stream's fetch, or its directory did: tells the leader at once. */
+  /** Sends the leader a new position immediately, after an outside change to the log or its directory. */
   refresh(hosted: HostedPartition): void {
     if (!this.has(hosted)) return
     if (!hosted.isWritable()) this.#sent.delete(hosted.key)
@@ -126,7 +128,7 @@ export class ReplicaStream {
     this.#session.remove(hosted)
   }
 
-  /** The leader's address or epoch may have changed: connects again now and not after a pause. */
+  /** Skips the reconnect backoff, because the leader's endpoint or broker epoch may have changed. */
   leaderMoved(): void {
     this.#changed.ring()
   }
@@ -138,7 +140,7 @@ export class ReplicaStream {
     while (!signal.aborted) {
       if (this.#members.size === 0) {
         await this.#changed.wait({ signal })
-        // The leader may have restarted while no partition was followed, and lost its end of the session.
+        // The leader may have restarted and lost the session while this fetcher was idle.
         this.#session.restart()
         continue
       }
@@ -166,7 +168,7 @@ export class ReplicaStream {
   }
 
   #interrupt(): void {
-    // With a reason of its own, or each call would make an exception with a stack trace.
+    // Pass a reason, because the default one allocates an exception with a stack trace on each call.
     this.#waiting?.abort('interrupted')
     this.#changed.ring()
   }
@@ -215,8 +217,8 @@ export class ReplicaStream {
   }
 
   /**
-   * Ends the parked fetch by a request that can bring no news: the leader answers a stream's older request when a newer
-   * one comes. After a cancelled fetch the session starts anew with all positions, which each new topic would cost.
+   * Completes the delayed fetch by sending an empty request, since a newer request of a session completes the older
+   * one. Cancelling the fetch instead would restart the session, so every new topic would cost a full fetch.
    */
   async #endFetch(
     channel: Channel,
@@ -276,10 +278,10 @@ export class ReplicaStream {
       const hosted = this.#members.get(partitionKey(fetched))
       if (hosted === undefined) continue
       this.#session.touch(hosted)
-      // After a pause: a leader of an older build would send the same news at once again.
+      // Back off, because a leader of an older release would resend the same update immediately.
       if (hosted.onlyConfirms()) this.#retryLater(hosted)
       const sent = this.#sent.get(hosted.key)
-      // The partition follows a newer epoch than the one it was fetched under: the answer does not count for it.
+      // Ignore the response if the leader epoch has changed since the request.
       if (sent === undefined || hosted.followedEpoch() !== sent.leaderEpoch) continue
       writes.push(this.#orRetry(hosted, this.#applyOne(hosted, fetched, sent)))
     }
@@ -296,8 +298,8 @@ export class ReplicaStream {
     else if (damagedFrom !== undefined) await this.#rebuild(hosted, damagedFrom)
     else if (fetched.diverging !== undefined) {
       const end = planTruncation(hosted.log, fetched.diverging)
-      // Compaction dropped records because of newer ones that are cut off now, and only the leader has the
-      // dropped ones.
+      // If compaction removed records in favour of newer ones that are now truncated, only the leader has the removed
+      // records, so the whole log is fetched again.
       const isWhole = end >= hosted.log.supersededBy()
       this.#log('log-truncated', {
         ...nameOf(hosted),
@@ -311,7 +313,7 @@ export class ReplicaStream {
     } else await this.#append(hosted, fetched, sent)
   }
 
-  /** A write ended of which the other stream, or this one later, has to tell the leader. */
+  /** Announces a completed write, so that the partition's current fetcher reports the new position. */
   #settled(hosted: HostedPartition): void {
     const { announcer } = this.#parts
     announcer.refresh(hosted)
@@ -319,7 +321,7 @@ export class ReplicaStream {
     announcer.flush()
   }
 
-  /** Waits for a write; if it fails, logs that and does not fetch the partition for a while. */
+  /** Awaits a write. On a storage fault, reports it and backs off the partition. */
   async #orRetry(hosted: HostedPartition, writing: Promise<void>): Promise<void> {
     try {
       await writing
@@ -359,22 +361,21 @@ export class ReplicaStream {
       this.#retryLater(hosted)
       return
     }
-    // On the leader, compaction may have dropped records because of newer committed ones that this log does
-    // not have yet.
+    // The leader may have compacted records away in favour of newer committed ones that this log does not have yet.
     if (isCompacted(hosted.config()) && fetched.highWatermark > log.endOffset())
       log.noteSuperseded(fetched.highWatermark)
     const appends = planned.runs.map(async (run) => hosted.follow(run))
-    // Records that were appended while this broker led may be known to be committed now.
+    // This may commit records that this broker appended when it was the leader.
     if (state.leaderToldHighWatermark(fetched.highWatermark)) this.#parts.purgatory.moved(hosted)
     const isBehind = planned.endOffset < fetched.highWatermark
     await Promise.all(appends)
-    // Made the leader meanwhile: its own log was all that the high watermark waited for.
+    // This replica may have become leader meanwhile, with its high watermark waiting only for this write.
     if (state.leader()?.advance() === true) {
       this.#parts.announcer.moved(hosted)
       this.#parts.announcer.flush()
     }
-    // If the leader's log starts after this log's end, this one moves its start to its own end only: the
-    // leader then refuses the fetch offset.
+    // The log start offset is capped at the log end offset. If the leader's start is beyond that, the leader rejects
+    // the next fetch as out of range.
     const start = Math.min(fetched.logStartOffset, log.endOffset())
     if (start > log.startOffset()) await hosted.startAt(offset(start))
     if (!this.has(hosted) || hosted.followedEpoch() !== sent.leaderEpoch) {
@@ -383,11 +384,11 @@ export class ReplicaStream {
   }
 
   /**
-   * Records may be missing in this log because compaction dropped them in favour of newer ones that it does
-   * not have yet. After an unclean election the new leader may lack those, so the whole log is fetched again.
-   * An empty log begins anew, too, if it may remember producers of records that the election has lost.
-   * True when that begins: the leader is not told of the present log, or it would count on records that are
-   * about to go.
+   * Resets the log after an unclean election if it cannot be trusted, and returns true if a reset has begun.
+   *
+   * Compaction may have removed records in favour of newer ones that this log does not have yet, and the new leader may
+   * lack those. An empty log is also reset if its producer state may describe records that the election lost. No
+   * position is sent meanwhile, because the leader would rely on records that are about to be deleted.
    */
   #startsAnew(hosted: HostedPartition): boolean {
     const count = hosted.state.registration()?.uncleanElectionCount ?? 0
@@ -407,10 +408,10 @@ export class ReplicaStream {
     return true
   }
 
-  /** Cuts a damaged log off before the damage; the records are fetched again. */
+  /** Truncates a log before its corrupt range, so that the records are fetched again. */
   async #rebuild(hosted: HostedPartition, from: Offset): Promise<void> {
     this.#log('damaged-log-cut', { ...nameOf(hosted), from: hosted.log.endOffset(), to: from })
-    // The leader may have removed tombstones whose older records would stay in this log.
+    // Reset a compacted log, because the leader may have removed tombstones for records that would remain here.
     const isWhole = isCompacted(hosted.config()) || hosted.log.supersededBy() > from
     await this.#cut(hosted, async (log) =>
       isWhole ? log.restartAt(log.startOffset()) : cutBefore(log, from),
@@ -419,7 +420,7 @@ export class ReplicaStream {
 
   async #refused(hosted: HostedPartition, fetched: ReplicaFetched): Promise<void> {
     this.#log('replica-fetch-refused', { ...nameOf(hosted), ...fetched.error })
-    // A partition without news is in no answer, so only another epoch ends its row of refusals.
+    // Responses omit partitions without updates, so only a new epoch ends a series of rejections.
     const subject = `${hosted.topicName}-${hosted.partition} at epoch ${hosted.followedEpoch() ?? ''}`
     if (fetched.error !== undefined) this.#refusals.refused(fetched.error, subject)
     if (fetched.error?.code === 'OFFSET_OUT_OF_RANGE') {
@@ -433,7 +434,7 @@ export class ReplicaStream {
     if (failure !== undefined) throw failure.cause
   }
 
-  /** Does not fetch the partition for a while. An image that changes its leader ends the pause. */
+  /** Backs off the partition. A leader change ends the backoff. */
   #retryLater(hosted: HostedPartition): void {
     if (!this.has(hosted)) return
     this.#session.remove(hosted)
@@ -449,8 +450,8 @@ export class ReplicaStream {
 }
 
 /**
- * Whether an empty log remembers producers that may be of another history. Its position names no epoch, so the
- * leader cannot check that as it does for other logs (`fetch-check.ts`).
+ * Whether an empty log has producer state that may come from a diverged history. Its position has no epoch, so the
+ * leader cannot validate it as it does for other logs (`fetch-check.ts`).
  */
 function hasUnprovenProducers({ log, state }: HostedPartition, localId: NodeId): boolean {
   const registration = state.registration()
@@ -460,7 +461,7 @@ function hasUnprovenProducers({ log, state }: HostedPartition, localId: NodeId):
   return log.endOffset() === log.startOffset() && log.producersSnapshot()?.epoch !== leaderEpoch
 }
 
-/** Cuts a log off at `from`, or wholly if the damage hides where `from` is. */
+/** Truncates a log to `from`, or resets it if the corruption prevents locating that offset. */
 async function cutBefore(log: PartitionLog, from: Offset): Promise<void> {
   try {
     await log.truncateTo(from)

@@ -1,17 +1,18 @@
 /**
- * The partitions that this broker hosts. Follows the published images: makes and drops logs, makes each
- * partition leader, follower or idle, and passes on changes of topics and brokers.
+ * Applies metadata images to the local replicas, like that part of Kafka's ReplicaManager. It creates and deletes logs,
+ * makes each replica leader, follower or idle, and propagates topic and broker changes.
  *
  * Invariants:
- * - Images are replayed in order, without waiting for the disk: a partition whose log has to be made joins when
- *   the log is there, with the image of that moment. An image that changes thousands is replayed in slices, so that
- *   heartbeats and the quorum go on; it counts as applied after the last one.
- * - A log is dropped only because an image says that its topic is deleted or its replica is elsewhere, never
- *   because an image that may be old does not name it.
- * - A replica that was elsewhere may be here again in a later image. So only an image with the registration of this very
- *   process drops a log for that: a process that starts replays old images first.
- * - An image costs as much as it changes: partitions that are the same objects as in the image before are passed over.
- * - While a log is being dropped nobody opens it; if it is wanted again by then, a new one is made after it.
+ * - Images are applied in order, without waiting for the disk. A replica whose log is still being created is added
+ *   later, with the image of that time.
+ * - A large image is applied in time slices, so that heartbeats and the quorum keep running. It counts as applied after
+ *   the last slice.
+ * - A log is deleted because an image shows that its topic was deleted or its replica reassigned, never because a
+ *   possibly old image does not mention it.
+ * - Only an up-to-date image deletes a reassigned replica. A starting broker first replays old images, and a later one
+ *   may assign the replica back.
+ * - The cost of an image is proportional to its changes, because unchanged partitions are skipped by identity.
+ * - A log is not opened while it is being deleted. If it is needed again, a new one is created afterwards.
  */
 import {
   partitionIndex,
@@ -87,16 +88,16 @@ export class Replicas {
   readonly leaderless: LeaderlessLogs
   readonly #opening = new Set<string>()
   readonly #dropping = new Set<string>()
-  /** Rings after each image that was replayed here. */
+  /** Notified after each applied image. */
   readonly applied = new Bell()
-  /** Rings with `applied`, and when a log has been made. */
+  /** Notified after each applied image, and when a log has been created. */
   readonly #grown = new Bell()
-  /** The image that was replayed last, or is being replayed. Logs that open later join with it. */
+  /** The image that was applied last or is being applied. Logs that open later start from it. */
   #image: MetadataImage = emptyImage
   #appliedOffset = emptyImage.offset
-  /** Settings in force, by the configs that the image has of a topic. Its partitions share them, as do all topics without any. */
+  /** Caches effective configurations by a topic's overrides object. All topics without overrides share one entry. */
   #configs = new WeakMap<object, TopicConfig>()
-  /** Replicas whose directory is not the one that the image names. */
+  /** Replicas that are in a different directory than the image says. */
   readonly #misplaced = new Set<HostedPartition>()
 
   constructor(parts: ReplicasParts) {
@@ -109,12 +110,12 @@ export class Replicas {
     )
   }
 
-  /** The offset up to which the metadata log is applied here. */
+  /** The metadata offset that has been applied to the replicas. */
   appliedOffset(): Offset {
     return this.#appliedOffset
   }
 
-  /** Follows the images until `signal` aborts. */
+  /** Applies images until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     for (;;) {
       const publication = await this.#parts.metadata.next(this.#image.offset, signal)
@@ -133,7 +134,7 @@ export class Replicas {
     }
   }
 
-  /** Waits while the partition's log is being made, but not past `untilMs`: clients hear of a new partition before that. */
+  /** Waits until `untilMs` at most for a log to be created. Clients can learn of a partition before its log exists. */
   async opened(id: PartitionId, untilMs: number): Promise<void> {
     const { metadata, ports } = this.#parts
     const isSettled = (): boolean =>
@@ -143,7 +144,7 @@ export class Replicas {
     await this.#grown.until(isSettled, { timeout: { clock, ms: untilMs - clock.nowMs() } })
   }
 
-  /** Replicas whose directory is not the one that the newest image names. */
+  /** The replicas whose actual directory must be reported to the controller. */
   moved(): readonly MovedReplica[] {
     return [...this.#misplaced].slice(0, movedCountMax).flatMap(({ topicId, partition, log }) => {
       const known = this.#image.topics.get(topicId)?.partitions[partition]
@@ -153,7 +154,10 @@ export class Replicas {
     })
   }
 
-  /** Waits until a present image names the directory that the log is in; false when the partition goes or `signal` aborts first. */
+  /**
+   * Waits until an up-to-date image shows the log's actual directory. Returns false if the replica is removed or
+   * `signal` aborts first.
+   */
   async placed(hosted: HostedPartition, signal: AbortSignal): Promise<boolean> {
     const isPlaced = (): boolean =>
       this.#isPresent(this.#image) &&
@@ -162,7 +166,7 @@ export class Replicas {
     return isOver && !hosted.isDropped()
   }
 
-  /** True when the metadata holds this broker's replica in the ISR, or wants no replica here any more. */
+  /** True if this broker's replica is in the ISR or is no longer assigned to this broker. */
   isVouchedFor(place: PartitionId): boolean {
     const registration = this.#image.topics.get(place.topicId)?.partitions[place.partition]
     const { nodeId } = this.#parts.identity
@@ -170,7 +174,7 @@ export class Replicas {
     return registration.isr.includes(nodeId)
   }
 
-  /** `isVouchedFor` for all replicas that the metadata puts into a directory of this broker. */
+  /** Whether `isRecovered` holds for every replica that the metadata assigns to a directory. */
   areVouchedFor(directoryId: DirectoryId): boolean {
     for (const { id: topicId, partitions } of this.#image.topics.values())
       for (const partition of partitions.keys()) {
@@ -182,8 +186,9 @@ export class Replicas {
   }
 
   /**
-   * Removes logs that no image names, after `afterMs`. To be called once this broker serves: then its image
-   * is up to date. The copy of a move is among them: it outlives its log if its directory was offline when that was dropped.
+   * Deletes the logs that the metadata does not assign to this broker, after `afterMs`. Call it once the broker is
+   * serving, when its image is up to date. This includes future logs, which outlive their source if their directory was
+   * offline when it was deleted.
    */
   async removeStrays(afterMs: number, signal: AbortSignal): Promise<void> {
     await sleep(this.#parts.ports.clock, afterMs, signal)
@@ -217,14 +222,16 @@ export class Replicas {
     }
     for (const topicId of delta === 'reload' ? before.topics.keys() : delta.topicIdsRemoved)
       if (!image.topics.has(topicId)) yield* this.#dropTopic(before.topics.get(topicId))
-    // A broker's list of unclean logs shrinks with each ISR that it joins, which is no news for other partitions.
+    // A broker's list of unclean logs shrinks with each ISR that it joins, which does not affect other partitions.
     const brokerIds = [
       ...(delta === 'reload' ? image.brokers.keys() : delta.brokersChanged),
     ].filter((id) => image.brokers.get(id)?.changeOffset !== before.brokers.get(id)?.changeOffset)
     if (brokerIds.length > 0) yield* this.#replayBrokers(image, brokerIds)
   }
 
-  /** Whether every replica may need a new role or config: this broker has registered, or its configs have changed. */
+  /**
+   * Whether every replica may need a new role or configuration, because this broker's epoch or configuration changed.
+   */
   #concernsAll(before: MetadataImage, delta: MetadataDelta): boolean {
     const { nodeId } = this.#parts.identity
     return (
@@ -234,7 +241,7 @@ export class Replicas {
     )
   }
 
-  /** A directory stopped taking writes, or takes them again; or a log has moved to another one. */
+  /** Called when a directory stops or resumes accepting writes, or a log has moved between directories. */
   directoriesChanged(): void {
     for (const hosted of this.#partitions.all()) {
       this.#parts.links.refresh(hosted)
@@ -250,7 +257,7 @@ export class Replicas {
     this.#parts.announcer.flush()
   }
 
-  /** Replays the partitions that differ from those of `known`; without it, all. */
+  /** Applies the partitions that differ from `known`, or all of them if it is undefined. */
   *#replayTopic(
     image: MetadataImage,
     topic: TopicImage,
@@ -299,7 +306,7 @@ export class Replicas {
     if (registration === undefined) return
     const { ports, announcer, links, background } = this.#parts
     const config = this.#configOf(topic.name)
-    // The topic may be compacted only since the replica left.
+    // Compaction may have been enabled after the replica was reassigned away.
     const isCleaned = isCompacted(hosted.config()) || isCompacted(config)
     if (this.#isLeftOver(hosted, registration, isCleaned)) {
       this.#drop(hosted)
@@ -383,7 +390,7 @@ export class Replicas {
     this.#parts.announcer.flush()
   }
 
-  /** The replica is elsewhere, by this image. */
+  /** Handles a replica that this image assigns to other brokers. */
   #leave(hosted: HostedPartition): void {
     if (this.#isPresent(this.#image)) this.#drop(hosted)
     else this.#release(hosted)
@@ -398,7 +405,7 @@ export class Replicas {
     })
   }
 
-  /** Hosts a partition no more. Its log stays on the disk. */
+  /** Stops hosting a partition but leaves its log on disk. */
   #release(hosted: HostedPartition): void {
     this.#partitions.remove(hosted)
     this.#misplaced.delete(hosted)
@@ -408,8 +415,8 @@ export class Replicas {
   }
 
   /**
-   * Drops a log as soon as its directory takes writes, and makes a new one if that is wanted by then. If the
-   * node stops before, the log stays as a stray, which the next start removes.
+   * Deletes a log as soon as its directory accepts writes, then creates a new one if it is needed again. If the node
+   * stops first, the next start removes the log as a stray.
    */
   async #dropLog({ topicId, partition }: PartitionId, signal: AbortSignal): Promise<void> {
     const { directories, ports } = this.#parts
@@ -433,9 +440,11 @@ export class Replicas {
   }
 
   /**
-   * Whether the log is from an earlier stay of this replica, and of no use: records may have been compacted away on the
-   * others since then, its directory has failed, or the image names another one: if that log were used and its
-   * directory removed before the controller hears of it, an empty log in the named directory would count as complete.
+   * Whether the log is left over from an earlier assignment and cannot be reused. That is the case if:
+   * - the other replicas may have compacted records away since then,
+   * - its directory has failed, or
+   * - the image assigns a different directory. If the log's directory were removed before the controller learned of it,
+   *   an empty log in the assigned directory would be considered complete.
    */
   #isLeftOver(
     { log, state, knowsPresent }: HostedPartition,
@@ -474,7 +483,7 @@ export class Replicas {
   }
 }
 
-/** The topics whose own configs have changed. */
+/** The topics whose configuration overrides changed. */
 function configuredTopics(image: MetadataImage, delta: MetadataDelta): readonly TopicId[] {
   const prefix = topicResource('')
   return [...delta.configsChanged]

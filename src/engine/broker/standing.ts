@@ -1,15 +1,15 @@
 /**
- * The state of this broker's registration with the controller. `broker-lifecycle.ts` alone writes it; parts
- * read it that send the broker epoch, or that stop when the broker is fenced.
+ * The state of this broker's registration with the controller. `broker-lifecycle.ts` maintains it. Other components
+ * read it to send the broker epoch, or to stop serving when the broker is fenced.
  */
 import { type BrokerEpoch } from '../../base/id.ts'
 import { Bell } from '../runtime/bell.ts'
 
-/** `starting`: not registered yet; `stopped`: serves nothing any more. */
+/** `starting` means not registered yet, and `stopped` means no longer serving. */
 export type BrokerState = 'starting' | 'fenced' | 'running' | 'stopping' | 'stopped'
 
 export class Standing {
-  /** Rings after each change. */
+  /** Notified after each state change. */
   readonly changed = new Bell()
   #state: BrokerState = 'starting'
   #epoch: BrokerEpoch | undefined
@@ -19,33 +19,33 @@ export class Standing {
     return this.#state
   }
 
-  /** The epoch of the present registration. */
+  /** Undefined until the broker is registered. */
   brokerEpoch(): BrokerEpoch | undefined {
     return this.#epoch
   }
 
   /**
-   * Whether produces and fetches may be served. A fenced broker's leadership is over, even if its image does
-   * not say so yet.
+   * Whether produces and fetches may be served. A fenced broker is no longer a leader, even if its image does not show
+   * that yet.
    */
   isServing(): boolean {
     return this.#state === 'running' || this.#state === 'stopping'
   }
 
   /**
-   * Whether this broker is surely not fenced: it is not shutting down and its session has not ended, not even
-   * if this process was held up. Then only a member of the ISR can have taken its place as a leader.
+   * Whether the broker is certainly unfenced: it is not shutting down and its session has not expired, even if the
+   * process was paused. In that case only an ISR member can have replaced it as a leader.
    */
   isCertain(nowMs: number): boolean {
     return this.#state === 'running' && nowMs < this.#sessionEndsAtMs
   }
 
-  /** The controller answered a heartbeat: the session lasts at least until `sessionEndsAtMs`. */
+  /** Records that a heartbeat extended the session until at least `sessionEndsAtMs`. */
   extend(sessionEndsAtMs: number): void {
     this.#sessionEndsAtMs = sessionEndsAtMs
   }
 
-  /** The controller accepted a registration: the broker is fenced until the controller says otherwise. */
+  /** Records an accepted registration. The broker stays fenced until the controller unfences it. */
   registered(epoch: BrokerEpoch): void {
     this.#epoch = epoch
     this.become('fenced')

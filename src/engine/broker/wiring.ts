@@ -1,6 +1,6 @@
 /**
  * Connects a broker to the subsystems that may not import it: tiered storage, scheduled records, the schema registry
- * and mirroring. Each function adapts the broker's parts to the interface that one subsystem declares.
+ * and mirroring. Each function adapts the broker's components to the interface that one subsystem declares.
  */
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
@@ -87,7 +87,7 @@ export function tierChores(
       try {
         await link.request('alter-configs', { resources, validateOnly: false }, { timeoutMs })
       } catch (cause) {
-        // Each turn asks again until the metadata shows the change.
+        // The caller retries on every round until the metadata shows the change.
         if (!(cause instanceof TransportFault)) throw cause
       }
     },

@@ -1,25 +1,24 @@
 /**
- * Tells requests, followers and leaders that wait for news of a partition. Whoever moves a partition calls
- * `moved` in the same turn, and `flush` at the end of it, so that one answer to a follower carries all that
- * happened. It is made before the two ends of replication, which join it later: they move partitions, too.
+ * Propagates partition changes to delayed requests, fetch sessions and fetchers. Code that changes a partition calls
+ * `partitionChanged` in the same turn and `flush` at the end of it, so that one response carries all changes to a
+ * follower. The two sides of replication register after construction, because they also depend on this class.
  */
 import { type HostedPartition } from './hosted-partition.ts'
 import { type Purgatory } from './purgatory.ts'
 
-/** The followers that fetch from this broker. */
+/** The fetch sessions of this broker's followers. */
 export interface WaitingFollowers {
-  /** Something happened in a partition; `flush` answers whoever waits for it. */
+  /** Marks a partition as changed. `flush` completes the fetches that wait for it. */
   readonly mark: (hosted: HostedPartition) => void
   readonly flush: () => void
 }
 
-/** The leaders that this broker fetches from. */
+/** This broker's fetchers. */
 export interface FollowedLeaders {
-  /** The log ends elsewhere than its leader was told: sends the leader the new position. */
+  /** Sends the leader the partition's new position. */
   readonly refresh: (hosted: HostedPartition) => void
 }
 
-/** Spreads news of partitions inside the broker. */
 export class Announcer {
   readonly #purgatory: Purgatory
   readonly #followers: WaitingFollowers[] = []
@@ -29,36 +28,33 @@ export class Announcer {
     this.#purgatory = purgatory
   }
 
-  /** Followers hear of what moves, from now on. */
   addFollowers(followers: WaitingFollowers): void {
     this.#followers.push(followers)
   }
 
-  /** Leaders hear of what `refresh` is called for, from now on. */
   addLeaders(leaders: FollowedLeaders): void {
     this.#leaders.push(leaders)
   }
 
-  /** A log's end or durable end, a high watermark, a role or an epoch moved. */
+  /** Reports a change of the log end offset, durable offset, high watermark, role or epoch. */
   moved(hosted: HostedPartition): void {
     this.#purgatory.moved(hosted)
     for (const followers of this.#followers) followers.mark(hosted)
   }
 
-  /** A read waits for the followers' confirmation: they are asked now. */
+  /** Prompts the followers to confirm the leader epoch, because a read is waiting for that. */
   askFollowers(hosted: HostedPartition): void {
     for (const followers of this.#followers) followers.mark(hosted)
     this.flush()
   }
 
-  /** Answers the followers that have news now. */
+  /** Completes the follower fetches that have updates. */
   flush(): void {
     for (const followers of this.#followers) followers.flush()
   }
 
   /**
-   * A log moved outside the turn of the stream that fetches it, or can be fetched again: its leader hears of
-   * it at once.
+   * Sends the leader a new position immediately, after the log changed outside its fetcher or became writable again.
    */
   refresh(hosted: HostedPartition): void {
     for (const leaders of this.#leaders) leaders.refresh(hosted)

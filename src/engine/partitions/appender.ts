@@ -1,6 +1,6 @@
 /**
- * Appends to the partitions that this broker leads: what producers send, what the machines of internal topics decide,
- * and what is copied from the log of another cluster. The records have their offsets when the call returns; the disk has them later.
+ * Appends to the partitions that this broker leads: produced batches, the records of coordinators' state machines, and
+ * batches imported from another cluster. Offsets are assigned synchronously, and the write becomes durable later.
  */
 import { concatBytes } from '../../base/bytes.ts'
 import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
@@ -25,14 +25,14 @@ import { type ProducerUpkeep } from './producer-upkeep.ts'
 import { type Purgatory } from './purgatory.ts'
 import { type StorageFailures } from './storage-failures.ts'
 
-/** A read waits so long at most for the followers: then its client had better look for the coordinator again. */
+/** The longest wait for followers to confirm a read. After that the client should rediscover the coordinator. */
 const confirmMsMax = 5000
 
-/** Whether this broker may serve. */
+/** The part of the broker's registration state that appends depend on. */
 export interface BrokerStanding {
-  /** False while this broker is fenced: its leadership is over then, even if its image does not say so yet. */
+  /** False while the broker is fenced. It is no longer a leader then, even if its image does not show that yet. */
   readonly isServing: () => boolean
-  /** False when this broker may have left an ISR without knowing it, for example after its process was held up. */
+  /** False if the broker may have left an ISR without knowing it, for example after a process pause. */
   readonly isCertain: (nowMs: number) => boolean
 }
 
@@ -45,13 +45,13 @@ export interface AppenderParts {
   readonly storage: StorageFailures
   readonly upkeep: ProducerUpkeep
   readonly standing: BrokerStanding
-  /** Why a partition takes nothing but copies. Absent: every partition takes records. */
+  /** Returns a rejection for a partition that accepts only imported batches. By default every partition is writable. */
   readonly readOnly?: (hosted: HostedPartition) => Refusal | undefined
 }
 
 /**
- * The offsets that appended batches were given. Callers wait for this `endOffset`, not for the log's: a log whose directory
- * has failed refuses the batches at once, and its end stays at records that may be committed already.
+ * The offsets assigned to appended batches. Callers must wait for this `endOffset` rather than the log's. A log in a
+ * failed directory rejects the batches immediately, and its end offset may already be committed.
  */
 export interface Landed {
   readonly leaderEpoch: Epoch
@@ -66,22 +66,19 @@ export class Appender {
     this.#parts = parts
   }
 
-  /**
-   * Why nothing may be appended to a partition now, whoever sends it and with whatever `acks`; undefined when
-   * it may.
-   */
+  /** Returns a rejection if the partition cannot accept appends now, regardless of the sender and of `acks`. */
   refusal(hosted: HostedPartition): Refusal | undefined {
     return this.copyRefusal(hosted) ?? this.readOnly(hosted)
   }
 
-  /** Why a partition takes nothing but copies: any other batch would take an offset that belongs to one of them. */
+  /** Returns a rejection if the partition accepts only imported batches, whose offsets any other batch would take. */
   readOnly(hosted: HostedPartition): Refusal | undefined {
     if (!hosted.isRestoring) return this.#parts.readOnly?.(hosted)
     const message = `Topic ${hosted.topicName} is being restored from a backup, and accepts records once sluice backup restore has finished`
     return refuse('POLICY_VIOLATION', message)
   }
 
-  /** As `refusal`, for `appendCopy` and `takeOver`. */
+  /** Like `checkAppend`, for `appendImported` and `finishImport`. */
   copyRefusal(hosted: HostedPartition): Refusal | undefined {
     const isLed = hosted.state.leader() !== undefined && this.#parts.standing.isServing()
     const isReady = hosted.hasRoom() && !hosted.isHeld() && hosted.producers.isCurrent()
@@ -89,8 +86,8 @@ export class Appender {
   }
 
   /**
-   * Writes offsets and the leader epoch into the batches and appends them. They belong to the log from then
-   * on. The caller tells `Announcer` that the partition moved.
+   * Stamps the batches with offsets and the leader epoch, and appends them. Takes ownership of `records`. The caller
+   * must notify the `Announcer`.
    */
   append(hosted: HostedPartition, leader: Leader, records: Uint8Array): Landed {
     const { clock, background } = this.#parts
@@ -107,8 +104,8 @@ export class Appender {
   }
 
   /**
-   * As `append`, for batches of another cluster's log that `checkCopied` has passed. They keep their offsets, with the gaps
-   * between them, and all that their CRC covers; only the leader epoch becomes this leader's.
+   * Like `append`, for batches that passed `validateImported`. They keep their offsets, including gaps, and everything
+   * that their CRC covers. Only the leader epoch is replaced.
    */
   appendCopy(hosted: HostedPartition, leader: Leader, batches: Uint8Array): Landed {
     const { clock, background } = this.#parts
@@ -125,8 +122,8 @@ export class Appender {
   }
 
   /**
-   * Ends a copy: aborts its open transactions, whose coordinators are in the other cluster, and appends the batch at which
-   * every replica forgets that cluster's producers. A second call does no harm. Needs `metadata.version` 4.
+   * Ends an import. Aborts the open transactions, whose coordinators are in the source cluster, and appends a producer
+   * reset. Idempotent. Requires `metadata.version` 4.
    */
   takeOver(hosted: HostedPartition, leader: Leader): Landed {
     const timestampMs = this.#parts.clock.wallMs()
@@ -136,7 +133,7 @@ export class Appender {
     return this.append(hosted, leader, concatBytes([...aborts, encodeProducerReset(timestampMs)]))
   }
 
-  /** Resolves with true once an append is committed; with false at the deadline, or when this broker cannot know. */
+  /** Resolves with true once an append is committed, or with false at the deadline or if the outcome is unknown. */
   async committed(
     hosted: HostedPartition,
     { leaderEpoch, endOffset }: Omit<Landed, 'baseOffset'>,
@@ -155,13 +152,16 @@ export class Appender {
     })
   }
 
-  /** The log of an internal partition for the machine that keeps its state there, while this broker leads it. */
+  /**
+   * Returns the leader-side log of an internal partition for its state machine, or undefined unless this broker leads
+   * it.
+   */
   leadership(hosted: HostedPartition): LedLog | undefined {
     const leader = hosted.state.leader()
     if (leader === undefined) return undefined
     const { standing, clock } = this.#parts
-    // If the log is opened again under the same leader, it may hold records whose writes seemed to have
-    // failed. The machine lacks them, and the log's end tells.
+    // If the log is reopened in the same epoch, it may contain records whose writes appeared to fail. The state machine
+    // has not seen them, and an unexpected log end offset reveals that.
     let endOffset = hosted.log.endOffset()
     const isLed = (): boolean =>
       hosted.state.leader() === leader && hosted.log.endOffset() === endOffset

@@ -1,7 +1,7 @@
 /**
- * Compacts the partitions hosted here, leaders' and followers' logs alike, each by itself: below the high
- * watermark all replicas have the same records, so nobody need be asked. One log at a time in each directory,
- * the dirtiest first; `core/replica/compaction-plan.ts` decides what is due.
+ * Schedules the compaction of local replicas, like Kafka's LogCleaner. Leaders and followers compact independently,
+ * because all replicas agree below the high watermark. Each directory compacts one log at a time, dirtiest first, and
+ * `core/replica/compaction-plan.ts` decides what is due.
  */
 import { type AgeOf, Ages, storedTimeOf } from '../../base/ages.ts'
 import {
@@ -21,12 +21,12 @@ import { type HostedPartition, logPolicy } from './hosted-partition.ts'
 
 export interface CompactionsParts {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'compressor' | 'entropy'>
-  /** Records grow old by it. */
+  /** The clock that determines record ages. */
   readonly time: SteadyTime
   readonly viewer: ConfigViewer
   readonly layers: () => ConfigLayers
   readonly hosted: () => Iterable<HostedPartition>
-  /** Whether the log is to go to another directory. */
+  /** Whether the log is being moved to another directory. */
   readonly isMoving: (hosted: HostedPartition) => boolean
 }
 
@@ -35,17 +35,17 @@ interface DueCompaction {
   readonly plan: CompactionPlan
 }
 
-/** Compaction leaves this share of the disk's reserve free. */
+/** Compaction leaves this fraction of the disk reserve free. */
 const reserveShareMin = 1 / 4
 
 export class Compactions {
   readonly #parts: CompactionsParts
   readonly #ages = new Ages()
-  /** Directories that are compacted side by side: they share the memory for keys. */
+  /** Directories are compacted concurrently and share the memory for offset maps. */
   #homeCount = 1
-  /** One for all directories: the setting is a total. */
+  /** Shared by all directories, because the setting is a total. */
   readonly #throttle: Throttle
-  /** Logs that are damaged, and up to where they were tried: left alone until they grow. */
+  /** The range end at which compaction failed for each corrupt log. It is not retried until that range grows. */
   readonly #damaged = new WeakMap<HostedPartition, number>()
 
   constructor(parts: CompactionsParts) {
@@ -56,7 +56,7 @@ export class Compactions {
     })
   }
 
-  /** Compacts what is due, every `log.cleaner.backoff.ms`, until `signal` aborts. */
+  /** Compacts the due logs every `log.cleaner.backoff.ms`, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await sleep(this.#parts.ports.clock, this.#setting('log.cleaner.backoff.ms'), signal)
@@ -72,8 +72,8 @@ export class Compactions {
   }
 
   /**
-   * A quiet log has its newest records in the journal, where nothing is compacted: an old segment is settled,
-   * to end it.
+   * An idle log's latest records are in the journal, which is not compacted. A checkpoint lets an old active segment
+   * roll.
    */
   #endOldSegment(hosted: HostedPartition): void {
     const segment = hosted.log.segments().at(-1)
@@ -83,13 +83,13 @@ export class Compactions {
     if (ageMs > logPolicy(hosted.config()).segmentMs) hosted.log.settleSoon()
   }
 
-  /** Compacts all that is due in a directory now. A log that fails or gets no further waits for the next round. */
+  /** Compacts all due logs of a directory. A log that fails or makes no progress waits for the next round. */
   async #compactAll(home: LogHome, signal: AbortSignal): Promise<void> {
     const failed = new Set<HostedPartition>()
     for (let due; (due = this.#dirtiestFirst(home, failed)).length > 0;)
       for (const { hosted } of due) {
         if (signal.aborted) return
-        // The log may have changed while those before it were compacted.
+        // Plan again, because the log may have changed while earlier ones were compacted.
         const now = this.#dueOf(hosted, home)
         if (now === undefined) continue
         const compaction = this.#compact(now, home, signal)
@@ -140,7 +140,7 @@ export class Compactions {
     const cutCount = hosted.producers.cutCount()
     if (!(await hasRoom(home, hosted.log, config['segment.bytes']))) return false
     const ends = await hosted.committedEnds(signal)
-    // Producers that were dropped meanwhile know of no aborted transaction.
+    // If the producer state was invalidated meanwhile, it no longer lists the aborted transactions.
     if (ends === undefined || hosted.producers.cutCount() !== cutCount) return false
     const { topicName: topic, partition } = hosted
     try {
@@ -160,8 +160,8 @@ export class Compactions {
         signal,
       })
       ports.telemetry.log('info', 'log-compacted', { topic, partition, ...result })
-      // False when nothing was compacted, since the table has no rows of the sealed segments yet: trying
-      // again at once would loop for ever.
+      // Nothing is compacted while the sealed segments have no rows in the segment table. Return false in that case,
+      // because an immediate retry would loop forever.
       return result.cleanedTo > plan.from
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
@@ -173,8 +173,8 @@ export class Compactions {
   }
 
   /**
-   * Whether a replica, or a copy in another directory, may lack what this log has: it would never
-   * see a deletion whose tombstone goes now, and bring the value back when it takes over.
+   * Whether another replica or a future log may be behind. It would miss a tombstone that is removed now, and resurrect
+   * the deleted value when it takes over.
    */
   #isAwaited(hosted: HostedPartition): boolean {
     const registration = hosted.state.registration()
@@ -182,7 +182,7 @@ export class Compactions {
     return registration.isr.length < registration.replicas.length
   }
 
-  /** The ages of a log's segments. */
+  /** Returns the age function for a log's segments. */
   #agesOf({ key }: HostedPartition): AgeOf {
     const ageOf = this.#ages.at(this.#parts.time.now())
     return (segment, storedAtMs) => ageOf(`${key}/${segment}`, storedAtMs)
@@ -198,15 +198,12 @@ export class Compactions {
   }
 }
 
-/** Whether the machine that keeps its state here may have replayed a value and not yet its deletion. */
+/** Whether the partition's state machine may have replayed a value but not yet its tombstone. */
 function isBehind({ replayedTo }: HostedPartition, { upTo }: CompactionPlan): boolean {
   return replayedTo !== undefined && replayedTo() < upTo
 }
 
-/**
- * Whether the new segments fit on the disk beside the old ones: a disk that is full to the last byte cannot
- * be recovered.
- */
+/** Whether the new segments fit on the disk beside the old ones. Recovery cannot run on a completely full disk. */
 async function hasRoom(home: LogHome, log: PartitionLog, segmentBytes: number): Promise<boolean> {
   const disk = await home.space().catch((cause: unknown) => {
     if (cause instanceof StorageFault) return undefined

@@ -1,7 +1,6 @@
 /**
- * Checks the batches that a leader sent, and plans how a follower appends them: header and CRC of each must
- * be right, the batches must go on where the log ends, and the run is cut where the leader epoch changes,
- * because one append is of one epoch. Pure.
+ * Validates fetched batches and plans how a follower appends them. Each batch needs a valid header and CRC, and must
+ * continue the log. The batches are split at leader epoch changes, because one append covers one epoch.
  */
 import { concatBytes } from '../../base/bytes.ts'
 import { type Epoch, type Offset } from '../../base/id.ts'
@@ -13,27 +12,27 @@ import {
   verifyBatch,
 } from '../../core/record/batch-header.ts'
 
-/** Runs to append one after the other, or what is wrong with the bytes. */
+/** The runs of batches to append in order, or a validation error. */
 export type PlannedAppends =
   | {
       readonly ok: true
       readonly runs: readonly Uint8Array[]
       readonly endOffset: Offset
-      /** Where the log, which is empty, must restart first: its start lies inside the first batch. */
+      /** The offset at which the empty log must restart first, because its start offset lies inside the first batch. */
       readonly restartsAt?: Offset
     }
   | { readonly ok: false; readonly message: string }
 
-/** A log to append to, and the epoch that it follows. */
+/** The follower's log. `epochMax` is the leader epoch that it follows. */
 export interface FollowingLog {
   readonly startOffset: Offset
   readonly endOffset: Offset
   readonly epochMax: Epoch
-  /** Leader epoch of its last batch; absent when it is empty. */
+  /** The leader epoch of the last batch, or undefined if the log is empty. */
   readonly lastEpoch: Epoch | undefined
 }
 
-/** Plans the appends of one answer. */
+/** Plans the appends for one partition of a fetch response. */
 export function planFollowerAppends(
   slices: readonly Uint8Array[],
   follower: FollowingLog,
@@ -53,8 +52,8 @@ export function planFollowerAppends(
       runFrom = at + batchBytes(bytes, at)
       continue
     }
-    // Later than due is right: the leader's log may have been compacted. Earlier is right where both
-    // logs start inside a batch.
+    // A higher base offset is valid, because the leader's log may be compacted. A lower one is valid only if both logs
+    // start inside this batch.
     if (baseOffset(bytes, at) < end) {
       const beginsInside = runEpoch === undefined && follower.startOffset === end
       if (!beginsInside)

@@ -1,14 +1,14 @@
 /**
- * One partition that this broker hosts: its replication state (`core/replica`), its log and its topic's
- * settings, kept together so that whoever moves the log tells the state in the same turn.
+ * One local replica: its replication state (`core/replica`), log, producer state and topic configuration. They are kept
+ * together so that every change to the log updates the state in the same turn.
  *
  * Invariants:
- * - Appends, truncations and role changes of a partition never interleave: a truncation in flight
- *   makes the partition busy, and images that arrive meanwhile are replayed after it.
- * - The log's start moves only while nothing cuts the log or hands it over, and both wait for it.
- * - After a failed write the partition leads nothing until a higher leader epoch.
- * - No leader is told that this replica has bytes that are known to be damaged. They are cut off, to be
- *   fetched again, only when the leader says that nothing counts on this replica.
+ * - Appends, truncations and role changes never interleave. A truncation makes the partition busy, and metadata updates
+ *   that arrive meanwhile are applied after it.
+ * - The log start offset advances only while no truncation or directory switch is running, and both wait for it.
+ * - After a failed write, the replica does not lead until a higher leader epoch.
+ * - The replica never reports known corrupt records as durable. It truncates and refetches them only once the leader
+ *   confirms that it is not electable.
  */
 import {
   offset,
@@ -42,50 +42,51 @@ export interface HostPartition {
   readonly log: PartitionLog
   readonly config: TopicConfig
   readonly clock: Clock
-  /** Finds the remote records of a replica. Absent: it has none. */
+  /** Finds a replica's remote records. Undefined if there are none. */
   readonly tiers?: { readonly of: (hosted: HostedPartition) => OldRecords | undefined } | undefined
 }
 
-/** How a cut ended. */
 export interface CutEnd {
-  /** An image that waited for it changed the role or the epoch. */
+  /** A metadata update that waited for the truncation changed the role or the epoch. */
   readonly roleChanged: boolean
-  /** Whether it happened is unknown. */
+  /** Set if the truncation failed, in which case its outcome is unknown. */
   readonly failure?: { readonly cause: unknown }
 }
 
-/** A partition with an open log. */
 export class HostedPartition {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
   readonly key: string
   readonly topicName: string
-  /** A partition of an internal topic: only the machine that keeps its state here writes it. */
+  /** Only its state machine writes to a partition of an internal topic. */
   readonly isInternal: boolean
   readonly log: PartitionLog
   readonly state: Partition
   readonly producers: PartitionProducers
-  /** Counted since the partition is hosted here, for metrics. */
+  /** Metrics counters, since this broker began hosting the partition. */
   readonly counts = { records: 0, bytes: 0, isrShrinks: 0, isrExpands: 0 }
-  /** Unclean elections, of those that the metadata counts, after which this follower's log was checked. */
+  /** The `uncleanElectionCount` at which this follower's log was last checked. */
   uncleanElectionsMet = 0
-  /** True while it takes only the records of a backup. */
+  /** True while the partition accepts only records from a backup. */
   isRestoring = false
-  /** True when the image that it was given last had the registration of this process. */
+  /** True if the last applied image contained this incarnation's registration. */
   knowsPresent = false
-  /** Its compaction, while one is under way: a move waits for it, since it may drop tombstones that the copy needs. */
-  compaction: Promise<unknown> | undefined
-  /** The directory whose copy of the log is in step: since it began, the log was not cut and has kept its tombstones for it. */
-  copyInStep: DirectoryId | undefined
   /**
-   * How far the machine that keeps its state here has replayed the log: compaction leaves the tombstones
-   * after that.
+   * The running compaction. A log directory move waits for it, because it may remove tombstones that the future log
+   * needs.
    */
+  compaction: Promise<unknown> | undefined
+  /**
+   * The directory whose future log is known to be valid: since its creation, this log has not been truncated and has
+   * kept its tombstones.
+   */
+  copyInStep: DirectoryId | undefined
+  /** How far the partition's state machine has replayed the log. Compaction keeps the tombstones after that offset. */
   replayedTo: (() => Offset) | undefined
   readonly #clock: Clock
   readonly #tiers: HostPartition['tiers']
   #config: TopicConfig
-  /** The policy that its log was given last. */
+  /** The policy that was last applied to the log. */
   #policy: LogPolicy | undefined
   #isBusy = false
   #isDropped = false
@@ -109,63 +110,65 @@ export class HostedPartition {
     this.#config = options.config
   }
 
-  /** The topic's settings in force. */
+  /** The topic's effective configuration. */
   config(): TopicConfig {
     return this.#config
   }
 
-  /** The records below the start of its log; undefined unless its topic keeps them in an object store. */
+  /** The records below the local log start offset. Undefined unless the topic uses tiered storage. */
   old(): OldRecords | undefined {
     return this.#tiers?.of(this)
   }
 
-  /** Where the partition begins for clients: below the start of its log, if an object store has older records. */
+  /** The log start offset that clients see. With tiered storage it may be below the local one. */
   firstOffset(): Offset {
     return this.old()?.firstOffset() ?? this.log.startOffset()
   }
 
-  /** Below it everything is committed, and every transaction decided. */
+  /** Below this offset all records are committed and all transactions are decided. */
   lastStableOffset(): Offset {
     return this.producers.lastStableOffset(this.state.highWatermark())
   }
 
-  /** As `lastStableOffset`, and below transactions whose marker may lie in damage: for what is rewritten or copied for good. */
+  /**
+   * Like `lastStableOffset`, but also stops at transactions whose marker may lie in a corrupt range. It limits
+   * irreversible work such as compaction and uploads.
+   */
   lastSureOffset(): Offset {
     const stable = this.lastStableOffset()
     const unsure = this.producers.unsureFrom(this.log.startOffset())
     return unsure !== undefined && unsure < stable ? unsure : stable
   }
 
-  /** True while its log is being cut: nothing is appended. */
+  /** True during a truncation, which blocks appends. */
   isBusy(): boolean {
     return this.#isBusy
   }
 
-  /** True once this broker no longer hosts it. */
+  /** True once this broker no longer hosts the partition. */
   isDropped(): boolean {
     return this.#isDropped
   }
 
-  /** True while its directory takes writes. */
+  /** True while the log directory accepts writes. */
   isWritable(): boolean {
     const state = this.log.home().state()
     return state === 'online' || state === 'low'
   }
 
-  /** True while its directory has room for records of producers. */
+  /** True while the log directory has space for produced records. */
   hasRoom(): boolean {
     const state = this.log.home().state()
     return state !== 'low' && state !== 'full'
   }
 
-  /** The policy for its log, by the topic's settings. */
   policy(): LogPolicy {
     return logPolicy(this.#config)
   }
 
   /**
-   * Takes the topic's new settings; true when its log is to be run by them from now on. It is not run by those of an old
-   * image: with a `flush=interval` of the past, a power loss would make a log unclean that has lost nothing.
+   * Applies a new topic configuration. Returns true if the caller must call `applyPolicy`. The policy of an old image
+   * is never applied: with a past `flush=interval`, a power loss would mark a log unclean although it lost nothing.
    */
   configure(config: TopicConfig): boolean {
     const before = this.#policy
@@ -175,7 +178,7 @@ export class HostedPartition {
     return !isSamePolicy(before, this.#policy)
   }
 
-  /** Runs the log by its policy; `StorageFault`s leave that due until its directory takes writes. */
+  /** Applies the policy to the log. After a `StorageFault` it stays due until the directory accepts writes. */
   async applyPolicy(): Promise<void> {
     this.#isPolicyDue = false
     try {
@@ -186,12 +189,12 @@ export class HostedPartition {
     }
   }
 
-  /** Whether `applyPolicy` has to be tried again, and may be. */
+  /** Whether `applyPolicy` has failed and can be retried now. */
   isPolicyDue(): boolean {
     return this.#isPolicyDue && !this.#isDropped && this.isWritable()
   }
 
-  /** Takes an image's news, now or after the cut under way; true when the role or epoch changed now. */
+  /** Applies a metadata update, or defers it during a truncation. Returns true if the role or epoch changed now. */
   replay(news: PartitionNews): boolean {
     if (this.#isBusy) {
       this.#newsWaiting = news
@@ -212,17 +215,17 @@ export class HostedPartition {
     return roleChanged
   }
 
-  /** The partition leaves this broker. */
+  /** Marks the partition as no longer hosted and ends its leadership. */
   drop(): void {
     this.#isDropped = true
     this.state.storageFailed()
   }
 
-  /** Appends as leader of its epoch; the bytes are stamped. Resolves when the batch is durable. */
+  /** Appends stamped batches as the leader. Resolves when they are durable. */
   async lead(bytes: Uint8Array, nowMs: number, mayHaveGaps = false): Promise<Offset> {
     const leader = this.state.leader()
     assert(leader !== undefined && !this.#isBusy, 'an append without leadership')
-    assert(this.producers.isCurrent(), 'an append by a leader that does not know the producers')
+    assert(this.producers.isCurrent(), 'a leader appended before its producer state was loaded')
     const endBefore = this.log.endOffset()
     const durable = mayHaveGaps ? this.log.appendFetched(bytes) : this.log.append(bytes)
     this.producers.appended(bytes)
@@ -232,26 +235,26 @@ export class HostedPartition {
     return durable
   }
 
-  /** Appends what its leader sent. Resolves when it is durable. */
+  /** Appends fetched batches as a follower. Resolves when they are durable. */
   async follow(bytes: Uint8Array): Promise<Offset> {
-    assert(this.producers.isCurrent(), 'an append by a follower that does not know the producers')
+    assert(this.producers.isCurrent(), 'a follower appended before its producer state was loaded')
     const durable = this.log.appendFetched(bytes)
     this.producers.appended(bytes)
     return durable
   }
 
-  /** True while its log changes directories: for a moment nothing is appended. */
+  /** True while appends are briefly paused for a switch of log directory. */
   isHeld(): boolean {
     return this.#isHeld
   }
 
   /**
-   * Runs work while nothing of the log is in flight and nothing is appended, cut or dropped; undefined once the
-   * partition has left this broker, since its log may be gone.
+   * Waits for writes in flight, then runs `work` while appends, truncation and deletion are paused. Returns undefined
+   * if the partition is no longer hosted, because its log may be deleted.
    */
   async hold<T>(work: () => Promise<T>): Promise<T | undefined> {
     if (this.#isDropped) return undefined
-    assert(!this.#isHeld, 'a log is held once at a time')
+    assert(!this.#isHeld, 'the partition is already paused')
     this.#isHeld = true
     try {
       while (this.#isBusy || this.log.durableOffset() < this.log.endOffset())
@@ -264,7 +267,7 @@ export class HostedPartition {
   }
 
   /**
-   * Moves the start of its log, which makes room on a full disk; false when that cannot be now. Rejects with
+   * Advances the log start offset, which also works on a full disk. Returns false if that is not possible now. Throws
    * `StorageFault`.
    */
   async startAt(start: Offset): Promise<boolean> {
@@ -272,7 +275,7 @@ export class HostedPartition {
     if (this.#isBusy || this.#isHeld || this.#isDropped || isOffline) return false
     this.#startMoveCount += 1
     try {
-      // Deleted records cannot be replayed after a restart: a snapshot keeps their producers.
+      // Deleted records cannot be replayed after a restart, so a snapshot must preserve their producer state.
       if (start > (this.log.producersSnapshot()?.endOffset ?? 0)) this.producers.save()
       await this.log.startAt(start)
       return true
@@ -281,14 +284,14 @@ export class HostedPartition {
     }
   }
 
-  /** Resolves once nobody holds the log: one that is handed over to another directory is not dropped under it. */
+  /** Resolves once the partition is not paused, so that a log is not deleted during a directory switch. */
   async isReleased(): Promise<void> {
     while (this.#isHeld) await sleep(this.#clock, restPauseMs)
   }
 
   /**
-   * Where the last batch of each producer ends, as soon as all of them are committed, so that no cut
-   * goes behind one; undefined when that takes too long or the log was cut meanwhile.
+   * Returns the end offset of each producer's last batch once all of them are committed, and so cannot be truncated.
+   * Returns undefined on timeout, or if the log was truncated meanwhile.
    */
   async committedEnds(signal: AbortSignal): Promise<ReadonlyMap<number, Offset> | undefined> {
     const { log } = this
@@ -305,21 +308,21 @@ export class HostedPartition {
     while (this.#startMoveCount > 0) await sleep(this.#clock, restPauseMs)
   }
 
-  /** The leader epoch under which this replica can fetch now; undefined when it follows nobody, or cannot append. */
+  /** The leader epoch in which this replica can fetch. Undefined if it is not a follower or cannot append now. */
   followedEpoch(): Epoch | undefined {
     const isInTheWay = this.#isBusy || this.#isHeld || this.#isDropped || !this.isWritable()
     return isInTheWay ? undefined : this.state.following()?.leaderEpoch
   }
 
   /**
-   * True while its directory is full and its leader may be a coordinator, whose log is compacted: it takes no records, and
-   * still confirms the leader's reads.
+   * True if the disk is full and the topic is compacted, so that its leader may be a coordinator. The replica then
+   * fetches no records, but still confirms the leader's reads.
    */
   onlyConfirms(): boolean {
     return this.log.home().state() === 'full' && isCompacted(this.config()) && !this.#isDropped
   }
 
-  /** The position to fetch from; undefined while there is none. */
+  /** The position for the next fetch, or undefined if the replica cannot fetch now. */
   position(): ReplicaPosition | undefined {
     const isFull = this.onlyConfirms()
     const leaderEpoch = isFull ? this.state.following()?.leaderEpoch : this.followedEpoch()
@@ -342,19 +345,16 @@ export class HostedPartition {
     }
   }
 
-  /**
-   * The lowest end to which the log was cut since the last call: a machine that replayed more than that
-   * starts anew.
-   */
+  /** Returns the lowest truncation offset since the last call. A state machine that replayed past it must reload. */
   takeLowestCut(): number {
     const lowest = this.#lowestCut
     this.#lowestCut = Infinity
     return lowest
   }
 
-  /** Cuts a follower's log, then replays the images that waited. */
+  /** Runs a truncation or reset of a follower's log, then applies the deferred metadata update. */
   async cut(how: (log: PartitionLog) => Promise<void>): Promise<CutEnd> {
-    assert(!this.#isBusy && this.state.leader() === undefined, 'a cut beside other work')
+    assert(!this.#isBusy && this.state.leader() === undefined, 'a truncation began on a leader or during another truncation')
     this.#isBusy = true
     let failure: { readonly cause: unknown } | undefined
     try {
@@ -379,7 +379,7 @@ export class HostedPartition {
   }
 }
 
-/** The policy of a log, from its topic's settings. */
+/** Derives a log's storage policy from its topic configuration. */
 export function logPolicy(config: TopicConfig): LogPolicy {
   return {
     flush: config.flush,
@@ -389,7 +389,7 @@ export function logPolicy(config: TopicConfig): LogPolicy {
   }
 }
 
-/** Compaction leaves the active segment alone, so none stays active for longer than `max.compaction.lag.ms`. */
+/** The active segment is never compacted, so it must roll within `max.compaction.lag.ms`. */
 function segmentMsOf(config: TopicConfig): number {
   const segmentMs = config['segment.ms']
   const maxLagMs = config['max.compaction.lag.ms']

@@ -1,8 +1,7 @@
 /**
- * Moves the log of one partition to another directory of this broker while it is served (KIP-113):
- * copies it, catches up, and hands over while nothing is appended for a moment. A process that ends
- * at any step finds one whole log when it starts again; the storage rules for that stand in
- * `engine/storage/log-directories.ts`.
+ * Moves one log to another directory of this broker while it stays online (KIP-113). It copies the records to a future
+ * log, catches up, and switches over while appends are briefly paused. After a crash at any step, recovery finds one
+ * complete log (see `engine/storage/log-directories.ts`).
  */
 import { assert } from '../../base/assert.ts'
 import { isCompacted } from '../../core/config/topic-settings.ts'
@@ -18,25 +17,25 @@ export interface LogMove {
   readonly directories: LogDirectories
   readonly hosted: HostedPartition
   readonly to: LogDirectory
-  /** Bytes a second to copy at most; below 0: no limit. */
+  /** The copy rate limit. A negative value means unlimited. */
   readonly bytesPerSecondMax: () => number
-  /** Waits for that long, or until other moves are wanted. */
+  /** Waits for `ms`, or until the set of requested moves changes. */
   readonly admit: (ms: number) => Promise<void>
-  /** False once the move is not wanted any more. */
+  /** False once the move is cancelled or redirected. */
   readonly isWanted: () => boolean
-  /** Called whenever the log was held for a moment, and may live elsewhere now. */
+  /** Called after each pause of the partition. The log may be in the new directory then. */
   readonly released: () => void
 }
 
 const readBytesMax = 1024 * 1024
-/** Little enough to be copied while producers wait. */
+/** Small enough to copy while producers wait. */
 const handOverBytesMax = 4 * readBytesMax
 
-/** Moves the log; false when the move was given up. After a `StorageFault` the next try goes on with the copy. */
+/** Moves the log. Returns false if the move was cancelled. After a `StorageFault`, a retry resumes the future log. */
 export async function moveLog(move: LogMove): Promise<boolean> {
   const { hosted, to } = move
   if (hosted.log.home() !== to && !(await bringOver(move))) return false
-  // Otherwise the first present image does it.
+  // Otherwise the first up-to-date image applies the policy.
   if (hosted.knowsPresent) await hosted.log.configure(hosted.policy())
   return true
 }
@@ -55,8 +54,8 @@ async function bringOver(move: LogMove): Promise<boolean> {
 }
 
 /**
- * While nothing is appended or cut: brings over the rest and lets the copy take the log's place; false when
- * it is too much.
+ * Copies the remaining records and promotes the future log, while the partition is paused. Returns false if too much
+ * remains.
  */
 async function handOver(move: LogMove, copy: PartitionLog): Promise<boolean> {
   const { directories, hosted, to } = move
@@ -66,7 +65,7 @@ async function handOver(move: LogMove, copy: PartitionLog): Promise<boolean> {
     if (bytes > handOverBytesMax || !move.isWanted()) return false
     bytes += (await copySome({ ...move, bytesPerSecondMax: () => -1 }, copy)).bytes
   }
-  assert(copy.endOffset() === log.endOffset(), 'a copy that is not its log')
+  assert(copy.endOffset() === log.endOffset(), 'the future log and the current log end at different offsets')
   const producers = log.producersSnapshot()
   if (producers !== undefined) copy.saveProducers(producers)
   await directories.handOver(log, to)
@@ -74,14 +73,14 @@ async function handOver(move: LogMove, copy: PartitionLog): Promise<boolean> {
 }
 
 /**
- * Cuts the copy, or starts it anew, until all its records are the log's: since the copy was made, the log may
- * have been cut, or its start moved.
+ * Truncates or resets the future log until it is a prefix of the current log, which may have been truncated or had its
+ * start offset advanced.
  */
 async function align(hosted: HostedPartition, copy: PartitionLog): Promise<void> {
   const { log } = hosted
   const { directoryId } = copy.home()
   if (hosted.copyInStep !== directoryId) {
-    // Epochs do not show what compaction has dropped: the copy may hold a value whose tombstone the log has no more.
+    // Epochs do not reveal compaction: the future log may hold a value whose tombstone the current log has removed.
     const isCleaned = isCompacted(hosted.config()) || log.supersededBy() > log.startOffset()
     if (isCleaned && copy.endOffset() > copy.startOffset()) await copy.restartAt(log.startOffset())
     hosted.copyInStep = directoryId
@@ -101,7 +100,7 @@ async function align(hosted: HostedPartition, copy: PartitionLog): Promise<void>
   }
 }
 
-/** Copies the next durable batches. `isNear`: none are left. */
+/** Copies the next durable batches. */
 async function copySome(
   { hosted, bytesPerSecondMax, admit }: LogMove,
   copy: PartitionLog,
@@ -112,7 +111,7 @@ async function copySome(
   const [from, upTo] = [copy.endOffset(), log.durableOffset()]
   const epochMax = log.lastEpoch()
   if (from >= upTo || epochMax === undefined) return { bytes: 0, isNear: true }
-  // Only damage that the read itself finds is quarantined, and then fetched again from the leader.
+  // Verify in the read, because only corruption that a read detects is quarantined and then refetched from the leader.
   const { slices, bytes, nextOffset } = await log.read({ from, upTo, bytesMax, provesBodies: true })
   const startOffset = copy.startOffset()
   const lastEpoch = copy.lastEpoch()

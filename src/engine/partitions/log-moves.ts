@@ -1,7 +1,7 @@
 /**
- * The moves between log directories that this broker was asked for, or finds half-done when it
- * starts: one at a time, throttled, tried again when a directory failed to take it. A move ends when the
- * controller has the new directory: only then does the old log go.
+ * Runs the log directory moves that were requested or were found unfinished at startup, like Kafka's
+ * ReplicaAlterLogDirsManager. Moves run one at a time, are throttled, and are retried after a storage fault. The source
+ * log is deleted only after the controller has recorded the new directory.
  */
 import { type DirectoryId } from '../../base/id.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -18,11 +18,14 @@ export interface LogMovesParts {
   readonly telemetry: Telemetry
   readonly directories: LogDirectories
   readonly find: (key: string) => HostedPartition | undefined
-  /** Bytes a second to copy at most; below 0: no limit. */
+  /** The copy rate limit. A negative value means unlimited. */
   readonly bytesPerSecondMax: () => number
-  /** Waits until the controller has the directory that the log is in; false when the partition goes or `signal` aborts first. */
+  /**
+   * Waits until the controller has the log's directory. Returns false if the replica is removed or `signal` aborts
+   * first.
+   */
   readonly placed: (hosted: HostedPartition, signal: AbortSignal) => Promise<boolean>
-  /** A log lives in another directory now, or was held for a moment. */
+  /** Called after a partition was paused for a switch of directory, whether or not the switch happened. */
   readonly moved: (hosted: HostedPartition) => void
 }
 
@@ -32,7 +35,7 @@ export class LogMoves {
   readonly #parts: LogMovesParts
   readonly #wanted = new Map<string, DirectoryId>()
   readonly #changed = new Bell()
-  /** Partitions that were here: one that is not found any more is gone, and its move with it. */
+  /** Partitions that have been hosted here. If one of them disappears, its move is cancelled. */
   readonly #met = new Set<string>()
 
   constructor(parts: LogMovesParts) {
@@ -41,7 +44,7 @@ export class LogMoves {
       this.#wanted.set(partitionKey(id), to.directoryId)
   }
 
-  /** Moves a log, soon; to the directory where it is: gives up its move. */
+  /** Queues a move. Requesting the log's current directory cancels its move. */
   request(hosted: HostedPartition, to: DirectoryId): void {
     const isThere = hosted.log.home().directoryId === to && !hosted.isHeld()
     if (this.#wanted.get(hosted.key) !== to) hosted.copyInStep = undefined
@@ -51,12 +54,14 @@ export class LogMoves {
     this.#changed.ring()
   }
 
-  /** Whether the partition's log is to go to another directory. */
   isWanted(key: string): boolean {
     return this.#wanted.has(key)
   }
 
-  /** Moves until `signal` aborts. To be called once the broker serves: old images host and release partitions that are to stay. */
+  /**
+   * Runs moves until `signal` aborts. Call it once the broker is serving, because old images add and remove replicas
+   * that end up staying.
+   */
   async run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#parts
     await this.#dropHandedOver(signal)
@@ -70,7 +75,7 @@ export class LogMoves {
     }
   }
 
-  /** False when it has to be tried again later. */
+  /** Returns false if the move must be retried later. */
   async #tryOne(key: string, id: DirectoryId, signal: AbortSignal): Promise<boolean> {
     const { clock, directories, telemetry, find, placed, moved, bytesPerSecondMax } = this.#parts
     const hosted = find(key)
@@ -80,7 +85,7 @@ export class LogMoves {
       return this.#wanted.delete(key)
     if (hosted === undefined || to === undefined) return false
     this.#met.add(key)
-    // A move back would put its copy in the place of the old log.
+    // Wait for the previous move to be recorded, because moving back would overwrite its source log.
     if (!(await placed(hosted, signal))) return true
     const isWanted = (): boolean =>
       !signal.aborted && !hosted.isDropped() && this.#wanted.get(key) === id
@@ -100,7 +105,7 @@ export class LogMoves {
         },
       })
       if (!isMoved) return true
-      // It may be wanted elsewhere by now.
+      // The move may have been redirected meanwhile.
       if (this.#wanted.get(key) === id) this.#wanted.delete(key)
       telemetry.log('info', 'log-moved', fields)
       if (await placed(hosted, signal)) await directories.dropLeft(hosted.log)
@@ -112,7 +117,10 @@ export class LogMoves {
     }
   }
 
-  /** Drops the old logs of moves that the process before has made. Those of a partition that has left go with its stray log. */
+  /**
+   * Deletes the source logs of moves that the previous process completed. Those of unassigned partitions go with the
+   * strays.
+   */
   async #dropHandedOver(signal: AbortSignal): Promise<void> {
     const { directories, telemetry, find, placed } = this.#parts
     for (const { topicId, partition } of directories.handedOver()) {
@@ -127,7 +135,7 @@ export class LogMoves {
     }
   }
 
-  /** Drops the copies of moves that were given up. */
+  /** Deletes the future logs of cancelled moves. */
   async #dropUnwanted(): Promise<void> {
     const { directories, telemetry } = this.#parts
     for (const { to, copy, ...id } of directories.arriving()) {

@@ -1,7 +1,7 @@
 /**
- * Moves the starts of this broker's logs every `log.retention.check.interval.ms`. A leader moves its start by
- * the topic's retention, followers take the leader's start from its answers (`replica-stream.ts`), and both
- * drop the segments below their start that had to stay so far.
+ * Enforces retention every `log.retention.check.interval.ms`. A leader advances its log start offset according to the
+ * topic's settings, and followers take it from fetch responses (`replica-fetcher.ts`). Both delete any segments that
+ * remain below their start offset.
  */
 import { type AgeOf, Ages } from '../../base/ages.ts'
 import { type Offset } from '../../base/id.ts'
@@ -14,14 +14,14 @@ import { type HostedPartition } from './hosted-partition.ts'
 
 export interface LogUpkeepParts {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
-  /** Records grow old by it. */
+  /** The clock that determines record ages. */
   readonly time: SteadyTime
   readonly intervalMs: number
   readonly hosted: () => Iterable<HostedPartition>
   readonly moved: (hosted: HostedPartition) => void
 }
 
-/** Looks after logs until `signal` aborts. */
+/** Runs until `signal` aborts. */
 export async function keepUp(parts: LogUpkeepParts, signal: AbortSignal): Promise<void> {
   const ages = new Ages()
   for (;;) {
@@ -49,7 +49,7 @@ async function keepUpOne(
     if (!(await hosted.startAt(planned))) return
   } catch (cause) {
     if (!(cause instanceof StorageFault)) throw cause
-    return // told by the directory, which takes no writes now
+    return // The directory reports the fault and accepts no writes now.
   }
   if (planned <= start) return
   parts.ports.telemetry.log('info', 'log-start-moved', where)
@@ -60,7 +60,7 @@ function startOf(hosted: HostedPartition, ageOf: AgeOf): Offset | undefined {
   const leader = hosted.state.leader()
   const config = hosted.config()
   if (leader === undefined || !config['cleanup.policy'].includes('delete')) return undefined
-  // `engine/tiered` moves the start of such a log, since it knows what the object store has.
+  // For a tiered log, `engine/tiered` advances the start offset, because it knows what has been uploaded.
   if (hosted.old() !== undefined) return undefined
   return planRetention(hosted.log.segments(), {
     retentionMs: config['retention.ms'],

@@ -1,4 +1,4 @@
-/** Shows a partition of an internal topic to the machine that keeps its state there (`engine/term`). */
+/** Adapts a partition of an internal topic to the `ReplicaLog` on which its state machine runs (`engine/term`). */
 import { offset, type Offset } from '../../base/id.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type ReplicaLog } from '../term/replica-log.ts'
@@ -15,7 +15,6 @@ export interface MachineLogParts {
   readonly storage: StorageFailures
 }
 
-/** The replica log of a partition. */
 export function machineLog(parts: MachineLogParts, hosted: HostedPartition): ReplicaLog {
   const { appender, purgatory, storage } = parts
   const { log, state, partition } = hosted

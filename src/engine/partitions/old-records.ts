@@ -1,8 +1,9 @@
 /**
- * The records of a partition below the start of its log, where its topic keeps them in an object store. `engine/tiered` implements it.
+ * The interface to a partition's records in tiered storage, below the start of its local log. `engine/tiered`
+ * implements it.
  *
- * Such a partition has two starts. `log.startOffset()` is the local start: replication, recovery and moves between directories know no other.
- * Clients are told `HostedPartition.firstOffset()`.
+ * A tiered partition has two start offsets. Replication, recovery and log directory moves use the local one,
+ * `log.startOffset()`. Clients see `HostedPartition.firstOffset()`.
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
 import { type EpochEnd } from '../../core/record/epoch-history.ts'
@@ -14,30 +15,35 @@ import { type TimedLog } from './time-lookup.ts'
 export interface OldQuery {
   readonly from: Offset
   readonly upTo: Offset
-  /** At least one batch is given, however large. */
+  /** At least one batch is returned, even if it is larger. */
   readonly bytesMax: number
 }
 
-/** Without slices: they are on their way, or `fault` says why not. */
+/** If there are no slices, the records are still loading or `fault` is set. */
 export interface OldRead extends LogRead {
-  /** Aborted transactions with records among the slices. The log's producers have forgotten them. */
+  /** The aborted transactions that overlap the slices. The local producer state no longer has them. */
   readonly aborted: readonly AbortedRange[]
   readonly fault?: ObjectStoreFault
 }
 
 export interface OldRecords {
-  /** No record lies below it. While `whyFirstIsUnknown` gives a reason, the true first offset may be greater. */
+  /**
+   * No record lies below this offset. While `firstOffsetProblem` returns a reason, the true first offset may be higher.
+   */
   readonly firstOffset: () => Offset
-  /** Why `firstOffset()` should not be told to a client yet; undefined when it may. */
+  /** Returns why `firstOffset()` must not be reported to clients yet, or undefined if it may be. */
   readonly whyFirstIsUnknown: () => string | undefined
-  /** Batches from below the local start, as far as they are in memory. It never waits, and has those loaded that follow. */
+  /** Returns the cached batches below the local start offset, and starts loading the following ones. Never waits. */
   readonly read: (query: OldQuery) => OldRead
-  /** Grows whenever `read` may give more than before; those who wait for the partition are woken then. */
+  /** Increases whenever `read` may return more. The partition's delayed fetches are woken at the same time. */
   readonly arrivalCount: number
-  /** The whole partition, for searches by time. They reject with `ObjectStoreFault`, too, at the deadline at the latest. */
+  /**
+   * A view of the whole partition for timestamp lookups. They may throw `ObjectStoreFault`, at the deadline at the
+   * latest.
+   */
   readonly times: (deadlineAtMs: number) => TimedLog
-  /** Where an epoch ends that is older than all local records; undefined while that is not known. */
+  /** The end of an epoch that precedes all local records, or undefined while it is unknown. */
   readonly endOfEpoch: (epoch: Epoch) => EpochEnd | undefined
-  /** Moves the first offset; gives the reason when that is not known to be done by the deadline. */
+  /** Advances the first offset. Returns a reason if success is not confirmed by the deadline. */
   readonly deleteBefore: (start: Offset, deadlineAtMs: number) => Promise<string | undefined>
 }

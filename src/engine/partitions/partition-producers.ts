@@ -1,11 +1,12 @@
 /**
- * The idempotent producers of one hosted partition: the state of `core/replica`, kept at the end of
- * the log. It is replayed with every append; after a restart or a cut it is brought back from the
- * newest snapshot and the headers of the batches behind it.
+ * Keeps a replica's `ProducerState` in step with its log, like Kafka's ProducerStateManager. Every append is replayed
+ * into the state. After a restart or truncation, it is rebuilt from the latest snapshot and the later batch headers.
  *
- * Invariant: while it is not at the log's end (`isCurrent`), nothing is appended: a leader refuses,
- * a follower fetches again. A state that skipped a damaged range is valid, in memory or as a
- * snapshot, only while the log knows that damage.
+ * Invariants:
+ * - Nothing is appended until the state has reached the log end offset (`isCurrent`). Until then a leader rejects
+ *   produces and a follower refetches.
+ * - A state that skipped a corrupt range, in memory or in a snapshot, is valid only while the log still lists that
+ *   range.
  */
 import { offset, type Offset } from '../../base/id.ts'
 import { type ActiveProducer } from '../../core/api/describe-producers.ts'
@@ -26,20 +27,19 @@ import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 
-/** A snapshot is due after so many appended bytes: they are what is read again after a crash. */
+/** A snapshot is taken after this many appended bytes, which limits the replay after a crash. */
 const snapshotAfterBytes = 8 * 1024 * 1024
-/** A smaller snapshot is taken sooner, once 4 times its own size was appended: so snapshots add a quarter at most. */
+/** `maybeSave` waits for this multiple of the last snapshot's size, so its snapshots add at most 25% to the writes. */
 const worthFactor = 4
 const readBytesMax = 1024 * 1024
 const loadTryCountMax = 10
 
-/** The producers of one partition. */
 export class PartitionProducers {
   readonly #log: PartitionLog
   readonly #clock: Clock
   #state: ProducerState | undefined
   #loading: Promise<void> | undefined
-  /** The state that `learnFrom` has filled up. */
+  /** The state that `mergeFrom` has completed. */
   #learned: ProducerState | undefined
   #generation = 0
   #savedEnd: Offset | undefined
@@ -53,25 +53,25 @@ export class PartitionProducers {
     if (state.endOffset() === log.endOffset()) this.#state = state
   }
 
-  /** True while it knows all that the log holds. */
+  /** True if the state has reached the log end offset. */
   isCurrent(): boolean {
     if (this.#isDamageGone()) this.invalidate()
     return this.#state?.endOffset() === this.#log.endOffset()
   }
 
-  /** Where the last batch of each producer ends; only while it is current. */
+  /** The end offset of each producer's last batch. Valid only while the state is current. */
   ends(): ReadonlyMap<number, Offset> {
     return this.#state?.ends() ?? new Map()
   }
 
-  /** All producers, for people; undefined while it does not know them. */
+  /** The producers for DescribeProducers, or undefined while the state is loading. */
   describe(): readonly ActiveProducer[] | undefined {
     return this.isCurrent() ? this.#state?.describe(this.#clock.nowMs()) : undefined
   }
 
   /**
-   * Up to where every transaction is decided; what is not known yet counts as undecided. A transaction that began in deleted
-   * records holds readers back at the log's start: they could not read from an offset below it.
+   * Records that have not been replayed yet count as undecided. A transaction that began in deleted records holds the
+   * last stable offset at the log start offset, because consumers cannot read from a lower offset.
    */
   lastStableOffset(highWatermark: Offset): Offset {
     if (this.#isDamageGone()) this.invalidate()
@@ -83,8 +83,8 @@ export class PartitionProducers {
   }
 
   /**
-   * The first offset from `from` on whose record may be of a transaction with a skipped marker, so that nobody here
-   * knows how it ended. What follows a skipped range is decided by the markers behind it.
+   * The first offset at or after `from` that may belong to a transaction whose marker was in a skipped range, so that
+   * its outcome is unknown. Records after a skipped range are decided by later markers.
    */
   unsureFrom(from: Offset): Offset | undefined {
     for (const { first, openFrom } of this.#skipsInLog())
@@ -92,66 +92,66 @@ export class PartitionProducers {
     return undefined
   }
 
-  /** Aborted transactions with records in a stretch of the log. */
+  /** The aborted transactions that overlap an offset range. */
   abortedIn(from: Offset, upTo: Offset): readonly AbortedRange[] {
     return this.#state?.transactions.abortedIn(from, upTo) ?? []
   }
 
-  /** The transactions without a marker, oldest first; only while it is current. */
+  /** The open transactions, oldest first. Valid only while the state is current. */
   openTransactions(): readonly OpenTransaction[] {
     return this.#state?.transactions.open() ?? []
   }
 
-  /** Whether the transaction that a producer writes in this epoch, or without one in any, has begun here. */
+  /** Whether the producer has an open transaction. If an epoch is given, the transaction must belong to that epoch. */
   hasTransaction(producerId: number, producerEpoch?: number): boolean {
     return this.#state?.transactions.isOpen(producerId, producerEpoch) === true
   }
 
-  /** Whether the log has the marker that gave a producer this epoch, and nothing of its next transaction. */
+  /** Whether the log has the marker that bumped the producer to this epoch, and no record of its next transaction. */
   hasEnded(producerId: number, producerEpoch: number): boolean {
     return this.#state?.hasEnded(producerId, producerEpoch) === true
   }
 
-  /** Whether a marker is for an earlier transaction than the one that its producer has open here. */
+  /** Whether a marker belongs to an earlier transaction than the producer's open one. */
   isLate(marker: MarkerClaim): boolean {
     return this.#state?.transactions.isLate(marker) === true
   }
 
-  /** The newest coordinator epoch in a producer's markers, and how long ago its last batch came. */
+  /** The latest coordinator epoch in a producer's markers, and the time since its last batch. */
   lastCoordinator(producerId: number): ReturnType<ProducerState['lastCoordinator']> {
     return this.#state?.lastCoordinator(producerId, this.#clock.nowMs())
   }
 
-  /** Judges a claim; to be called only while it is current. */
+  /** Validates the producer epoch and sequence numbers. Call it only while the state is current. */
   check(claim: ProducerClaim): ClaimVerdict {
-    // Compaction may drop the last batch of a producer that was idle for long: a replica that fetched the log
-    // after that does not know the producer.
+    // Compaction may remove the last batch of a long-idle producer. A replica that fetched the log after that does not
+    // know the producer.
     if (this.#log.supersededBy() > this.#log.startOffset()) this.#state?.haveForgotten()
     const verdict = this.#state?.check(claim)
     if (verdict !== undefined) return verdict
-    return { type: 'refuse', code: 'OUT_OF_ORDER_SEQUENCE_NUMBER', message: 'nothing is known' }
+    return { type: 'refuse', code: 'OUT_OF_ORDER_SEQUENCE_NUMBER', message: 'the producer state is not loaded' }
   }
 
-  /** To be called when the log has appended a run. */
+  /** Must be called after each append. */
   appended(bytes: Uint8Array): void {
     this.#state?.replayRun(bytes, this.#clock.nowMs())
     this.#unsavedBytes += bytes.length
     if (this.#unsavedBytes >= snapshotAfterBytes) this.save()
   }
 
-  /** To be called when the log was cut: the state has to be loaded again. */
+  /** Must be called after a truncation. The state then has to be reloaded. */
   invalidate(): void {
     this.#savedEnd = undefined
     this.#generation += 1
     this.#state = undefined
   }
 
-  /** How often the state was dropped: the log was cut or begun anew, or skipped damage is gone. */
+  /** Counts invalidations: the log was truncated or reset, or a skipped range is no longer corrupt. */
   cutCount(): number {
     return this.#generation
   }
 
-  /** Brings the state to the log's end. Rejects with `StorageFault` when the log cannot be read. */
+  /** Rebuilds the state up to the log end offset. Throws `StorageFault` if the log cannot be read. */
   async load(): Promise<void> {
     this.#loading ??= this.#load().finally(() => {
       this.#loading = undefined
@@ -159,7 +159,7 @@ export class PartitionProducers {
     await this.#loading
   }
 
-  /** True when producers may be missing that wrote only below the log's start. */
+  /** True if producers that wrote only below the log start offset may be missing. */
   mayLackSome(): boolean {
     const state = this.#state
     return (
@@ -168,8 +168,8 @@ export class PartitionProducers {
   }
 
   /**
-   * Adds the producers of `earlier`, a state at some offset of this log that knows those from before its start. Takes ownership of it. Rejects as
-   * `load` does.
+   * Adds the producers of `earlier`, a state at some offset of this log that includes the producers from before its
+   * start. Takes ownership of `earlier`. Throws like `load`.
    */
   async learnFrom(earlier: ProducerState): Promise<void> {
     const state = this.#state
@@ -182,18 +182,18 @@ export class PartitionProducers {
     this.save()
   }
 
-  /** As `save`, when enough was appended since the last one: with very many producers it is large. */
+  /** Takes a snapshot if enough was appended since the last one. With many producers a snapshot is large. */
   saveIfWorth(): void {
     if (this.#unsavedBytes >= worthFactor * this.#savedBytes) this.save()
   }
 
-  /** Hands a snapshot to the log, unless it has this one. */
+  /** Passes a snapshot to the log, unless the log already has this one. */
   save(): void {
     const epoch = this.#log.lastEpoch()
     const endOffset = this.#log.endOffset()
     const state = this.#state
     if (state?.endOffset() !== endOffset || epoch === undefined) return
-    // The log loses a snapshot with a cut, and takes none while its directory is full.
+    // Check the log too, because it drops a snapshot on truncation and accepts none while its directory is full.
     const isKept = this.#log.producersSnapshot()?.endOffset === endOffset
     if (isKept && this.#savedEnd === endOffset) return
     this.#savedEnd = endOffset
@@ -204,17 +204,20 @@ export class PartitionProducers {
     this.#log.saveProducers({ endOffset, epoch, bytes })
   }
 
-  /** Forgets producers that wrote nothing for so long. */
+  /** Removes producers that have been idle for `idleMsMax`. */
   expire(idleMsMax: number): void {
     this.#state?.expire(this.#clock.nowMs(), idleMsMax)
   }
 
-  /** The corrupt ranges that a state has skipped and that are not deleted yet, in order. */
+  /** The skipped corrupt ranges that have not been deleted yet, in offset order. */
   #skipsInLog(state = this.#state): readonly SkippedRange[] {
     return state?.skipped().filter(({ next }) => next > this.#log.startOffset()) ?? []
   }
 
-  /** A log forgets damage when compaction has a sound copy, or its directory could not write the quarantine and is opened again. */
+  /**
+   * Whether the log no longer lists a skipped range as corrupt. That happens if compaction produced an intact copy, or
+   * if the directory was reopened after failing to persist the quarantine.
+   */
   #isDamageGone(state = this.#state): boolean {
     return this.#skipsInLog(state).some((skip) => {
       const ranges = this.#log.damagedRanges()
@@ -222,7 +225,7 @@ export class PartitionProducers {
     })
   }
 
-  /** Gives up when the log is cut again and again; the next append asks for it anew. */
+  /** Gives up if the log keeps being truncated. The next append triggers another load. */
   async #load(): Promise<void> {
     for (let tryCount = 0; tryCount < loadTryCountMax && !this.isCurrent(); tryCount++) {
       this.#state = undefined
@@ -235,7 +238,7 @@ export class PartitionProducers {
     }
   }
 
-  /** The state in the newest snapshot; without one, an empty state at the log's start. */
+  /** The state in the latest usable snapshot, or else an empty state at the log start offset. */
   #newestState(): ProducerState {
     const snapshot = this.#log.producersSnapshot()
     const start = this.#log.startOffset()
@@ -247,7 +250,7 @@ export class PartitionProducers {
       : state
   }
 
-  /** Replays the next batches. False when the log has none there, since it was cut or its start moved. */
+  /** Replays the next batches. Returns false if there are none, because the log was truncated or its start advanced. */
   async #replaySome(state: ProducerState): Promise<boolean> {
     const from = state.endOffset()
     const known = this.#log.damagedRanges()
@@ -258,10 +261,10 @@ export class PartitionProducers {
       if (cause.code === 'not-found') return false
       if (cause.code !== 'corrupt') throw cause
       const damaged = this.#log.damagedRanges()
-      // The read has found damage, perhaps further on: the next one ends before it.
+      // This read found new corruption, possibly further on. The next read stops before it.
       if (damaged !== known) return true
-      // Consumers are refused the damaged range, but read what follows: its transactions must be known. Producers
-      // may go on, though what the range held of them is lost.
+      // Consumers cannot read the corrupt range but can read past it, so later transactions must still be replayed.
+      // Producers may continue, although their state from that range is lost.
       const range = damaged.find(({ first, next }) => first <= from && from < next)
       if (range === undefined) throw cause
       state.skipTo(offset(Math.min(range.next, this.#log.endOffset())))
@@ -270,8 +273,9 @@ export class PartitionProducers {
   }
 
   /**
-   * Reads batches whose markers are sound: commit or abort stands in a marker's body, which a plain read does not check.
-   * Other bodies are not checked, since a rotten record would then cost the markers that lie beside it.
+   * Reads batches and verifies the markers among them. The marker type is in the batch body, which a plain read does
+   * not verify. Other bodies are not verified, because one corrupt record would then make the adjacent markers
+   * unreadable.
    */
   async #read(from: Offset): Promise<readonly Uint8Array[]> {
     const query = { from, bytesMax: readBytesMax }

@@ -1,6 +1,6 @@
 /**
- * Looks after the producer states of all hosted partitions in the background: brings them to the end of their
- * logs, keeps snapshots of them, and forgets producers that were idle for too long.
+ * Maintains the producer state of all local replicas in the background: loads it, takes snapshots and expires idle
+ * producers.
  */
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -14,7 +14,7 @@ export interface ProducerUpkeepParts {
   readonly background: Lifecycle
   readonly hosted: () => Iterable<HostedPartition>
   readonly expirationMs: () => number
-  /** Rings when the state of the log directory changed. */
+  /** Notified when the state of a log directory changes. */
   readonly directoryChanged: Bell
 }
 
@@ -29,7 +29,7 @@ export class ProducerUpkeep {
     this.#parts = parts
   }
 
-  /** Brings a partition's producers to the end of its log, soon. */
+  /** Starts loading a partition's producer state, unless it is current. */
   load(hosted: HostedPartition): void {
     if (hosted.producers.isCurrent() || hosted.isBusy() || this.#loading.has(hosted)) return
     this.#loading.add(hosted)
@@ -46,17 +46,17 @@ export class ProducerUpkeep {
     })
   }
 
-  /** Snapshots and expiry until `signal` aborts. */
+  /** Takes snapshots and expires producers until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     for (let turn = 1; !signal.aborted; turn++) {
-      // A directory that was opened again may hold records whose writes were taken for failed.
+      // A reopened directory may contain records whose writes appeared to fail.
       const timeout = { clock: this.#parts.ports.clock, ms: snapshotEveryMs }
       await this.#parts.directoryChanged.wait({ signal, timeout })
       const look = (hosted: HostedPartition): void => {
-        // An old image may name a shorter time than the one in force.
+        // An old image may have a shorter expiration than the effective one.
         if (turn % expireEvery === 0 && hosted.knowsPresent)
           hosted.producers.expire(this.#parts.expirationMs())
-        // Asking forgets the ended transactions that are committed: no reader asks a follower.
+        // Called for its side effect of pruning ended transactions, since no consumer triggers that on a follower.
         hosted.lastStableOffset()
         hosted.producers.saveIfWorth()
         this.load(hosted)

@@ -1,10 +1,9 @@
 /**
- * Produces and fetches that wait for something to happen in a partition. Whoever moves a partition
- * (an append, a follower's fetch, an image) calls `moved` in the same turn, and what can be answered
- * is answered there; timers only end what waited too long. Bounded by count.
+ * Holds the delayed produces and fetches of one broker, up to a limit, like Kafka's DelayedOperationPurgatory. Code
+ * that changes a partition calls `checkAndComplete` in the same turn. Timers only expire operations that wait too long.
  *
- * Invariants: appends of a partition are answered in the order of their offsets; a waiter is
- * settled exactly once and leaves nothing behind.
+ * Invariants: a partition's appends complete in offset order, and each operation completes exactly once and is then
+ * removed.
  */
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import {
@@ -16,26 +15,25 @@ import {
 import { type Clock } from '../ports/clock.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
-/** How a parked append ended. `lost`: this broker cannot know what becomes of it. */
+/** How a delayed produce ended. `lost` means that this broker cannot determine the outcome, and `late` is a timeout. */
 export type AppendEnd = 'done' | 'lost' | 'late'
 
-/** An append that waits. */
 export interface WaitingAppend extends ParkedAppend {
-  /** `committed`: for the high watermark; `durable`: for the leader's own disk. */
+  /** `committed` waits for the high watermark (`acks=all`), and `durable` for the leader's own disk (`acks=1`). */
   readonly until: 'committed' | 'durable'
-  /** `Infinity`: as long as it takes. */
+  /** `Infinity` for no timeout. */
   readonly deadlineAtMs: number
   readonly settle: (end: AppendEnd) => void
 }
 
-/** A fetch, or anything else that looks at some partitions again whenever one of them moved. */
+/** A delayed fetch, or any other operation that is rechecked whenever one of its partitions changes. */
 export interface WaitingLook {
   readonly partitions: readonly HostedPartition[]
   readonly deadlineAtMs: number
   readonly signal?: AbortSignal
-  /** Looks at the partition that moved; true when the wait is over. */
+  /** Called with the partition that changed. Returns true if the operation is complete. */
   readonly look: (hosted: HostedPartition) => boolean
-  /** The deadline passed, or nobody waits any more. */
+  /** Called at the deadline or on cancellation. */
   readonly late: () => void
 }
 
@@ -43,7 +41,7 @@ interface ParkedEntry {
   readonly waiting: WaitingAppend
   isSettled: boolean
   readonly end: (end: AppendEnd) => void
-  /** This broker leads no more: waits only a little longer for what the next leader says. */
+  /** Called after losing leadership. The entry then waits only briefly for the next leader to reveal the outcome. */
   readonly hurry: () => void
 }
 
@@ -55,16 +53,15 @@ interface ParkedRequests {
   readonly looks: Set<LookAgain>
 }
 
-/** How long a follower that led waits to learn what became of its last appends. */
+/** How long a former leader waits to learn the outcome of its last appends. */
 const unsureMsMax = 1000
 
-/** Holds the waiting requests of one broker. */
 export class Purgatory {
   readonly #clock: Clock
   readonly #wheel: TimerWheel
   readonly #countMax: number
   readonly #places = new Map<string, ParkedRequests>()
-  /** Counted apart, so that many waiting fetches do not keep produces out. */
+  /** Counted separately, so that many delayed fetches cannot block produces. */
   readonly #counts = { append: 0, look: 0 }
 
   constructor(options: {
@@ -77,12 +74,12 @@ export class Purgatory {
     this.#countMax = options.countMax
   }
 
-  /** False when no more of a kind may wait: new work must be refused before it starts. */
+  /** False at the limit for this kind of operation. Callers must check it before starting any work. */
   hasRoom(kind: 'append' | 'look'): boolean {
     return this.#counts[kind] < this.#countMax
   }
 
-  /** Waits for an append; settles at once when there is nothing to wait for. */
+  /** Delays a produce, or completes it immediately if its outcome is already known. */
   parkAppend(hosted: HostedPartition, waiting: WaitingAppend): void {
     const end = verdictOf(hosted, waiting)
     if (end === 'done' || end === 'lost') {
@@ -120,7 +117,7 @@ export class Purgatory {
     if (end === 'unsure') entry.hurry()
   }
 
-  /** Waits until `look` says it is over; the caller has looked once already. */
+  /** Delays an operation until `tryComplete` returns true. The caller must have checked the condition once. */
   parkLook(waiting: WaitingLook): void {
     if (waiting.signal?.aborted === true) {
       waiting.late()
@@ -146,7 +143,7 @@ export class Purgatory {
     for (const key of keys) this.#placeOf(key).looks.add(lookAgain)
   }
 
-  /** Calls `look` whenever the partition moved, until what it returns is called. */
+  /** Calls `watcher` whenever the partition changes. Returns a function that unsubscribes. */
   watch(hosted: HostedPartition, look: (hosted: HostedPartition) => void): () => void {
     this.#placeOf(hosted.key).looks.add(look)
     return () => {
@@ -154,7 +151,7 @@ export class Purgatory {
     }
   }
 
-  /** Something moved in a partition: answers whatever can be answered. */
+  /** Completes the operations that a change of this partition has unblocked. */
   moved(hosted: HostedPartition): void {
     const place = this.#places.get(hosted.key)
     if (place === undefined) return
@@ -164,7 +161,7 @@ export class Purgatory {
     this.#forgetIfEmpty(hosted.key, place)
   }
 
-  /** A write of this log failed: nobody can say what became of its appends. */
+  /** Completes all delayed produces of a partition as `lost`, after a write to its log failed. */
   failed(hosted: HostedPartition): void {
     const place = this.#places.get(hosted.key)
     for (const entry of [...(place?.durable ?? []), ...(place?.committed ?? [])]) entry.end('lost')
@@ -192,14 +189,14 @@ export class Purgatory {
   }
 }
 
-/** Keeps entries in the order of their offsets: a retry waits for records that are older than the newest. */
+/** Keeps entries in offset order. A duplicate waits for an earlier offset than the latest append. */
 function insertByEnd(entries: ParkedEntry[], entry: ParkedEntry): void {
   const { endOffset } = entry.waiting
   const before = entries.findLastIndex(({ waiting }) => waiting.endOffset <= endOffset)
   entries.splice(before + 1, 0, entry)
 }
 
-/** Appends wait in the order of their offsets, so the first that must wait ends the walk. */
+/** Entries are in offset order, so the scan stops at the first one that must keep waiting. */
 function settleFront(hosted: HostedPartition, entries: ParkedEntry[]): void {
   let settledCount = 0
   let isUnsure = false
@@ -218,16 +215,17 @@ function settleFront(hosted: HostedPartition, entries: ParkedEntry[]): void {
   }
   if (settledCount === 0) return
   if (!isUnsure) entries.splice(0, settledCount)
-  // Not spread into one call: the list can be longer than the stack allows.
+  // Avoid spreading the list into one call, because it can exceed the stack size.
   else for (const entry of entries.splice(0)) if (!entry.isSettled) entries.push(entry)
 }
 
 function verdictOf(hosted: HostedPartition, waiting: WaitingAppend): AppendVerdict {
   const { state, log } = hosted
-  // This broker dropped the partition: nothing moves here any more that would end the wait.
+  // A dropped partition never changes again, so nothing else would end the wait.
   if (hosted.isDropped()) return 'lost'
   if (waiting.until === 'committed') return appendVerdict(state, log, waiting)
-  // A retry may wait for records of an older epoch than it names. While this broker leads, none of them was cut off.
+  // A duplicate may wait for records from an epoch before its `leaderEpoch`. A leader never truncates, so they are
+  // still there.
   const isLed = state.leader()?.registration().leaderEpoch === waiting.leaderEpoch
   if (!isLed && !holdsAppend(log, waiting)) return 'lost'
   return log.durableOffset() >= waiting.endOffset ? 'done' : 'wait'

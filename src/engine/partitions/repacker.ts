@@ -1,17 +1,17 @@
 /**
- * Stores the batches of a topic with the codec that its `compression.type` names. Batches that have it pass
- * through; the others are inflated, looked at record by record, and packed anew, off the event loop. Where a
- * topic has a rule for each record, its batches are opened whatever their codec: compacted topics take no record
- * without a key, `sluice.schema.validation` none of another schema, and `message.timestamp.before.max.ms` none that is too old. A batch that may inflate to more
- * than readers take is inflated once, to see. Called by the produce handler.
+ * Decompresses and recompresses produced batches off the event loop, when their topic requires it. A batch is decoded
+ * if:
+ * - its codec differs from the topic's `compression.type`,
+ * - the topic validates individual records (keys for compaction, `sluice.schema.validation`, or
+ *   `message.timestamp.before.max.ms`), or
+ * - it might decompress to more than consumers accept.
  *
  * Invariants:
- * - Records of a partition are placed in the order of the calls: behind one that is being packed,
- *   everything of that partition waits.
- * - A request whose deadline has passed when its turn comes is left out: so the queue is no longer than
- *   callers wait, and they do not add to it by coming again.
- * - At most `widthMax` batches are open at a time, each within `openedBytesMax`, or within `inflatedBytesMax` when
- *   it is opened only to see whether readers can.
+ * - A partition's entries are appended in call order. While one is being processed, all later ones wait.
+ * - An entry whose deadline has passed is skipped. The queue is therefore limited by the callers' timeouts, even if
+ *   they retry.
+ * - At most `widthMax` batches are decompressed at a time. Each is limited to `decompressedBytesMax`, or to
+ *   `inflatedBytesMax` if only its size is being checked.
  */
 import { concatBytes } from '../../base/bytes.ts'
 import { isCompacted, type TopicConfig } from '../../core/config/topic-settings.ts'
@@ -40,21 +40,21 @@ import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type BatchToValidate, type SchemaRefusal } from '../schemas/schema-validation.ts'
 
-/** Where packed batches go: the key of their partition, and its topic's settings when their turn comes. */
+/** The partition that an entry is for. `config` is read when the entry reaches the head of the queue. */
 export interface RepackFor {
   readonly key: string
-  /** Checks the ids of schemas in a batch, for a topic that asks for it. */
+  /** Validates the schema IDs in a batch, if the topic requires it. */
   readonly validate?: (
     batch: Omit<BatchToValidate, 'topic' | 'deadlineAtMs'>,
   ) => Promise<SchemaRefusal | undefined>
   readonly config: () => TopicConfig
-  /** On the monotonic clock: after it nobody waits. */
+  /** On the monotonic clock. */
   readonly deadlineAtMs: number
-  /** Where a partition takes records only at its own pace: resolves when it is ready for the next. */
+  /** Applies backpressure: resolves when the partition is ready for the next entry. */
   readonly hasRoom?: () => Promise<void>
 }
 
-/** A batch of an entry, as refusals name it. */
+/** One batch of an entry, with its name for error messages. */
 interface OneBatch {
   readonly bytes: Uint8Array
   readonly at: number
@@ -64,15 +64,14 @@ interface OneBatch {
 
 const mib = 1024 * 1024
 const widthMax = 2
-/** Never reached: of each partition one entry waits at most. */
+/** Never reached, because at most one entry per partition waits for the semaphore. */
 const waitingCountMax = 1_000_000
-/** Most bytes that one entry's batches may inflate to, together. */
+/** The limit on the total decompressed size of one entry's batches. */
 const openedBytesMax = 32 * mib
 const inflatedPerBatchByte = 8
-/** Records looked at in one turn of the event loop: about a millisecond. */
+/** The records validated per turn of the event loop, which takes about a millisecond. */
 const recordsPerTurn = 10_000
 
-/** Packs batches with their topic's codec. */
 export class Repacker {
   readonly #compressor: Compressor
   readonly #clock: Clock
@@ -90,7 +89,7 @@ export class Repacker {
     this.#time = parts.time
   }
 
-  /** Whether these records of a partition cannot be placed now: use `run`. */
+  /** Whether these records must go through `run` instead of being appended directly. */
   mustWait(partition: RepackFor, records: Uint8Array): boolean {
     if (this.#turns.has(partition.key)) return true
     const config = partition.config()
@@ -98,8 +97,8 @@ export class Repacker {
   }
 
   /**
-   * Calls `place` once, in order, with the records to store or the reason why not, and resolves to what it returns.
-   * When it is too late, `place` is not called, and the result is undefined.
+   * Calls `append` once, in order, with the records to store or a rejection, and returns its result. Returns undefined
+   * without calling it if the deadline passes.
    */
   async run<T>(
     partition: RepackFor,
@@ -124,12 +123,12 @@ export class Repacker {
     partition: RepackFor,
     work: () => Promise<T>,
   ): Promise<T | undefined> {
-    await before?.catch(() => undefined) // it was its own caller's to hear of
+    await before?.catch(() => undefined) // Its own caller handles that failure.
     if (partition.hasRoom !== undefined) await partition.hasRoom()
     return this.#clock.nowMs() < partition.deadlineAtMs ? work() : undefined
   }
 
-  /** Undefined when the deadline passes: each of thousands of small batches may take a long time to decompress. */
+  /** Returns undefined if the deadline passes. Each of thousands of small batches may be slow to decompress. */
   async #repack(
     partition: RepackFor,
     records: Uint8Array,
@@ -165,7 +164,7 @@ export class Repacker {
       )
       if ('ok' in done) return { ...done, message: `${batch.name} ${done.message}` }
       if (done.bytes.length > batchBytesMax) return tooLarge(batch, done.bytes.length, config)
-      // Outside of the gate: the registry may take a while, and other partitions go on meanwhile.
+      // Validate outside the semaphore, so that a slow schema registry does not block other partitions.
       const stranger = validates(config)
         ? await partition.validate?.({ ...batch, config, plain: done.plain })
         : undefined
@@ -178,8 +177,8 @@ export class Repacker {
   }
 
   /**
-   * Whether a batch has another codec than its topic, or may be too long for readers; what is no batch is
-   * left to the check of claims.
+   * Whether any batch has a different codec than the topic, or may be too large for consumers. Malformed batches are
+   * left to `validateBatches`.
    */
   #hasToOpen(records: Uint8Array, codec: CompressionName | 'producer'): boolean {
     for (let at = 0; ;) {
@@ -198,7 +197,7 @@ export class Repacker {
     return this.#compressor.boundOf(codec, batch.subarray(batchHeaderBytes)) > inflatedBytesMax
   }
 
-  /** Readers inflate the batch, so one that is too long for that is refused: no reader could get past it. */
+  /** Rejects a batch that decompresses to more than consumers accept, because no consumer could get past it. */
   async #tooLong(batch: OneBatch): Promise<ClaimRefusal | undefined> {
     const { bytes, at, length, name } = batch
     const codec = compression(bytes, at)
@@ -251,13 +250,13 @@ export class Repacker {
   }
 }
 
-/** The codec of a topic's batches, or that of whoever sent them. */
+/** The topic's codec. `producer` keeps the codec of each batch. */
 function codecOf(config: TopicConfig): CompressionName | 'producer' {
   const type = config['compression.type']
   return type === 'uncompressed' ? 'none' : type
 }
 
-/** Whether the topic has a rule that each single record must keep. */
+/** Whether the topic has a rule that applies to individual records. */
 function looksInside(config: TopicConfig): boolean {
   const isBrokerTime = config['message.timestamp.type'] === 'LogAppendTime'
   const hasOldest = !isBrokerTime && config['message.timestamp.before.max.ms'] !== -1
@@ -268,7 +267,7 @@ function validates(config: TopicConfig): boolean {
   return config['sluice.schema.validation'] || config['sluice.schema.key.validation']
 }
 
-/** The limits of a topic's batches now. A clock that jumps for a while has no records refused. */
+/** The topic's current batch limits. A temporary clock jump does not cause records to be rejected. */
 export function claimLimitsOf(config: TopicConfig, time: SteadyTime): ClaimLimits {
   const { earliestMs, latestMs } = time.bounds()
   const behindMs = config['message.timestamp.before.max.ms']

@@ -1,7 +1,6 @@
 /**
- * Ends the leadership of a log that failed: everybody who waits for the log learns that the outcome is
- * unknown, and the controller is asked for another leader. A leader never retries a failed write under the
- * same epoch.
+ * Handles failed writes and corruption in a replica's log. Delayed produces complete with an unknown outcome, and a
+ * leader resigns. A leader never retries a failed write in the same epoch.
  */
 import { type NodeId, type Offset } from '../../base/id.ts'
 import { type Leader } from '../../core/replica/leader.ts'
@@ -11,7 +10,7 @@ import { type Announcer } from './announcer.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { type Purgatory } from './purgatory.ts'
 
-/** Asks the controller for another leader. */
+/** Requests a new leader from the controller. */
 export interface Resignations {
   readonly resign: (hosted: HostedPartition, leader: Leader, hasAll: boolean) => void
 }
@@ -22,7 +21,7 @@ export class StorageFailures {
   readonly #announcer: Announcer
   readonly #isr: Resignations
   readonly #canLead: (id: NodeId) => boolean
-  /** Where the damage starts for which each log's leadership was given up before. */
+  /** For each log, the start of the corrupt range for which this broker has already resigned. */
   readonly #resignedFor = new WeakMap<HostedPartition, Offset>()
 
   constructor(parts: {
@@ -30,7 +29,7 @@ export class StorageFailures {
     readonly purgatory: Purgatory
     readonly announcer: Announcer
     readonly isr: Resignations
-    /** Whether another member of ISR or ELR is up. */
+    /** Whether the ID is that of another broker, and that broker is active. */
     readonly canLead: (id: NodeId) => boolean
   }) {
     this.#telemetry = parts.telemetry
@@ -40,7 +39,7 @@ export class StorageFailures {
     this.#canLead = parts.canLead
   }
 
-  /** An append or a cut of this log failed: whether it happened is unknown. */
+  /** Handles a failed append or truncation, whose outcome is unknown. */
   failed(hosted: HostedPartition, cause: unknown): void {
     if (!(cause instanceof StorageFault)) throw cause
     if (hosted.isDropped()) return
@@ -59,10 +58,7 @@ export class StorageFailures {
     this.#announcer.flush()
   }
 
-  /**
-   * A range of this log could not be read: a leader whose bytes are damaged must not lead. True when
-   * no other replica counts as having them, so that asking again is of no use.
-   */
+  /** Handles a failed read. Returns true if the data is corrupt and no other replica has it, so a retry cannot help. */
   readFailed(hosted: HostedPartition, cause: StorageFault): boolean {
     if (cause.code === 'corrupt') return this.foundDamage(hosted, cause)
     const { topicName: topic, partition } = hosted
@@ -71,9 +67,9 @@ export class StorageFailures {
   }
 
   /**
-   * A range of this log is damaged, and its quarantine durable. Its leader gives the lead up; when it got
-   * it back because nobody else can lead, it keeps it, serves the rest, and asks again when others can.
-   * True when it has the lead back and there is no other member of ISR or ELR, running or not.
+   * Handles a corrupt range whose quarantine is durable. A leader resigns. If it is re-elected because no other replica
+   * can lead, it serves the intact records and resigns again once another replica can. Returns true if it was
+   * re-elected and the ISR and ELR have no other member, online or not.
    */
   foundDamage(hosted: HostedPartition, cause: StorageFault): boolean {
     const from = hosted.log.damagedFrom()
@@ -86,12 +82,12 @@ export class StorageFailures {
       if (from !== undefined) this.#resignedFor.set(hosted, from)
       this.failed(hosted, cause)
     }
-    // The leader of this replica must not count on earlier answers about this log.
+    // Send the leader a new position, so that it stops relying on earlier ones.
     this.#announcer.refresh(hosted)
     return false
   }
 
-  /** Reports damage that no reader met: the scrubber found it, or the open of the log did. */
+  /** Handles corruption that the scrubber or log recovery found, rather than a read. */
   considerDamage(hosted: HostedPartition): void {
     const from = hosted.log.damagedFrom()
     if (from === undefined || hosted.isDropped()) return
@@ -101,7 +97,7 @@ export class StorageFailures {
   }
 }
 
-/** Whether the log keeps all that it ever acknowledged, though it may take no more. */
+/** Whether the log still has every record that it acknowledged, even if it accepts no more. */
 function isWhole(hosted: HostedPartition): boolean {
   return hosted.log.damagedFrom() === undefined && hosted.config().flush === 'ack'
 }

@@ -1,12 +1,12 @@
 /**
- * Finds records by time: the log says which batch claims a time as late, and that one is opened, a
- * record at a time. A header may claim what its records do not have (nobody opened it when it came,
- * or compaction emptied it): then the search goes on behind it. Called by the list-offsets handler.
+ * Finds records by timestamp for ListOffsets. The log locates a candidate batch by its max timestamp, and this class
+ * scans its records. The header may overstate them, if the batch was not validated on produce or compaction emptied it,
+ * and the search then continues with later batches.
  *
  * Invariants:
- * - At most `widthMax` batches are open at a time, each within `inflatedBytesMax` bytes, and the event
- *   loop is given back after `recordsPerTurn` records.
- * - A batch that cannot be opened counts as found: readers come to it and hear why, none passes it by.
+ * - At most `widthMax` batches are decompressed at a time, each limited to `inflatedBytesMax`. The scan yields to the
+ *   event loop every `recordsPerTurn` records.
+ * - A batch that cannot be decoded counts as a match, so that consumers hit its error instead of silently skipping it.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { type Offset } from '../../base/id.ts'
@@ -18,28 +18,26 @@ import { Gate } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 
-/** The part of a log that is searched. */
+/** The methods of a log that a lookup needs. */
 export type TimedLog = Pick<PartitionLog, 'startOffset' | 'batchAtTime' | 'greatestTimestampMs'>
 
-/** A record and its time. */
 export interface RecordTime {
   readonly offset: Offset
   readonly timestampMs: number
 }
 
-/** Where to look: below `upTo`, until the deadline. */
+/** A lookup searches below `upTo` and stops at the deadline. */
 export interface LookupBound {
   readonly upTo: Offset
   readonly deadlineAtMs: number
 }
 
 const widthMax = 2
-/** Never reached: each connection has one request at a time. */
+/** Never reached, because each connection has one request at a time. */
 const waitingCountMax = 1_000_000
 /** About a millisecond of work. */
 const recordsPerTurn = 10_000
 
-/** Looks records up by time. */
 export class TimeLookup {
   readonly #compressor: Compressor
   readonly #clock: Clock
@@ -50,7 +48,7 @@ export class TimeLookup {
     this.#clock = ports.clock
   }
 
-  /** The first record, by offset, of this time or later. Rejects as reads of the log do. */
+  /** Finds the first record, in offset order, whose timestamp is at least `timestampMs`. Throws like a log read. */
   async firstAt(
     log: TimedLog,
     timestampMs: number,
@@ -60,12 +58,12 @@ export class TimeLookup {
     return typeof found === 'number' ? 'none' : found
   }
 
-  /** The first of the records with the greatest timestamp (KIP-734). Rejects as reads of the log do. */
+  /** Finds the first record with the largest timestamp (KIP-734). Throws like a log read. */
   async greatest(log: TimedLog, bound: LookupBound): Promise<RecordTime | 'none' | 'late'> {
     let earlierMs = -1
     for (let below = Infinity; ;) {
       const claimedMs = await log.greatestTimestampMs({ upTo: bound.upTo, below })
-      // A batch that claims too much may still have a later record than what the others claim.
+      // A batch whose header overstates its timestamps may still hold a later record than any other batch.
       const timestampMs = Math.max(claimedMs, earlierMs)
       if (timestampMs < 0) return 'none'
       const found = await this.#search(log, timestampMs, bound)
@@ -75,7 +73,7 @@ export class TimeLookup {
     }
   }
 
-  /** As `firstAt`; when there is none, the greatest timestamp of the records that were looked at. */
+  /** Like `firstAt`, but without a match it returns the largest timestamp of the records that it scanned. */
   async #search(
     log: TimedLog,
     timestampMs: number,

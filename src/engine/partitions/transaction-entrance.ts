@@ -1,12 +1,13 @@
 /**
- * Makes the first write of a transaction to a partition wait until the transaction's coordinator knows that
- * the partition takes part: otherwise nobody would ever end the transaction here. What follows of the same
- * producer waits behind it; everybody else goes on. Source: KIP-890.
+ * Holds a transaction's first write to a partition until the coordinator has added the partition to the transaction
+ * (KIP-890). Otherwise no marker would ever end the transaction in that partition. Later writes of the same producer
+ * queue behind it, and other producers are unaffected.
  *
- * Under access control a caller has shown its right to one transactional id, but names any producer id that it likes. So records
- * join a running transaction only once the coordinator has said that their producer id belongs to that transactional id.
+ * ACLs authorize a transactional ID, but a client can put any producer ID in its batches. With authorization enabled,
+ * records therefore join an open transaction only after the coordinator has confirmed that their producer ID belongs to
+ * that transactional ID.
  *
- * Invariant: records of a producer are placed in the order of the calls.
+ * Invariant: a producer's records are appended in call order.
  */
 import { partitionIndex } from '../../base/id.ts'
 import { RecentMap } from '../../base/recent-map.ts'
@@ -22,10 +23,10 @@ import {
 import { type Enlist } from '../term/enlist.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
-/** The transaction that a request writes in. */
+/** The transaction that a produce request belongs to. */
 export interface WritingTransaction {
   readonly transactionalId: string
-  /** The producer put the partitions in itself: the coordinator only checks that. */
+  /** True if the producer adds partitions itself, so the coordinator only has to verify. */
   readonly addsPartitions: boolean
   readonly deadlineAtMs: number
 }
@@ -35,20 +36,19 @@ interface Gathered {
   readonly outcome: Promise<Outcome<unknown>>
 }
 
-/** A producer that is forgotten costs one more question to its coordinator. */
+/** Evicting a producer only costs one more request to its coordinator. */
 const ownerCountMax = 100_000
 
-/** Lets transactions into the partitions of one broker. */
 export class TransactionEntrance {
   readonly #enlist: Enlist
   readonly #turns = new Map<string, Promise<unknown>>()
-  /** A key for each write that is under way. */
+  /** One entry for each write in progress. */
   readonly #entering = new Set<{ readonly key: string }>()
 
-  /** Requests to coordinators that take more partitions until this turn ends. */
+  /** Coordinator requests that collect more partitions until the end of this turn. */
   readonly #gathered = new Map<string, Gathered>()
 
-  /** The transactional id of each producer id, as coordinators confirmed it; undefined where everybody may do everything. */
+  /** The confirmed transactional ID of each producer ID. Undefined if authorization is disabled. */
   readonly #owners: RecentMap<number, string> | undefined
 
   constructor(enlist: Enlist, { isGuarded }: { readonly isGuarded: boolean }) {
@@ -57,8 +57,8 @@ export class TransactionEntrance {
   }
 
   /**
-   * Whether these records cannot be placed now: use `run`. Records of a transaction never can without its transactional
-   * id, since access control asks for a right on that.
+   * Whether these records must go through `run`. Transactional records without a transactional ID always must, because
+   * authorization depends on that ID.
    */
   mustWait(
     hosted: HostedPartition,
@@ -73,23 +73,24 @@ export class TransactionEntrance {
   }
 
   /**
-   * Whether a producer id belongs to a transactional id. Coordinators of earlier versions gave out small ids: such an
-   * id is recognised only by its open transaction, or once its coordinator has confirmed it to this broker.
+   * Whether a producer ID belongs to a transactional ID. Older coordinators allocated IDs outside the transactional
+   * range. Those are recognized only by an open transaction, or after the coordinator has confirmed them to this
+   * broker.
    */
   isOfTransactions(hosted: HostedPartition, id: number): boolean {
     if (id >= transactionalProducerIdMin) return true
     return hosted.producers.hasTransaction(id) || this.#owners?.get(id) !== undefined
   }
 
-  /** Whether a producer's transaction is about to begin in a partition. */
+  /** Whether the producer has a write in progress here, so that its transaction is about to begin. */
   isEntering(hosted: HostedPartition, id: number): boolean {
     const key = turnKey(hosted, id)
     return [...this.#entering].some((entering) => entering.key === key)
   }
 
   /**
-   * Calls `place` once, in order, as soon as the coordinator knows of the partition, or with its refusal. Resolves to
-   * what `place` gives; others get their turn before that.
+   * Calls `append` once, in order, after the coordinator has added the partition or rejected it. Returns the result of
+   * `append`, but later writes do not wait for that result.
    */
   async run<T>(
     hosted: HostedPartition,
@@ -99,7 +100,7 @@ export class TransactionEntrance {
     const key = turnKey(hosted, producerId(writing.records, 0))
     const before = this.#turns.get(key)
     const turn = (async (): Promise<{ readonly placed: Promise<T> }> => {
-      await before?.catch(() => undefined) // it was its own caller's to hear of
+      await before?.catch(() => undefined) // Its own caller handles that failure.
       return { placed: place(await this.#admit(hosted, writing)) }
     })()
     this.#turns.set(key, turn)
@@ -141,7 +142,7 @@ export class TransactionEntrance {
     return this.#owners === undefined || this.#owners.get(id) === transactionalId
   }
 
-  /** Partitions of one produce request get here in the same turn: the coordinator is asked once for all of them. */
+  /** The partitions of one produce request arrive in the same turn, so they share one coordinator request. */
   async #enlistTogether(
     producer: TransactionOf,
     added: TopicWithPartitions,

@@ -1,8 +1,8 @@
 /**
- * Aborts the transaction that holds readers of one partition back, on an operator's word: `kafka-transactions.sh abort`
- * (KIP-664). A marker in this partition alone would tear a transaction apart whose producer commits it later. So all
- * coordinators are asked first: one that has it open aborts all of it, and only a transaction that none of them knows
- * gets its marker here.
+ * Aborts a hanging transaction at an operator's request (`kafka-transactions.sh abort`, KIP-664). Writing a marker to
+ * one partition would break atomicity if the producer later committed, so all coordinators are queried first. A
+ * coordinator that has the transaction open aborts all of it. The marker is written directly only if no coordinator has
+ * it in progress.
  */
 import { type NodeId, type PartitionIndex } from '../../../base/id.ts'
 import { type ActiveProducer } from '../../../core/api/describe-producers.ts'
@@ -22,7 +22,7 @@ interface AskedAbort {
 
 type Coordinated = ListTransactionsResponse['transactions'][number] & { readonly at: NodeId }
 
-/** Returns why the transaction is not aborted. `mark` appends the marker to this partition. */
+/** Returns an error if the transaction was not aborted. `writeMarker` appends the marker to this partition. */
 export async function abortByOperator(
   parts: BrokerParts,
   asked: AskedAbort,
@@ -57,7 +57,7 @@ export async function abortByOperator(
 
 const isEnding = refuse('INVALID_TXN_STATE', 'The coordinator of the transaction is ending it.')
 
-/** The producer, if it has a transaction of this epoch open in the partition, which is led here. */
+/** Returns the producer, if this broker leads the partition and the producer has an open transaction of this epoch. */
 function openTransaction(
   { metadata, partitions }: BrokerParts,
   { marker: { producerId, producerEpoch }, topic, partition }: AskedAbort,
@@ -78,7 +78,7 @@ function openTransaction(
   return refuse('INVALID_PRODUCER_EPOCH', message)
 }
 
-/** The producer's transaction as its coordinator has it. Refused unless every coordinator has answered. */
+/** Looks up the producer's transaction at all coordinators. Fails unless every coordinator responds. */
 async function findAtCoordinators(
   parts: BrokerParts,
   producerId: number,
@@ -100,7 +100,7 @@ async function findAtCoordinators(
     const [transaction] = listed.value.transactions
     found ??= transaction && { ...transaction, at }
   }
-  // A broker that has handed its partitions on meanwhile has not listed their transactions.
+  // A broker that lost its coordinator partitions meanwhile has not listed their transactions.
   return coordinatorsOf().join() === leaders.join() ? { ok: true, value: found } : noCoordinator
 }
 

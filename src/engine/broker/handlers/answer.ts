@@ -1,7 +1,7 @@
 /**
- * Answers every request that reaches a broker, by its own handler or by passing it on to the controller. The
- * table of operations (`core/api/operations.ts`) says which; the compiler demands a handler here for each
- * operation that brokers answer themselves.
+ * Dispatches each request to its handler or forwards it to the controller, like Kafka's KafkaApis. The table in
+ * `core/api/operations.ts` decides which, and the compiler requires a handler here for every operation that brokers
+ * serve.
  */
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { refuse, type Outcome } from '../../../core/api/error-code.ts'
@@ -113,7 +113,7 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
     mirrors.describe(findsTorn, context),
   'report-mirror': async ({ mirrors }, request, context) => mirrors.report(request, context),
   explain,
-  // Only callers without limits get here: the guard answers all others.
+  // Only unrestricted callers get here. The authorization guard responds to all others.
   'check-rights': (_, { rights }) => ({ ok: true, value: { results: rights.map(() => ({})) } }),
 }
 
@@ -131,7 +131,7 @@ function ofSchemas<A extends RegistryApi>(api: A): Handler<A> {
 
 const handlerOf: { readonly [A in ApiName]?: Handler<A> } = handlers
 
-/** Answers a request. Handlers run in the order of the calls up to their first `await`. */
+/** Handlers run in call order up to their first `await`. */
 export async function answer<A extends ApiName>(
   parts: AnsweringParts,
   api: A,

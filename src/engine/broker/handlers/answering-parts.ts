@@ -1,4 +1,7 @@
-/** The parts of a broker that its handlers use; `broker.ts` makes it once, `answer.ts` hands it to each of them. */
+/**
+ * The dependencies of the request handlers. `broker.ts` builds them once, and `dispatch.ts` passes them to each
+ * handler.
+ */
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { type TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import { type Mirrors } from '../../mirror/mirrors.ts'
@@ -6,7 +9,7 @@ import { type BrokerParts } from '../broker-parts.ts'
 import { type ShareKeeper } from '../share/share-keeper.ts'
 import { type ShareLeader } from '../share/share-leader.ts'
 
-/** A handler gets the parts of its broker and the two coordinators. */
+/** Adds the coordinators, which are built on top of the broker's other components. */
 export interface AnsweringParts extends BrokerParts {
   readonly transactionTimeoutMsMax: number
   readonly mirrors: Mirrors

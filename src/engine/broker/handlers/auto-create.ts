@@ -1,7 +1,7 @@
 /**
- * `auto.create.topics.enable`: when a client asks for the metadata of a topic that does not exist, the active
- * controller makes it with the cluster's defaults. Internal topics are made by the parts that use them; producers
- * use `__scheduled`, so that one is made in the same way, whatever the setting says.
+ * Implements `auto.create.topics.enable`: a metadata request for a missing topic creates it with the cluster's
+ * defaults. Internal topics are created by the components that use them. The exception is `__scheduled`, which
+ * producers write to directly, so it is created here regardless of the setting.
  */
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { adminEntryCountMax } from '../../../core/api/entry-check.ts'
@@ -15,11 +15,11 @@ import { countMachines } from '../../../core/metadata/machines.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { forward } from './forward.ts'
 
-/** How long this broker waits for its image to show the topics that the controller made. */
+/** How long to wait for created topics to appear in this broker's image. */
 const learnMsMax = 2000
 const internalPrefix = '__'
 
-/** The topics of a request that are to be made. */
+/** The topics that a metadata request should create. */
 export function topicsToCreate(
   parts: BrokerParts,
   { topics, createsNothing }: MetadataRequest,
@@ -44,15 +44,15 @@ function newScheduledTopic({ viewer: { settings }, metadata }: BrokerParts): New
     configs: {
       'cleanup.policy': 'compact',
       'segment.bytes': '104857600',
-      // The limit that counts is that of each record's own topic.
+      // Each record is checked against the limit of its destination topic instead.
       'max.message.bytes': '16777216',
-      // A shipment that was sent must not be forgotten in a power loss: its records would go again.
+      // A delivery must not be forgotten in a power loss, or its records would be delivered again.
       flush: 'ack',
     },
   }
 }
 
-/** Makes topics and waits until this broker knows them. Returns why some were not made, by name. */
+/** Creates topics and waits until they are in this broker's image. Returns the errors by topic name. */
 export async function createTopics(
   parts: BrokerParts,
   topics: readonly NewTopic[],

@@ -1,7 +1,6 @@
 /**
- * Deletes records from the start of partitions led here (KIP-107): moves the log's start, never past the high
- * watermark. The answer waits, as long as the caller does, until every replica that may lead next has moved
- * its start too.
+ * Handles DeleteRecords (KIP-107) by advancing the log start offset, at most to the high watermark. The response is
+ * delayed, up to the request's deadline, until every replica that can become leader has advanced its start offset too.
  */
 import { offset, type Offset } from '../../../base/id.ts'
 import {
@@ -57,7 +56,7 @@ async function deleteFrom(
   return moveStart(parts, hosted, { start, until: call.until })
 }
 
-/** Makes `start`, which is committed, the first offset of a partition led here. */
+/** Advances the first offset of a locally led partition to `start`, which must be committed. */
 export async function moveStart(
   parts: BrokerParts,
   hosted: HostedPartition,
@@ -66,7 +65,7 @@ export async function moveStart(
   const old = hosted.old()
   const leader = hosted.state.leader()
   if (old !== undefined) {
-    // The manifest comes first: a log that starts beyond its end would count as a loss.
+    // Update the manifest first. A local log that starts beyond the manifest's end would look like data loss.
     const why = await old.deleteBefore(start, until.deadlineAtMs)
     if (why !== undefined) return failure('KAFKA_STORAGE_ERROR', `${nameOf(hosted)}: ${why}`)
     if (hosted.state.leader() !== leader)
@@ -118,7 +117,7 @@ function refusalOf(
   return undefined
 }
 
-/** Waits until every replica that may lead has moved its start to `start`. */
+/** Waits until every replica that can become leader has advanced its log start offset to `start`. */
 async function takenInSync(
   { purgatory }: BrokerParts,
   hosted: HostedPartition,

@@ -1,6 +1,6 @@
 /**
- * Answers with the configs in force, from the newest image and this node's own settings. Only a broker itself
- * knows the values in its file, so questions about another broker are refused with its id.
+ * Handles DescribeConfigs from the latest image and this node's static settings. Only a broker itself knows its static
+ * settings, so a request about another broker is rejected with that broker's ID.
  */
 import { unreachable } from '../../../base/assert.ts'
 import {
@@ -17,7 +17,6 @@ import { settledReplicas } from '../../../core/metadata/image/move.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { knowsPresent } from './not-hosted.ts'
 
-/** An id that no broker has. */
 const nobody = -1
 
 export function describeConfigs(
@@ -36,7 +35,7 @@ export function describeConfigs(
   return { ok: true, value: { resources } }
 }
 
-/** Everybody who has quotas, or every client. Those without a name stand for all others. */
+/** Lists all entities with quotas, or only the client entities. An entity without a name is the default. */
 function entitiesOf(
   { metadata }: BrokerParts,
   { allClients, allQuotas }: DescribeConfigsRequest,
@@ -71,7 +70,7 @@ function describe(
             message: `this is broker ${nodeId}: send the request to broker ${resource.name}`,
           }
     case 'cluster':
-      // Only settings that can be changed for all brokers, with the values for one that has none of its own.
+      // Only cluster-wide dynamic settings, with the values for a broker without overrides.
       return describeNodeConfig(image, { ...parts.viewer, nodeId: nobody }).filter(
         ({ isReadOnly }) => !isReadOnly,
       )

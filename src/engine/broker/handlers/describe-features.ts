@@ -1,4 +1,4 @@
-/** Tells the levels of the cluster's features, from the newest image. */
+/** Handles DescribeFeatures: returns the cluster's feature levels from the latest image. */
 import { refuse, type Outcome } from '../../../core/api/error-code.ts'
 import { type DescribeFeaturesResponse } from '../../../core/api/features.ts'
 import { describeFeatures as describe } from '../../../core/metadata/features.ts'

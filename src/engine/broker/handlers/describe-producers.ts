@@ -1,4 +1,4 @@
-/** Names the producers of partitions that have a replica here: each replica replays them from its log. */
+/** Handles DescribeProducers. Followers can respond too, because every replica rebuilds producer state from its log. */
 import {
   type DescribedProducers,
   type DescribeProducersRequest,

@@ -1,6 +1,6 @@
 /**
- * Says what happened lately, and why. The metadata log keeps its history: it is read again for each question, so that
- * nobody has to remember it. What coordinators know of groups and transactions they say themselves.
+ * Handles `explain`, which lists the recent events of a resource and their causes. It rereads the metadata log for each
+ * request, so no separate history is stored. Coordinators handle the requests about groups and transactions.
  */
 import { nodeId, offset, type Offset } from '../../../base/id.ts'
 import {
@@ -27,12 +27,11 @@ import { readRecords } from '../../../core/record/batch-reader.ts'
 import { decodeControlRecord } from '../../../core/record/control-record.ts'
 import { type AnsweringParts } from './answering-parts.ts'
 
-/** The newest 200 000 records of the metadata log are read for one question: some hundred ms of work, in pieces. */
+/** A request reads at most this many of the latest metadata records, in chunks. That takes a few hundred ms. */
 const recordCountMax = 200_000
-/** An answer has the newest 200 events. */
+/** A response holds at most this many of the latest events. */
 const eventCountMax = 200
 
-/** Answers, or passes the question to the coordinator that this broker is. */
 export async function explain(
   parts: AnsweringParts,
   request: ExplainRequest,
@@ -42,7 +41,7 @@ export async function explain(
   if (type === 'group') return parts.groups.explain(name, context)
   if (type === 'transaction') return parts.transactions.explain(name, context)
   const { events, partialSinceMs } = await readHistory(parts, historianOf(parts, request), context)
-  // Clients take an empty list for a subject that does not exist.
+  // Clients interpret an empty list as a resource that does not exist.
   if (events.length > 0 || partialSinceMs === undefined || !exists(parts, request))
     return { ok: true, value: { events } }
   const subject = type === 'controller' ? 'the controller' : `${type} ${name}`
@@ -63,7 +62,7 @@ function historianOf({ metadata }: AnsweringParts, { type, name }: ExplainReques
   return new BrokerHistorian(nodeId(Number(name)))
 }
 
-/** `partialSinceMs` is present when only a part of the log was read: the time of its first entry. */
+/** If only part of the log was read, `partialSinceMs` is the time of the first entry that was read. */
 async function readHistory(
   { metadata, readMetadataLog, ports }: AnsweringParts,
   historian: Historian,

@@ -1,8 +1,7 @@
 /**
- * Answers the fetches of clients: committed batches of partitions led here, below the high watermark, or
- * below the last stable offset. A long poll is parked and looked at again whenever one of its partitions
- * moved, until its own deadline. No fetch waits for an object store while it has anything else to give: old
- * records come with a later one.
+ * Handles consumer fetches, which read up to the high watermark or the last stable offset. A long poll waits in the
+ * purgatory and is retried whenever one of its partitions changes, until its deadline. A fetch that has other data to
+ * return never waits for the object store, and a later fetch returns the remote records.
  */
 import { offset, type Offset } from '../../../base/id.ts'
 import { type ItemError, type Outcome } from '../../../core/api/error-code.ts'
@@ -25,9 +24,9 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type OldQuery, type OldRead } from '../../partitions/old-records.ts'
 import { notHosted } from './not-hosted.ts'
 
-/** An answer with less than this share of its bytes left is full: hardly a batch would fit. */
+/** A response with less than this fraction of its byte limit left counts as full, since few batches would fit. */
 const roomShareMin = 1 / 8
-/** Partitions that one request reads side by side: as many as a log directory reads at once. */
+/** The most partitions that one request reads concurrently. Matches the read concurrency of a log directory. */
 const readsTogetherMax = 8
 
 export async function fetch(
@@ -52,7 +51,9 @@ export async function fetch(
   }
 }
 
-/** The offset up to which each partition could be read before it was read: records after it are news. */
+/**
+ * Captures how far each partition is readable before the read, so that the wait detects records that arrive during it.
+ */
 function seenNow(parts: BrokerParts, request: FetchRequest): ReadonlyMap<HostedPartition, Offset> {
   const seen = new Map<HostedPartition, Offset>()
   for (const entry of request.partitions) {
@@ -64,7 +65,7 @@ function seenNow(parts: BrokerParts, request: FetchRequest): ReadonlyMap<HostedP
   return seen
 }
 
-/** For partitions that are read from an object store: how much had come from it before they were read. */
+/** Captures the `arrivalCount` of each tiered partition before the read, for the same reason. */
 function arrivalsNow(
   parts: BrokerParts,
   request: FetchRequest,
@@ -79,7 +80,7 @@ function arrivalsNow(
   return arrivals
 }
 
-/** Whether to answer now: there is an error, or as many bytes as the request asks for. */
+/** Whether to respond now, because there is an error or `bytesMin` is reached. */
 function isEnough(partitions: readonly PartitionFetched[], request: FetchRequest): boolean {
   let bytes = 0
   for (const { error, records } of partitions) {
@@ -89,7 +90,7 @@ function isEnough(partitions: readonly PartitionFetched[], request: FetchRequest
   return bytes >= request.bytesMin
 }
 
-/** True when there are records after `seen`; false at the deadline, or when the caller waits no more. */
+/** Resolves with true when there are records after `seen`, or with false at the deadline or on cancellation. */
 async function waitForNews(
   parts: BrokerParts,
   wait: {
@@ -122,27 +123,27 @@ async function waitForNews(
   })
 }
 
-/** The state of one partition of the request before anything is read. */
+/** What to read from one partition. */
 interface FirstLook {
   readonly entry: PartitionFetch
   readonly hosted?: HostedPartition
   readonly error?: ItemError
-  /** The end of the records to be read; absent after an error. */
+  /** The offset to read up to. Undefined if there is an error or nothing to read. */
   readonly upTo?: Offset
-  /** Aborted transactions before `upTo`, known together with it: a cut of the log forgets them while it is being read. */
+  /** The aborted transactions below `upTo`. Captured now, because a truncation during the read would drop them. */
   readonly aborted?: readonly AbortedRange[]
 }
 
-/** The bytes of one answer, and those of them that are not taken yet. */
+/** The byte limit of a response and how much of it remains. */
 interface AnswerRoom {
   readonly bytesMax: number
   bytesLeft: number
 }
 
 /**
- * Reads the partitions in the request's order while there is room. Partitions after that are answered without
- * records, but with their offsets. Neighbours that surely fit together are read side by side: a consumer of
- * Kafka asks for 1 MiB of each partition, and waits for all of them.
+ * Reads the partitions in request order until the response is full. The remaining partitions return offsets but no
+ * records. Adjacent partitions that certainly fit are read concurrently, because a Kafka consumer requests 1 MiB of
+ * each partition and waits for all of them.
  */
 async function readAll(
   parts: BrokerParts,
@@ -172,7 +173,7 @@ async function readAll(
   return fetched
 }
 
-/** Undefined for a partition without news. */
+/** Returns undefined if the partition has nothing to report. */
 function lookAt(
   parts: BrokerParts,
   request: FetchRequest,
@@ -186,7 +187,7 @@ function lookAt(
   if (error !== undefined) return { entry, hosted, error }
   const upTo = endOf(hosted, request)
   if (upTo <= entry.fetchOffset) {
-    // Records behind an open transaction are not read, but their reader hears that they are there.
+    // An open transaction blocks these records, but the response still reports the high watermark.
     const isHeldBack = hosted.state.highWatermark() > entry.fetchOffset
     return isHeldBack ? { entry, hosted } : undefined
   }
@@ -197,7 +198,7 @@ function lookAt(
   return { entry, hosted, upTo: sure, aborted: hosted.producers.abortedIn(entry.fetchOffset, sure) }
 }
 
-/** Refuses records whose marker may lie in a damaged range, as that range itself is refused. */
+/** Rejects a read of records whose marker may lie in a corrupt range, like a read of the range itself. */
 function unsureAt(parts: BrokerParts, hosted: HostedPartition, at: Offset): ItemError {
   const what = `offset ${at} may belong to an aborted transaction whose marker is corrupt on disk`
   if (!parts.storage.readFailed(hosted, new StorageFault('corrupt', what)))
@@ -211,8 +212,8 @@ function lostForGood(what: string): ItemError {
 }
 
 /**
- * A damaged range may hold the marker of the records before it, and then this leader takes an aborted transaction for
- * a part of its producer's next one. It gives the lead up before it serves them, not only when the reader meets the range.
+ * A corrupt range may hide the marker of earlier records, so this leader could mistake an aborted transaction for part
+ * of the producer's next one. It resigns before serving those records, rather than when the consumer reaches the range.
  */
 function resignIfUnsure(parts: BrokerParts, hosted: HostedPartition, entry: PartitionFetch): void {
   const isBefore = hosted.log.damagedRanges().some(({ first }) => entry.fetchOffset < first)
@@ -238,7 +239,7 @@ async function readTogether(
       return fetchedOf(entry, { ...(hosted && { hosted }), ...(error && { error }) })
     if ('code' in read) return fetchedOf(entry, { hosted, error: read })
     const isOld = 'aborted' in read
-    // The reader of old records that are on their way hears that it is behind.
+    // While remote records are loading, report the offsets so that the consumer knows that it is behind.
     if (read.slices.length === 0) return isOld ? fetchedOf(entry, { hosted }) : []
     const fits = room.bytesLeft === room.bytesMax || read.bytes <= room.bytesLeft
     if (fits) room.bytesLeft -= read.bytes
@@ -261,7 +262,7 @@ async function readOne(
     upTo,
     bytesMax: Math.min(what.bytesMax, entry.bytesMax),
     provesBodies: entry.isSuspect === true,
-    // Kafka's consumers ask for as much of each partition every time, and have one fetch under way.
+    // Kafka's consumers request the same amount per partition each time, with one fetch in flight.
     readsAhead: entry.bytesMax < what.bytesMax,
   }
   const old = readOld(hosted, query)
@@ -271,7 +272,7 @@ async function readOne(
     return read instanceof Promise ? await read : read
   } catch (cause) {
     if (!(cause instanceof StorageFault)) throw cause
-    // The local start may have passed the records while they were read.
+    // The local log start offset may have passed these records during the read.
     const passed = readOld(hosted, query)
     if (passed !== undefined) return passed
     if (!parts.storage.readFailed(hosted, cause))
@@ -280,7 +281,7 @@ async function readOne(
   }
 }
 
-/** Undefined unless only an object store has the records. */
+/** Returns undefined unless the records exist only in the object store. */
 function readOld(hosted: HostedPartition, query: OldQuery): OldRead | ItemError | undefined {
   const read = query.from < hosted.log.startOffset() ? hosted.old()?.read(query) : undefined
   return read?.fault === undefined
@@ -288,15 +289,12 @@ function readOld(hosted: HostedPartition, query: OldQuery): OldRead | ItemError 
     : { code: 'KAFKA_STORAGE_ERROR', message: read.fault.message }
 }
 
-/** The end for a reader: the high watermark, or the last stable offset if it reads committed records only. */
+/** The last stable offset for `read_committed`, and otherwise the high watermark. */
 function endOf(hosted: HostedPartition, { isolation }: Pick<FetchRequest, 'isolation'>): Offset {
   return isolation === 'committed' ? hosted.lastStableOffset() : hosted.state.highWatermark()
 }
 
-/**
- * The records as the reader wants them: without those of aborted transactions, or with the ranges that it has
- * to leave out itself.
- */
+/** Removes aborted records, or attaches the aborted ranges for a client that filters them itself. */
 function shown(
   { skipsAborted }: FetchRequest,
   records: readonly Uint8Array[],
@@ -324,7 +322,7 @@ function refusalOf(
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `broker ${parts.identity.nodeId} is fenced` }
   }
   const [start, end] = [hosted.firstOffset(), hosted.log.endOffset()]
-  // Records between the high watermark and the log's end are not committed yet: a reader there waits.
+  // An offset between the high watermark and the log end offset is valid. The consumer waits for it to be committed.
   if (entry.fetchOffset >= start && entry.fetchOffset <= end) return undefined
   const message = `${name} has offsets ${start} to ${end}, not ${entry.fetchOffset}`
   return { code: 'OFFSET_OUT_OF_RANGE', message }

@@ -1,7 +1,7 @@
 /**
- * Finds the coordinator of a group or a transactional id: the leader of its partition of `__consumer_offsets`
- * or `__transaction_state`. The topic is made when a coordinator is first looked for, so that a cluster
- * without groups does not have it.
+ * Handles FindCoordinator. The coordinator of a group or transactional ID is the leader of its partition of
+ * `__consumer_offsets` or `__transaction_state`. The first lookup creates the topic, so a cluster that does not need it
+ * never has it.
  */
 import { type NodeId } from '../../../base/id.ts'
 import { type CreateTopicsRequest } from '../../../core/api/cluster-admin.ts'
@@ -22,7 +22,7 @@ import { countMachines } from '../../../core/metadata/machines.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { forward } from './forward.ts'
 
-/** Each topic, and how the keys of the settings for its partitions and replicas begin. */
+/** Each coordinator's topic, and the prefix of its partition count and replication factor settings. */
 const topics = {
   group: { name: offsetsTopic, keys: 'offsets.topic' },
   transaction: { name: transactionsTopic, keys: 'transaction.state.log' },
@@ -33,7 +33,7 @@ type CoordinatorType = keyof typeof topics
 
 type Found = FindCoordinatorResponse['coordinators'][number]
 
-/** Answers from this broker's image. Other brokers may know of a coordinator that was just elected sooner. */
+/** Responds from this broker's image. Other brokers may learn of a new coordinator sooner. */
 export async function findCoordinator(
   parts: BrokerParts,
   { type, keys }: FindCoordinatorRequest,
@@ -51,7 +51,7 @@ export async function findCoordinator(
   return { ok: true, value: { coordinators } }
 }
 
-/** The topic that keeps the things of a type, once it is made. */
+/** The internal topic of a coordinator type, or undefined if it does not exist yet. */
 export function coordinatorTopic(
   { metadata }: BrokerParts,
   type: CoordinatorType,
@@ -62,8 +62,9 @@ export function coordinatorTopic(
 }
 
 /**
- * Adds to a list of groups or transactions the brokers that partitions without a leader wait for: their replicas that are down, or
- * all if none is. No broker lists what such a partition keeps, so the lists of all brokers together would look complete.
+ * Adds to a list of groups or transactions the brokers that leaderless coordinator partitions are waiting for: their
+ * fenced replicas, or all replicas if none is fenced. No broker lists the contents of such a partition, so the merged
+ * list would otherwise look complete.
  */
 export function withAwaited<T extends { readonly awaitedBrokers?: readonly NodeId[] }>(
   parts: BrokerParts,
@@ -82,10 +83,7 @@ export function withAwaited<T extends { readonly awaitedBrokers?: readonly NodeI
   return { ok: true, value: { ...listed.value, awaitedBrokers: [...new Set(awaited)] } }
 }
 
-/**
- * Has the topic made and waits until this broker's image has it. Another broker may have it made at the same
- * time.
- */
+/** Creates the topic and waits until it is in this broker's image. Another broker may create it concurrently. */
 export async function createCoordinatorTopic(
   parts: BrokerParts,
   type: CoordinatorType,

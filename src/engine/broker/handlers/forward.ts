@@ -1,8 +1,7 @@
 /**
- * Passes admin requests, which any broker takes, on to the active controller. While no controller is known,
- * or the known one is gone before it got the request, the search goes on until the caller's deadline. Once
- * the request may have arrived it is sent again only if it changes nothing: if the answer to another one is
- * lost, the caller is told that the outcome is unknown.
+ * Forwards admin requests to the active controller. It retries until the deadline while no controller is known or the
+ * request certainly did not arrive. If the request may have arrived, only a read is retried, and a write fails with
+ * `UNKNOWN_OUTCOME`.
  */
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
 import { refuse, type Outcome } from '../../../core/api/error-code.ts'
@@ -22,7 +21,7 @@ export async function forward<A extends ApiName>(
 ): Promise<Outcome<Apis[A]['response']>> {
   const { clock } = parts.ports
   const budgetMs = context.deadlineAtMs - clock.nowMs()
-  // Leaves time to tell the caller that no controller was found.
+  // Reserves time to respond that no controller was found.
   const answerMarginMs = Math.min(answerMarginMsMax, budgetMs / 10)
   for (;;) {
     const leftMs = context.deadlineAtMs - clock.nowMs() - answerMarginMs

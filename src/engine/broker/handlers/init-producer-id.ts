@@ -1,6 +1,6 @@
 /**
- * InitProducerId without a transactional id: always answers with an id that nobody has. The id that a request
- * claims to have counts for nothing, since nothing proves it.
+ * Handles InitProducerId without a transactional ID. It always assigns a new producer ID and ignores the one in the
+ * request, because the client's ownership of that ID cannot be verified.
  */
 import { type Outcome } from '../../../core/api/error-code.ts'
 import { type InitProducerIdResponse } from '../../../core/api/producer-ids.ts'

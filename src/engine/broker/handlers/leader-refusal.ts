@@ -1,13 +1,10 @@
-/**
- * Says why this broker cannot answer a question that only a partition's leader can; the same for all such
- * questions.
- */
+/** The leadership checks that are shared by the handlers of leader-only requests. */
 import { type Epoch } from '../../../base/id.ts'
 import { type ErrorCode } from '../../../core/api/error-code.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 
-/** Undefined when this broker leads the partition, in the epoch asked for if there is one. */
+/** Returns an error code unless this broker is the unfenced leader, in `leaderEpoch` if one is given. */
 export function leaderRefusal(
   { standing }: Pick<BrokerParts, 'standing'>,
   hosted: HostedPartition,
@@ -18,7 +15,7 @@ export function leaderRefusal(
   return standing.isServing() ? undefined : 'NOT_LEADER_OR_FOLLOWER'
 }
 
-/** False while a new leader's high watermark may still be lower than one that clients were told before (KIP-207). */
+/** False while a new leader's high watermark may be lower than one that clients have already seen (KIP-207). */
 export function knowsEnd(hosted: HostedPartition): boolean {
   const leader = hosted.state.leader()
   return leader !== undefined && leader.highWatermark() >= leader.epochStartOffset

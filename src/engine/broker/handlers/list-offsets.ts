@@ -1,7 +1,6 @@
 /**
- * Answers with offsets by position or time, from partitions led here. A leader whose high watermark has not
- * passed the start of its epoch might tell an end that is lower than one told before; it refuses instead
- * (KIP-207).
+ * Handles ListOffsets. Until a new leader's high watermark reaches the start of its epoch, it may be lower than an
+ * offset that was reported earlier, so the leader returns a retriable error instead (KIP-207).
  */
 import { epoch, offset } from '../../../base/id.ts'
 import { type ErrorCode, type ItemError, type Outcome } from '../../../core/api/error-code.ts'
@@ -23,7 +22,9 @@ import { notHosted } from './not-hosted.ts'
 
 type AskedOffset = ListOffsetsRequest['partitions'][number]
 
-/** How long a request waits for the logs of a new topic. A refusal would end the call of kafkajs, which does not ask again. */
+/**
+ * How long to wait for the logs of a new topic. KafkaJS does not retry this request, so an error would fail its call.
+ */
 const openingMsMax = 500
 
 export async function listOffsets(
@@ -76,7 +77,7 @@ function refusalOf(
   return canSay ? undefined : 'LEADER_NOT_AVAILABLE'
 }
 
-/** The offset that was asked for, with its timestamp when it was looked for by time; or why it cannot be told now. */
+/** Returns the requested offset, with its timestamp for a lookup by time, or an error. */
 async function find(
   parts: BrokerParts,
   hosted: HostedPartition,
@@ -111,7 +112,7 @@ async function find(
       return { code: 'KAFKA_STORAGE_ERROR', message: `${nameOf(hosted)}: ${cause.message}` }
     if (!(cause instanceof StorageFault)) throw cause
     const message = `${nameOf(hosted)}: ${cause.message}`
-    // The log was dropped while it was searched.
+    // The log was deleted during the search.
     if (cause.code === 'not-found') return { code: 'NOT_READY', message }
     parts.storage.readFailed(hosted, cause)
     return { code: 'KAFKA_STORAGE_ERROR', message }

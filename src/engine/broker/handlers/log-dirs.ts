@@ -1,4 +1,4 @@
-/** Describes this broker's log directories, and starts moves between them. */
+/** Handles DescribeLogDirs and AlterReplicaLogDirs (KIP-113). */
 import { type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
 import {
   type AlterReplicaLogDirsRequest,
@@ -16,7 +16,6 @@ import { StorageFault } from '../../ports/fault.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { knowsPresent } from './not-hosted.ts'
 
-/** Describes every directory and the logs in it. */
 export async function describeLogDirs(
   parts: BrokerParts,
   { topics }: DescribeLogDirsRequest,
@@ -59,7 +58,9 @@ async function describe(
   return { path, directoryId, state: directory.state(), ...more, logs }
 }
 
-/** A topic that asks for the object store and does not get it is a problem, too: its owner counts on a backup. */
+/**
+ * Also reports a topic with `remote.storage.enable` that is not being uploaded, because its owner relies on a backup.
+ */
 function objectStoreOf(
   { tiers, partitions, metadata }: BrokerParts,
   path: string,
@@ -86,7 +87,7 @@ function objectStoreOf(
   return { ...(state ?? none), problem, affectedTopics }
 }
 
-/** The answer, or undefined when the disk does not answer; its directory is described all the same. */
+/** Returns undefined on a storage fault, so that the directory is still described. */
 async function orNone<T>(ask: () => Promise<T>): Promise<T | undefined> {
   try {
     return await ask()
@@ -96,7 +97,7 @@ async function orNone<T>(ask: () => Promise<T>): Promise<T | undefined> {
   }
 }
 
-/** Accepts moves, which are then made in the background. */
+/** Validates and queues the moves, which run in the background. */
 export function alterReplicaLogDirs(
   parts: BrokerParts,
   { moves }: AlterReplicaLogDirsRequest,

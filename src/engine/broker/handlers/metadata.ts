@@ -1,4 +1,4 @@
-/** Describes the cluster as this broker's newest image has it. Refused until that image is known to be up to date. */
+/** Handles Metadata requests from this broker's latest image. Returns `NOT_READY` until that image is up to date. */
 import { partitionIndex } from '../../../base/id.ts'
 import { findListener } from '../../../base/listener-name.ts'
 import { refuse, type Outcome } from '../../../core/api/error-code.ts'
@@ -22,7 +22,7 @@ import { type BrokerParts } from '../broker-parts.ts'
 import { createTopics, topicsToCreate } from './auto-create.ts'
 import { knowsPresent } from './not-hosted.ts'
 
-/** Answers at once, unless topics have to be made first (`auto-create.ts`). */
+/** Responds immediately unless topics have to be created first (`auto-create.ts`). */
 export async function metadata(
   parts: BrokerParts,
   request: MetadataRequest,
@@ -41,8 +41,8 @@ export async function metadata(
 }
 
 /**
- * The address of each broker on the listener over which the request came is listed first: a client that
- * reached one broker by that listener reaches the others by it too.
+ * Lists first each broker's endpoint on the listener that received the request, because a client uses the same listener
+ * for all brokers.
  */
 function describe(
   parts: BrokerParts,
@@ -76,13 +76,13 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
     const topics = [...image.topics.values()]
     return topics.sort((left, right) => (left.name < right.name ? -1 : 1)).map(describeTopic)
   }
-  // As in Kafka, a topic is described once, however often the request names it.
+  // As in Kafka, a topic is described once even if the request repeats it.
   return Array.from(new Set(request.topics), (name) => {
     const id = image.topicIds.get(name)
     const topic = id === undefined ? undefined : image.topics.get(id)
     if (topic !== undefined) return describeTopic(topic)
     const message = `there is no topic ${name}`
-    // A producer waits for a topic that may come, and not for one that cannot.
+    // Producers wait for an unknown topic, so a topic that can never exist needs a different error.
     const tooNew =
       name === scheduledTopic ? refuseExtension(image, 'A scheduled record') : undefined
     const error =

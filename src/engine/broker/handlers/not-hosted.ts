@@ -1,6 +1,6 @@
 /**
- * Answers for partitions that this broker does not host. A client that hears that a partition does not exist
- * stops reading it, so only a broker whose image is up to date says so.
+ * Chooses the error for a partition that this broker does not host. Clients stop reading a partition that is reported
+ * as unknown, so only a broker with an up-to-date image returns that error.
  */
 import { type ErrorCode } from '../../../core/api/error-code.ts'
 import { type PartitionId } from '../../../core/replica/fetch-plan.ts'
@@ -8,16 +8,12 @@ import { type BrokerParts } from '../broker-parts.ts'
 
 type Knowing = Pick<BrokerParts, 'identity' | 'metadata'>
 
-/**
- * Whether this broker's image is up to date. A restarted broker replays old images first; the first with the
- * registration of this process is a present one.
- */
+/** Whether the latest image contains this incarnation's registration. A restarted broker first replays older images. */
 export function knowsPresent({ identity, metadata }: Knowing): boolean {
   const { nodeId, incarnationId } = identity
   return metadata.current().brokers.get(nodeId)?.incarnationId === incarnationId
 }
 
-/** The refusal for a partition that is not hosted here. */
 export function notHosted(
   parts: Knowing,
   { topicId, partition }: PartitionId,

@@ -1,4 +1,7 @@
-/** OffsetForLeaderEpoch: answered from the epochs of the leader's log, which never changes below the high watermark. */
+/**
+ * Handles OffsetForLeaderEpoch from the epoch history of the leader's log, which never changes below the high
+ * watermark.
+ */
 import { type Outcome } from '../../../core/api/error-code.ts'
 import {
   type LeaderEpochEnd,
@@ -30,7 +33,7 @@ function answer(parts: BrokerParts, asked: EpochQuestion): LeaderEpochEnd {
   if (leaderEpoch === undefined || epoch > leaderEpoch) return place
   const { log } = hosted
   const epochs = log.epochs()
-  // Retention deleted all records of epochs that old; the log begins with a later one.
+  // If retention has deleted all records of the epoch, it ends where the log's first epoch begins.
   const before = { epoch, endOffset: epochs.entries()[0]?.startOffset ?? log.endOffset() }
   const end = epochs.endOffsetFor(epoch, log.endOffset()) ?? hosted.old()?.endOfEpoch(epoch)
   return { ...place, end: end ?? before }

@@ -1,9 +1,8 @@
 /**
- * Produce: checks the batches of each entry by header and CRC, gives them their offsets, appends them, and
- * waits as `acks` says. No work is done per record, and nothing is awaited before the last entry is appended,
- * so that appends to a partition keep the order in which requests arrive. Entries that first have to be
- * compressed with their topic's codec keep it too (`repacker.ts`). Batches that a producer sends again are
- * not appended again: they wait with the first ones and get their offsets.
+ * Handles Produce: validates each partition's batches by header and CRC, assigns offsets, appends, and waits according
+ * to `acks`. It does no per-record work and awaits nothing before the last append, so appends to a partition keep
+ * request order. Entries that need recompression keep their order through `recompressor.ts`. A duplicate is not
+ * appended again: it waits like the original and returns the original offset.
  */
 import { present } from '../../../base/assert.ts'
 import { offset, type Epoch, type Offset } from '../../../base/id.ts'
@@ -57,7 +56,7 @@ interface ProduceRun {
   readonly caller: RequestContext
 }
 
-/** An entry with its answer. One that was appended gets another answer if the append fails later. */
+/** The response for one partition. It is replaced if the append fails later. */
 interface AnsweredEntry {
   answer: PartitionProduced
   readonly append?: Appended
@@ -96,7 +95,7 @@ function mustBeRepacked(
   return isScheduled(hosted) || run.parts.repacker.mustWait(repackFor(run, hosted), records)
 }
 
-/** Places and settles an entry after the transaction's coordinator has added the partition to the transaction. */
+/** Appends an entry and waits for its acks, once the coordinator has added the partition to the transaction. */
 async function placeInTransaction(
   run: ProduceRun,
   what: {
@@ -129,7 +128,7 @@ function repackFor({ parts, deadlineAtMs }: ProduceRun, hosted: HostedPartition)
   const validate: RepackFor['validate'] = async (batch) =>
     parts.schemas.validation.refusal({ ...batch, topic, deadlineAtMs })
   if (!isScheduled(hosted)) return { key, validate, config: () => hosted.config(), deadlineAtMs }
-  // Records for later are read one by one, and get their keys only then (`core/schedule/admit.ts`).
+  // Scheduled records are decoded one by one, and only then receive their keys (`core/schedule/admit.ts`).
   const opened = { 'compression.type': 'uncompressed', 'cleanup.policy': 'delete' } as const
   const hasRoom = async (): Promise<void> => parts.schedules.hasRoom(hosted.partition, deadlineAtMs)
   return { key, config: () => ({ ...hosted.config(), ...opened }), deadlineAtMs, hasRoom }
@@ -139,17 +138,13 @@ function isScheduled(hosted: HostedPartition): boolean {
   return hosted.isInternal && hosted.topicName === scheduledTopic
 }
 
-/** Appends an entry, or refuses it. */
 function place(run: ProduceRun, entry: PartitionProduce): AnsweredEntry {
   const outcome = appendEntry(run, entry)
   if ('code' in outcome) return { answer: answerOf(entry, { error: outcome }) }
   return { answer: answerOf(entry, { append: outcome }), append: outcome }
 }
 
-/**
- * Places and settles an entry after its records were compressed with their topic's codec, and after earlier ones of
- * the partition.
- */
+/** Appends an entry and waits for its acks, after recompression and after the partition's earlier entries. */
 async function placeLater(
   run: ProduceRun,
   entry: PartitionProduce,
@@ -174,7 +169,7 @@ async function placeLater(
   return placed
 }
 
-/** Tells followers and readers of the appends, waits as `acks` says, and notes those that failed meanwhile. */
+/** Wakes followers and consumers, waits according to `acks`, and replaces the responses of appends that fail. */
 async function settle(run: ProduceRun, entries: readonly AnsweredEntry[]): Promise<void> {
   const { parts, acks, deadlineAtMs } = run
   const appends = entries.flatMap((placed) =>
@@ -201,7 +196,7 @@ async function settle(run: ProduceRun, entries: readonly AnsweredEntry[]): Promi
   })
 }
 
-/** Checks and appends one entry, synchronously. */
+/** Validates and appends one entry synchronously. */
 function appendEntry(
   { parts, acks, caller }: ProduceRun,
   entry: PartitionProduce,
@@ -217,7 +212,7 @@ function appendEntry(
     )
   const refused = parts.appender.refusal(hosted)
   if (refused !== undefined) return refusal(refused.code, refused.message)
-  const leader = present(hosted.state.leader(), 'the leader of a partition that takes records')
+  const leader = present(hosted.state.leader(), 'the leader of a writable partition')
   const config = hosted.config()
   const sound = validateClaim(entry.records, claimLimitsOf(config, parts.time))
   if (!sound.ok) return refusal(sound.code, `${nameOf(hosted)}: ${sound.message}`)
@@ -233,7 +228,7 @@ function appendEntry(
   return append(parts, { hosted, leader, records: entries.value }, acks)
 }
 
-/** Why records that are appended now could not be kept as `acks` asks; undefined when they can. */
+/** Returns an error if the leader cannot provide the durability that `acks` requires. */
 function whyNotKept(hosted: HostedPartition, leader: Leader, acks: Acks): ItemError | undefined {
   if (leader.isHandingOver())
     return refusal('NOT_LEADER_OR_FOLLOWER', `${nameOf(hosted)} is changing its leader`)
@@ -242,10 +237,7 @@ function whyNotKept(hosted: HostedPartition, leader: Leader, acks: Acks): ItemEr
   return refusal('NOT_ENOUGH_REPLICAS', `${nameOf(hosted)} has ${isrCount} in-sync replicas`)
 }
 
-/**
- * Checks the producer's sequence numbers: `new`, or the offsets that the same records have already, or why
- * they cannot be appended now.
- */
+/** Validates the producer's sequence numbers. Returns `new`, the original offsets of a duplicate, or an error. */
 function judgeProducer(
   { entrance }: BrokerParts,
   { hosted, leader, records }: RecordsToAppend,
@@ -256,8 +248,8 @@ function judgeProducer(
     const message = `${nameOf(hosted)}: the batches of a producer have non-consecutive sequence numbers`
     return refusal('INVALID_RECORD', message)
   }
-  // Such records need no transactional id. They would use up sequence numbers of the producer's present or
-  // next transaction, whose own records would then be taken for repeats.
+  // Non-transactional records need no transactional ID. They would consume the sequence numbers of the producer's
+  // current or next transaction, whose real records would then be treated as duplicates.
   if (!isTransactional(records, 0) && entrance.isOfTransactions(hosted, claim.producerId)) {
     const message = `${nameOf(hosted)}: producer ${claim.producerId} has a transactional ID, but these records are outside of a transaction: use a non-transactional producer`
     return refusal('INVALID_TXN_STATE', message)
@@ -308,7 +300,7 @@ function answerOf(
   }
 }
 
-/** The answer for records that are in this broker's log, or may be: each code says that the outcome is unknown. */
+/** The error response for records that are, or may be, in the log. Every code means that the outcome is unknown. */
 function failedAnswer(append: Appended, end: AppendEnd): PartitionProduced {
   const { hosted } = append
   const { topicId, partition } = hosted

@@ -1,6 +1,6 @@
 /**
- * Answers fetches of followers, if they come from the newest registration of a broker, over a connection that
- * introduced it.
+ * Handles follower fetches. It checks that the connection belongs to the fetching broker and that its broker epoch is
+ * not stale, then passes the request to the fetch session.
  */
 import { refuse, type Outcome } from '../../../core/api/error-code.ts'
 import {
@@ -19,8 +19,8 @@ export async function replicaFetch(
   if (context.broker?.brokerId !== replicaId) {
     return refuse('CLUSTER_AUTHORIZATION_FAILED', `the caller is not broker ${replicaId}`)
   }
-  // An epoch that this broker's image does not have yet is newer than the image. It counts for the ISR once
-  // the image has it.
+  // An epoch above the registered one means that this image is behind. The follower can join the ISR once the image has
+  // that epoch.
   const known = parts.metadata.current().brokers.get(replicaId)
   if (known !== undefined && brokerEpoch < known.epoch) {
     return refuse(

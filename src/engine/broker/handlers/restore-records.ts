@@ -1,4 +1,7 @@
-/** Appends the records of a backup to a partition led here, and ends its restore. `engine/backup` sends them. */
+/**
+ * Appends records from a backup to a locally led partition, and completes its restore. `engine/backup` sends these
+ * requests.
+ */
 import { concatBytes } from '../../../base/bytes.ts'
 import { offset } from '../../../base/id.ts'
 import { type Outcome, refuse } from '../../../core/api/error-code.ts'
@@ -36,13 +39,13 @@ export async function restoreRecords(
       'OFFSET_OUT_OF_RANGE',
       `${name} has lost the records after offset ${log.endOffset()}`,
     )
-  // A copy, since the log stamps the bytes and keeps them.
+  // Copy the bytes, because the log stamps and retains them.
   const checked = checkCopied(concatBytes(request.records), log.endOffset())
   if (!checked.ok) return refuse('INVALID_RECORD', `${name}: ${checked.message}`)
   let landed = { leaderEpoch: leader.registration().leaderEpoch, endOffset: log.endOffset() }
   if (checked.batches.length > 0) landed = appender.appendCopy(hosted, leader, checked.batches)
   const copiedEnd = landed.endOffset
-  // Nothing may be appended behind batches that the log has refused.
+  // Append nothing more if the log rejected the batches.
   if (request.finalStart !== undefined && log.endOffset() === copiedEnd)
     landed = appender.takeOver(hosted, leader)
   announcer.moved(hosted)

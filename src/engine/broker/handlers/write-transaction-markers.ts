@@ -1,8 +1,7 @@
 /**
- * Ends transactions in partitions led here: appends their markers and answers when those are committed. A
- * group's coordinator ends the transaction for the group's offsets. Transaction coordinators send this until
- * it succeeds; a marker for a partition without the transaction changes nothing. Operators may ask for an
- * abort (`abort-by-operator.ts`). Source: Kafka WriteTxnMarkers.
+ * Handles WriteTxnMarkers: appends the markers and responds once they are committed. For `__consumer_offsets`, the
+ * group coordinator ends the transaction. Transaction coordinators retry until they succeed, so a marker without a
+ * matching transaction has no effect. Aborts by operators go through `abort-by-operator.ts`.
  */
 import { type PartitionIndex } from '../../../base/id.ts'
 import { type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
@@ -18,7 +17,6 @@ import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { abortByOperator } from './abort-by-operator.ts'
 
-/** The parts that write markers. */
 export interface MarkingParts extends BrokerParts {
   readonly groups: Pick<GroupCoordinator, 'endTransaction'>
   readonly transactionTimeoutMsMax: number
@@ -27,8 +25,8 @@ export interface MarkingParts extends BrokerParts {
 type MarkerToWrite = WriteTransactionMarkersRequest['markers'][number]
 
 /**
- * Answers with the partitions that did not get their marker, and with those where that is long past: there the
- * producer's next transaction has begun, or is about to.
+ * Responds with the partitions that did not get their marker, and with those where the producer's next transaction has
+ * already begun or is about to.
  */
 export async function writeTransactionMarkers(
   parts: MarkingParts,
@@ -50,7 +48,7 @@ export async function writeTransactionMarkers(
       }),
     ),
   )
-  parts.announcer.flush() // once, so that one answer brings the followers all markers
+  parts.announcer.flush() // Flush once, so that each follower gets all markers in one response.
   return { ok: true, value: { failed: (await Promise.all(written)).flat() } }
 }
 
@@ -61,7 +59,7 @@ async function writeOne(
     readonly topic: string
     readonly partition: PartitionIndex
     readonly deadlineAtMs: number
-    /** An operator's abort names no valid coordinator epoch. */
+    /** Unset for an operator's abort, which has no valid coordinator epoch. */
     readonly isOfCoordinator?: true
   },
 ): Promise<ItemError | undefined> {
@@ -78,7 +76,7 @@ async function writeOne(
   const name = `${topic}-${partition}`
   if (hosted === undefined || leader === undefined)
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `${name} is not led by this broker` }
-  // The partition refused the transaction's records, and an open transaction in it is another cluster's.
+  // A read-only partition rejected the transaction's records. Any open transaction in it belongs to another cluster.
   if (appender.readOnly(hosted) !== undefined) return undefined
   const refused = appender.refusal(hosted)
   if (refused !== undefined) return refused
@@ -87,7 +85,7 @@ async function writeOne(
   const stale = seen && refuseStaleMarker(marker, seen, parts.transactionTimeoutMsMax)
   if (stale !== undefined) return stale
   const { producerId, producerEpoch, hasNewEpoch } = marker
-  // The answer to the first try was lost: the marker is not written twice, but it may not be committed yet.
+  // On a retry after a lost response, the marker is not written again, but it may not be committed yet.
   const isThere = hasNewEpoch === true && hosted.producers.hasEnded(producerId, producerEpoch)
   let endOffset = hosted.log.endOffset()
   if (!isThere) {

@@ -1,7 +1,7 @@
 /**
- * Writes the dead letters of Kafka's share consumers (KIP-1191), into the topic that the group's settings name. A record
- * stays open until its letter is safe, so after a crash a letter may be written twice, and none is dropped without a warning.
- * Workers of the SDK write their own.
+ * Writes dead-letter records for Kafka's share consumers (KIP-1191) to the group's configured topic. SDK workers write
+ * their own. A record stays in flight until its dead-letter record is committed, so a crash may cause a duplicate, but
+ * no record is dropped without a warning.
  */
 import { MalformedBytesError } from '../../../base/bytes.ts'
 import {
@@ -44,7 +44,7 @@ interface Writing {
 
 type Content = Omit<RecordToEncode, 'timestampMs'>
 
-/** Writes dead-letter records, one batch of the log at a time, until none is due or the claim has ended. */
+/** Writes dead-letter records, one source batch at a time, until none is pending or this broker loses ownership. */
 export async function writeDeadLetters(parts: BrokerParts, writing: Writing): Promise<void> {
   const { share, config, signal } = writing
   const { clock, telemetry } = parts.ports
@@ -87,7 +87,7 @@ async function writeSome(
   if (batch === undefined) return read.error
   const range = { first: due.first, last: offset(Math.min(due.last, lastOffset(batch, 0))) }
   const topic = config()['errors.deadletterqueue.topic.name']
-  // The operator has unset the topic while these letters waited.
+  // The dead-letter topic was unset while these records were pending.
   if (topic === '') share.tellGivenUp({ ...due, ...range })
   const contents = topic === '' ? [] : await recordsOf(parts, batch, range)
   for (const [at, record] of contents) {
@@ -96,7 +96,7 @@ async function writeSome(
     const whole = { ...content, headers: [...(content.headers ?? []), ...headers] }
     const isCopied = config()['errors.deadletterqueue.copy.record.enable']
     let error = await send(parts, { share, topic, signal }, isCopied ? whole : { headers })
-    // Too large, or without the key that the topic needs: the letter still says where its record is.
+    // If the record is too large or lacks a required key, write only the headers that locate the original.
     if (isCopied && (error?.code === 'MESSAGE_TOO_LARGE' || error?.code === 'INVALID_RECORD'))
       error = await send(parts, { share, topic, signal }, { headers })
     if (error !== undefined) return error
@@ -106,7 +106,7 @@ async function writeSome(
   return undefined
 }
 
-/** The records of a batch within a range, by offset. Those of a batch that cannot be opened have no content. */
+/** Returns a batch's records in a range, by offset. If the batch cannot be decoded, its offsets map to undefined. */
 async function recordsOf(
   { ports }: BrokerParts,
   batch: Uint8Array,
@@ -126,7 +126,7 @@ async function recordsOf(
   return contents
 }
 
-/** A record with too many headers, or malformed ones, has no content. */
+/** Omits the content of a record whose headers are malformed or too many. */
 function contentOf(record: RecordView | undefined): Content {
   if (record === undefined || record.headerCount() > headerCountMax) return {}
   const [key, value] = [record.key(), record.value()]

@@ -1,7 +1,7 @@
 /**
- * One share group on this broker: its states in the partitions that are led here. They are claimed together and saved
- * together, one request to the keeper at a time, so a busy group costs one replicated write for all that happened while
- * the last one was on its way.
+ * The share-partitions of one share group that this broker leads. They are claimed and saved together, with one request
+ * to the share coordinator in flight. A busy group therefore needs one replicated write for all changes made during the
+ * previous write.
  */
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
@@ -24,7 +24,7 @@ import { writeDeadLetters } from './dead-letters.ts'
 import { LedShare } from './led-share.ts'
 import { askKeeper } from './share-storage.ts'
 
-/** A partition whose state is to be claimed. */
+/** A partition whose state this broker has yet to claim. */
 interface Unclaimed {
   readonly hosted: HostedPartition
   readonly leader: Leader
@@ -32,7 +32,7 @@ interface Unclaimed {
 }
 
 export class LedGroup {
-  /** Requests that are under way. The group is forgotten without any, and without states. */
+  /** The number of requests in flight. The group is dropped once it has no requests and no share-partitions. */
   userCount = 0
   readonly #parts: BrokerParts
   readonly #groupId: string
@@ -45,7 +45,7 @@ export class LedGroup {
   #saving: Promise<unknown> | undefined
   #config: { readonly of: MetadataImage['configs']; readonly value: GroupConfig } | undefined
 
-  /** `left` is called whenever a state has ended. */
+  /** `onShareEnded` is called whenever a share-partition is closed. */
   constructor(parts: BrokerParts, groupId: string, left: () => void) {
     this.#parts = parts
     this.#groupId = groupId
@@ -69,7 +69,7 @@ export class LedGroup {
     return this.#config.value
   }
 
-  /** The group's state in each partition, or why it cannot be had here now. Those that are not in memory are claimed. */
+  /** Returns the share-partition, or an error, for each entry. Claims those that are not loaded. */
   async open(
     asked: readonly PartitionShare[],
     isolation: Isolation,
@@ -92,17 +92,19 @@ export class LedGroup {
     })
   }
 
-  /** Resolves when all changes so far are saved, or that has failed: `LedShare.whyUnsaved` tells. */
+  /**
+   * Resolves when the attempt to save all changes so far has ended. `LeaderSharePartition.saveError` has the result.
+   */
   async save(): Promise<void> {
     await this.#saves.run()
   }
 
-  /** Resolves when the keeper has answered the save that is on its way, if there is one. The next begins a turn later. */
+  /** Resolves when the save in flight, if any, has completed. The next save starts one turn later. */
   async afterSave(): Promise<void> {
     await this.#saving
   }
 
-  /** Undefined for a partition that is led here and not claimed yet. */
+  /** Returns undefined if this broker leads the partition but has not claimed its state. */
   #find(entry: PartitionShare): LedShare | ItemError | undefined {
     const hosted = this.#parts.partitions.find(entry)
     if (hosted === undefined) return notHosted(this.#parts, entry)
@@ -113,7 +115,7 @@ export class LedGroup {
     return share?.isLed() === true ? share : undefined
   }
 
-  /** Finds where the group would begin, should it have no state in the partition. */
+  /** Resolves the start offset to use if the group has no state for the partition. */
   async #prepare(
     { topicId, partition, from }: PartitionShare,
     isolation: Isolation,
@@ -148,7 +150,7 @@ export class LedGroup {
     const groupId = this.#groupId
     const partitions = unclaimed.map(({ claim }) => claim)
     let claimId = ''
-    // Each try has an id of its own: one that arrives late must not pass for the try that was answered.
+    // Each attempt has a unique ID, so that a delayed attempt cannot be mistaken for the one that succeeded.
     const outcome = await askKeeper(this.#parts, groupId, () => {
       claimId = this.#parts.ports.entropy.uuid()
       return { api: 'claim-share-state', request: { groupId, claimId, partitions } }
@@ -161,7 +163,8 @@ export class LedGroup {
         continue
       }
       if (this.#parts.background.isClosing) return
-      // A state is cut to the end of the log. The log of a former leader may be cut or gone by now, and its claim still counts.
+      // Loading clamps the state to the log end offset. A former leader's log may be truncated or deleted while its
+      // claim is still valid, so it must not load the state.
       if (hosted.state.leader() !== leader || hosted.isDropped()) continue
       const share = new LedShare(this.#parts, {
         groupId,
@@ -182,7 +185,7 @@ export class LedGroup {
     }
   }
 
-  /** Saves and writes dead letters in the background. What fails is tried again at the state's next look. */
+  /** Saves and writes dead-letter records in the background. The share-partition's timer retries failures. */
   #tend(share: LedShare): void {
     const { background } = this.#parts
     if (share.isSaveDue() && !this.#isSaveSpawned) {
@@ -198,7 +201,7 @@ export class LedGroup {
   }
 
   async #saveAll(): Promise<void> {
-    // A request that has just acknowledged goes on to take records: both go into one write.
+    // Yield first, so that a request's acknowledgements and the records it then acquires share one write.
     await sleep(this.#parts.ports.clock, 0)
     this.#isSaveSpawned = false
     const due = this.shares().filter((share) => share.isSaveDue())

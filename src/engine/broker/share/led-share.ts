@@ -1,6 +1,6 @@
 /**
- * One share group in one partition that this broker leads, from the claim of its state until that ends. It reads the log
- * for those who fetch, ends locks on time, and knows which changes are saved. `SharePartition` decides.
+ * Runs one `SharePartition` on the partition leader, from the claim of its state until that claim ends. It reads the
+ * log for share fetches, expires locks, and tracks which changes are saved.
  */
 import { type Offset, offset } from '../../../base/id.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
@@ -28,7 +28,7 @@ import { type WheelEntry } from '../../runtime/timer-wheel.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { fetch } from '../handlers/fetch.ts'
 
-/** A state that was claimed, and the group that it belongs to. */
+/** A claimed state and its context. */
 export interface Claimed {
   readonly groupId: string
   readonly hosted: HostedPartition
@@ -36,35 +36,38 @@ export interface Claimed {
   readonly claimId: string
   readonly state: Uint8Array
   readonly config: () => GroupConfig
-  /** Called when there may be something to save or to write that no request waits for. */
+  /** Called when there may be state to save, or dead-letter records to write, that no request is waiting for. */
   readonly tend: (share: LedShare) => void
   readonly ended: (share: LedShare) => void
 }
 
 type Save = SaveShareStateRequest['partitions'][number]
 
-/** Reads of the log for one partition of one request: records that came back may lie far apart. */
+/** The most log reads per partition and request. Records to redeliver may lie far apart. */
 const readCountMax = 16
-/** How often the claim is confirmed while members fetch and nothing changes, and a failed save is tried again. */
+/**
+ * How often the claim is confirmed while members fetch without changing anything, and how often a failed save is
+ * retried.
+ */
 const confirmMs = 5000
-/** A state without locks and waits that nobody asked for so long is dropped from memory. */
+/** A share-partition without locks or redelivery delays is unloaded after this long without a request. */
 const idleMs = 300_000
-/** Members that are remembered. One that was forgotten only confirms the claim once more. */
+/** Limits the set of known members. Forgetting one only costs an extra confirmation of the claim. */
 const memberCountMax = 10_000
 
 export class LedShare {
-  /** Rings when there may be more to hand out, and at the end. */
+  /** Notified when more records may be available, and when the claim ends. */
   readonly changed = new Bell()
   readonly state: SharePartition
   readonly hosted: HostedPartition
   readonly groupId: string
-  /** Grows with each ring, for those who were busy then. */
+  /** Counts notifications, so that a request can detect those that it missed while busy. */
   ringCount = 0
-  /** When records were handed out last. */
+  /** When records were last acquired. */
   servedAtMs = 0
   readonly #parts: BrokerParts
   readonly #claimed: Omit<Claimed, 'state'>
-  /** Members take turns: two who read at once would both read the same records. */
+  /** Serializes reads, because concurrent members would read the same records. */
   readonly #turns = new Gate({ widthMax: 1, queueCountMax: Infinity })
   readonly #unwatch: () => void
   /** Members that have fetched under this claim. */
@@ -76,7 +79,7 @@ export class LedShare {
   #failure: ItemError | undefined
   #wake: { readonly atMs: number; readonly entry: WheelEntry } | undefined
   #isOver = false
-  /** The size of a record lately, by which a read is no larger than it has to be. */
+  /** A moving average of the record size, which keeps reads no larger than necessary. */
   #recordBytes = 1024
 
   constructor(parts: BrokerParts, { state, ...claimed }: Claimed) {
@@ -101,7 +104,7 @@ export class LedShare {
     this.#arm()
   }
 
-  /** False once this broker knows that the claim is over. */
+  /** False once this broker knows that its claim has ended. */
   isLed(): boolean {
     if (this.hosted.state.leader() !== this.#claimed.leader || this.hosted.isDropped()) this.end()
     return !this.#isOver
@@ -116,7 +119,7 @@ export class LedShare {
     this.#ring()
   }
 
-  /** The group's settings, as of now. */
+  /** The group's current settings. */
   rules(): ShareRules {
     const config = this.#claimed.config()
     return {
@@ -129,8 +132,8 @@ export class LedShare {
   }
 
   /**
-   * Notes a request. Nobody tells a leader that the group's offsets were set: it finds out by a save. That happens only
-   * while the group is empty, so the next member is a new one, and its first request confirms the claim.
+   * Records a member's request. The leader learns of an offset reset only when a save fails. A reset requires an empty
+   * group, so the next member is a new one, and its first request triggers a save that confirms the claim.
    */
   meet(memberId: string): void {
     const nowMs = this.#parts.ports.clock.nowMs()
@@ -142,7 +145,7 @@ export class LedShare {
     this.#isConfirmDue = true
   }
 
-  /** To be called after each change of `state` from outside. */
+  /** Must be called after every outside change to `state`. */
   touched(): void {
     if (!this.isLed()) return
     for (const exhausted of this.state.takeExhausted()) this.tellGivenUp(exhausted)
@@ -151,12 +154,12 @@ export class LedShare {
     this.#claimed.tend(this)
   }
 
-  /** Whether the log has something that could be handed out now. */
+  /** Whether the log has records that can be acquired now. */
   hasRecords(isolation: Isolation): boolean {
     return this.#next(0, isolation) !== undefined
   }
 
-  /** Hands out what there is. The caller waits until that is saved before it tells the member. */
+  /** Acquires the available records. The caller must wait until the change is saved before it responds. */
   async handOut(
     room: HandOutRoom,
     isolation: Isolation,
@@ -183,7 +186,9 @@ export class LedShare {
     })
   }
 
-  /** Batches from an offset on; undefined when there are none now. What retention has deleted is passed over. */
+  /**
+   * Reads batches from an offset, or returns undefined if none is available. Skips records that retention has deleted.
+   */
   async read(
     query: { readonly from: Offset; readonly bytesMax: number; readonly isolation: Isolation },
     context: RequestContext,
@@ -196,8 +201,8 @@ export class LedShare {
       return fetch(this.#parts, request, context)
     }
     let outcome = await ask({})
-    // A member cannot ask again for damaged records, as a consumer does, so the broker does that for it. Only then: a
-    // suspect read takes a whole extent from the disk each time, which is up to 1 MiB for one record.
+    // A member cannot refetch a corrupt batch as a consumer does, so the broker does it. A verified read is only the
+    // fallback, because it loads a whole extent from disk, which is up to 1 MiB for one record.
     if (outcome.ok && outcome.value.partitions[0]?.records.some(isDamaged) === true)
       outcome = await ask({ isSuspect: true })
     if (!outcome.ok) return { records: [], error: outcome }
@@ -215,7 +220,7 @@ export class LedShare {
     return !this.#isOver && (this.#isConfirmDue || this.state.version > this.#savedVersion)
   }
 
-  /** The state as it is now, for the keeper. `noteSaved` follows. */
+  /** Returns the current state to send to the share coordinator. Call `completeSave` with the result. */
   toSave(): Save {
     const { clock } = this.#parts.ports
     const { topicId, partition } = this.hosted
@@ -233,7 +238,7 @@ export class LedShare {
     else this.#isConfirmDue = true
   }
 
-  /** Why the changes up to a version are not saved; undefined when they are. */
+  /** Returns why the changes up to `version` are not saved, or undefined if they are. */
   whyUnsaved(version: number): ItemError | undefined {
     if (version <= this.#savedVersion) return undefined
     const message = `${this.hosted.topicName}-${this.hosted.partition} is no longer led by this broker`
@@ -259,7 +264,7 @@ export class LedShare {
     this.changed.ring()
   }
 
-  /** Sets the one timer, unless it is set for an earlier time. */
+  /** Sets the timer, unless it is already set to fire earlier. */
   #arm(): void {
     const { ports, wheel } = this.#parts
     const nowMs = ports.clock.nowMs()
@@ -285,7 +290,7 @@ export class LedShare {
     else this.touched()
   }
 
-  /** Logs that these records get no dead letter. */
+  /** Logs that records were discarded without a dead-letter record. */
   tellGivenUp({ first, last, deliveryCount }: SetAside): void {
     const { groupId, hosted } = this
     const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`

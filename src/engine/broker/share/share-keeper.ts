@@ -1,4 +1,7 @@
-/** Answers for the partitions of `__share_group_state` that this broker leads: `ShareStates` decides. */
+/**
+ * The share coordinator (KIP-932) stores share-partition state in the partitions of `__share_group_state` that this
+ * broker leads. `ShareStates` makes the decisions.
+ */
 import { assert } from '../../../base/assert.ts'
 import { type TopicId } from '../../../base/id.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
@@ -22,7 +25,7 @@ import { type MachinePlan } from '../../term/seat.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { coordinatorTopic } from '../handlers/find-coordinator.ts'
 
-/** The machine that runs on each partition of that topic. */
+/** The state machine that runs on each partition of `__share_group_state`. */
 export const shareStatePlan: MachinePlan<ShareStates, ShareStateRecord> = {
   topic: shareStateTopic,
   newMachine: () => new ShareStates(),
@@ -37,9 +40,9 @@ const tokenLifeMs = 5000
 export class ShareKeeper {
   readonly #parts: BrokerParts
   readonly #coordinator: Coordinator<ShareStates, ShareStateRecord>
-  /** Ids of the resets that were committed here last. */
+  /** The IDs of the most recently committed resets. */
   readonly #changes = new RecentMap<string, true>(changeCountMax)
-  /** Revisions of two state machines cannot be compared, so a token names its machine. */
+  /** Revisions of different state machine instances are not comparable, so a token identifies its instance. */
   readonly #machineIds = new WeakMap<ShareStates, string>()
 
   constructor(parts: BrokerParts, coordinator: Coordinator<ShareStates, ShareStateRecord>) {
@@ -47,7 +50,7 @@ export class ShareKeeper {
     this.#coordinator = coordinator
   }
 
-  /** Makes a decision about a group's states, and answers when it is committed. */
+  /** Runs a decision on a group's state and responds once it is committed. */
   async ask<T>(
     { groupId }: { readonly groupId: string },
     context: RequestContext,
@@ -60,7 +63,7 @@ export class ShareKeeper {
     return seat.ok ? seat.value.ask(decide, context) : seat
   }
 
-  /** Sets or forgets states, once: a first try that arrives after its retry would undo all that the group did since. */
+  /** Resets or deletes state at most once. An attempt that arrived after its retry would undo the group's progress. */
   async reset(
     { changeId, token, ...request }: ResetShareStateRequest,
     context: RequestContext,
@@ -88,8 +91,8 @@ export class ShareKeeper {
   }
 
   /**
-   * Regularly forgets the states in deleted topics. A topic that this broker does not know may be new, so it counts as
-   * gone when it is missing twice, and the broker has heard from the controller meanwhile.
+   * Periodically removes the state of deleted topics. An unknown topic may just be new, so it counts as deleted only if
+   * it is missing in two consecutive sweeps and the broker is unfenced.
    */
   async run(signal: AbortSignal): Promise<void> {
     const { ports, metadata, standing } = this.#parts

@@ -1,11 +1,11 @@
 /**
- * Answers the fetches of share groups, for partitions led here: takes the acknowledgements, waits for records, hands
- * them out, and answers when all of that is saved.
+ * Handles share fetches on the partition leader, like Kafka's SharePartitionManager. It applies the acknowledgements,
+ * waits for and acquires records, and responds once all changes are saved.
  *
  * Invariants:
- * - A member hears of an acknowledgement or gets a record only after the keeper has stored the change under this
- *   broker's claim. So a leader that was replaced and does not know it hands out nothing.
- * - Records that cannot be sent are taken back, and that delivery does not count.
+ * - An acknowledgement is confirmed, and a record delivered, only after the share coordinator has stored the change
+ *   under this broker's claim. A deposed leader therefore delivers nothing.
+ * - Acquired records that cannot be sent are released without counting as a delivery.
  */
 import { type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
@@ -27,16 +27,16 @@ import { type BrokerParts } from '../broker-parts.ts'
 import { LedGroup } from './led-group.ts'
 import { LedShare } from './led-share.ts'
 
-/** The locks of a member whose connection broke end after so long, unless it renews them over another one. */
+/** After a disconnect, a member's locks expire this soon unless it renews them over another connection. */
 const comeBackMs = 3000
-/** A worker's lock lasts so long at least and at most. */
+/** The limits of an SDK worker's lock duration. */
 const lockBoundsMs = { min: 1000, max: 3_600_000 }
-/** Records that are there and cannot be read at once, as those of an object store, are looked for again after so long. */
+/** The retry interval for records that exist but are not readable yet, such as remote records. */
 const readAgainMs = 50
-/** So much of a request's time is kept for the save. */
+/** The part of a request's timeout that is reserved for the save. */
 const answerMs = 250
 
-/** One partition of a request, on its way to the answer. */
+/** The progress of one partition of a request. */
 interface Visit {
   readonly asked: PartitionShare
   readonly share: LedShare | undefined
@@ -44,11 +44,11 @@ interface Visit {
   acknowledgeError: ItemError | undefined
   lost: readonly OffsetRange[]
   given: HandOut | undefined
-  /** The version of the state that has to be saved before the answer; 0 for none. */
+  /** The state version that must be saved before responding, or 0 for none. */
   version: number
 }
 
-/** A request, with what follows from it and the group's settings. */
+/** A request and the values derived from it and from the group's settings. */
 interface ShareCall {
   readonly request: ShareFetchRequest
   readonly context: RequestContext
@@ -109,7 +109,7 @@ export class ShareLeader {
     return visits.flatMap((visit) => answerOf(visit, call))
   }
 
-  /** Hands out records, and waits for some while there are none. */
+  /** Acquires records, waiting if none is available. */
   async #take(
     group: LedGroup,
     visits: readonly Visit[],
@@ -125,7 +125,7 @@ export class ShareLeader {
       leftCount: request.recordCountMax,
       leftBytes: Math.max(1, Math.min(request.bytesMax, bytesMax)),
     }
-    // The partition that has waited longest comes first, so that a full one keeps no other waiting.
+    // Serve the least recently served partition first, so that a busy one cannot starve the others.
     const wanted = visits
       .filter(({ asked }) => asked.wantsNothing !== true)
       .sort((one, other) => (one.share?.servedAtMs ?? 0) - (other.share?.servedAtMs ?? 0))
@@ -133,8 +133,8 @@ export class ShareLeader {
     const ringCount = (): number => shares.reduce((sum, share) => sum + share.ringCount, 0)
     const hasRecords = (): boolean => shares.some((share) => share.hasRecords(isolation))
     for (;;) {
-      // A hand-out can only go with the next save. Until then acknowledgements free more places, and one answer gets them
-      // all: handed out as each comes, the places of a partition crumble into ever smaller answers.
+      // An acquisition has to wait for the next save anyway. Waiting first lets acknowledgements free more in-flight
+      // slots for one large response. Acquiring after each acknowledgement would make responses ever smaller.
       if (hasRecords()) await group.afterSave()
       const seenCount = ringCount()
       for (const visit of wanted)
@@ -170,7 +170,7 @@ export class ShareLeader {
     return { request, context, holder, isolation: worker?.isolation ?? ofGroup }
   }
 
-  /** A number for a connection. When the connection is gone, the locks that carry it end soon. */
+  /** Assigns an ID to a connection. When the connection closes, the locks with that ID expire early. */
   #lineOf(connection: AbortSignal | undefined): number {
     if (connection === undefined) return 0
     const known = this.#lines.get(connection)
@@ -208,7 +208,8 @@ function acknowledge(visit: Visit, holder: Holder, config: GroupConfig): void {
   if (visit.acknowledgeError === undefined && words.length > 0) {
     const rules = share.rules()
     visit.lost = words.flatMap((word) => share.state.acknowledge(word, holder, rules))
-    // Also when nothing changed: an earlier try of the same request may have made the change, and failed to save it.
+    // Wait for a save even if nothing changed, because an earlier attempt may have applied the change without saving
+    // it.
     if (words.some(({ type }) => type !== 'renew')) visit.version = share.state.version
   }
   if (share.state.version !== versionBefore || share.isSaveDue()) share.touched()
@@ -240,7 +241,7 @@ async function takeFrom(
   visit.version = share.state.version
 }
 
-/** The answer for a partition, if it has news. Records that cannot be sent are taken back. */
+/** Builds a partition's response, if it has anything to report. Releases acquired records that cannot be sent. */
 function answerOf(visit: Visit, { holder, context }: ShareCall): readonly PartitionShared[] {
   const { asked, share, lost } = visit
   const unsaved = share?.whyUnsaved(visit.version)

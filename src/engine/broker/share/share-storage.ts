@@ -1,4 +1,7 @@
-/** Reaches the broker that keeps a share group's states, which leads the group's partition of `__share_group_state`. */
+/**
+ * The client of the share coordinator, like Kafka's Persister. A group's share coordinator is the leader of the group's
+ * partition of `__share_group_state`.
+ */
 import { type Apis } from '../../../core/api/apis.ts'
 import { isRetriable, type Outcome, refuse } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
@@ -13,7 +16,7 @@ import { knowsPresent } from '../handlers/not-hosted.ts'
 
 type KeeperApi = 'claim-share-state' | 'save-share-state' | 'reset-share-state'
 
-/** So long a request to the keeper is tried: that covers an election, and ends before a client gives up its own. */
+/** How long a request is retried. This covers an election, and ends before the client's own request times out. */
 const patienceMs = 4000
 
 /** Returns the share coordinator's response, or `COORDINATOR_NOT_AVAILABLE`. `newCall` runs once per attempt. */
@@ -38,7 +41,7 @@ export async function askKeeper<A extends KeeperApi>(
   return refuse('COORDINATOR_NOT_AVAILABLE', `${shareStateTopic}: ${outcome.message}`)
 }
 
-/** The group coordinator's way to the stored states of share groups. */
+/** The group coordinator's interface to the stored state of share groups. */
 export function shareStorage(parts: BrokerParts): ShareStorage {
   return {
     prepare: async (context) => {
