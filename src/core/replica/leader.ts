@@ -150,7 +150,10 @@ export class Leader {
 
   /** Applies a newer committed state of the same leader epoch. A higher partition epoch ends the pending proposal. */
   replay(registration: PartitionRegistration, minIsrCount: number, nowMs: number): void {
-    assert(registration.leaderEpoch === this.#registration.leaderEpoch, 'the registration belongs to a different leader epoch')
+    assert(
+      registration.leaderEpoch === this.#registration.leaderEpoch,
+      'the registration belongs to a different leader epoch',
+    )
     if (registration.partitionEpoch > this.#registration.partitionEpoch) this.#proposal = undefined
     this.#registration = registration
     this.#minIsrCount = minIsrCount

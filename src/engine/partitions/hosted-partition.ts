@@ -354,7 +354,10 @@ export class HostedPartition {
 
   /** Runs a truncation or reset of a follower's log, then applies the deferred metadata update. */
   async cut(how: (log: PartitionLog) => Promise<void>): Promise<CutEnd> {
-    assert(!this.#isBusy && this.state.leader() === undefined, 'a truncation began on a leader or during another truncation')
+    assert(
+      !this.#isBusy && this.state.leader() === undefined,
+      'a truncation began on a leader or during another truncation',
+    )
     this.#isBusy = true
     let failure: { readonly cause: unknown } | undefined
     try {

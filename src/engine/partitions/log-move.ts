@@ -65,7 +65,10 @@ async function handOver(move: LogMove, copy: PartitionLog): Promise<boolean> {
     if (bytes > handOverBytesMax || !move.isWanted()) return false
     bytes += (await copySome({ ...move, bytesPerSecondMax: () => -1 }, copy)).bytes
   }
-  assert(copy.endOffset() === log.endOffset(), 'the future log and the current log end at different offsets')
+  assert(
+    copy.endOffset() === log.endOffset(),
+    'the future log and the current log end at different offsets',
+  )
   const producers = log.producersSnapshot()
   if (producers !== undefined) copy.saveProducers(producers)
   await directories.handOver(log, to)

@@ -129,7 +129,11 @@ export class PartitionProducers {
     if (this.#log.supersededBy() > this.#log.startOffset()) this.#state?.haveForgotten()
     const verdict = this.#state?.check(claim)
     if (verdict !== undefined) return verdict
-    return { type: 'refuse', code: 'OUT_OF_ORDER_SEQUENCE_NUMBER', message: 'the producer state is not loaded' }
+    return {
+      type: 'refuse',
+      code: 'OUT_OF_ORDER_SEQUENCE_NUMBER',
+      message: 'the producer state is not loaded',
+    }
   }
 
   /** Must be called after each append. */

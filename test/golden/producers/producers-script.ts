@@ -1,16 +1,16 @@
 /**
- * Plays conversations with idempotent producers: three replicas of one partition, each with its log and its
- * state of the producers. A conversation consists of these lines:
+ * Interprets the golden scripts for idempotent producers on three replicas of one partition, each with a log and a
+ * producer state. The commands are:
  *
- *   init BROKER                          the broker asks the controller for a block of producer ids
- *   send ID EPOCH SEQUENCE COUNT         a producer sends a run of records to the leader
- *   fetch REPLICA,…                      these replicas fetch what they lack of the leader's log
- *   lead REPLICA                         it leads now; longer logs are cut to its length
- *   snapshot REPLICA                     saves the state of its producers
- *   restart REPLICA                      it reads its producers again: the snapshot, and the log behind it
- *   wait MS                              time passes
- *   expire MS                            all forget producers that were idle for so long
- *   show REPLICA
+ *     init BROKER                     the broker requests a block of producer IDs from the controller
+ *     send ID EPOCH SEQUENCE COUNT    a producer sends records to the leader
+ *     fetch REPLICA,…                 the replicas catch up with the leader
+ *     lead REPLICA                    the replica becomes leader, and longer logs are truncated
+ *     snapshot REPLICA                the replica snapshots its producer state
+ *     restart REPLICA                 the replica rebuilds its producer state from snapshot and log
+ *     wait MS                         time advances
+ *     expire MS                       all replicas expire producers that were idle this long
+ *     show REPLICA                    prints the replica's producer state
  */
 import { present } from '../../../src/base/assert.ts'
 import { nodeId, offset } from '../../../src/base/id.ts'
@@ -24,7 +24,7 @@ interface Replica {
   snapshot: { readonly bytes: Uint8Array; readonly end: number } | undefined
 }
 
-/** One conversation. */
+/** The state of one script run. */
 export class ProducersScript {
   readonly #clerk = new Clerk()
   readonly #replicas = new Map<string, Replica>()
@@ -37,7 +37,7 @@ export class ProducersScript {
       this.#replicas.set(id, { log: [], producers: newState(), snapshot: undefined })
   }
 
-  /** Plays the lines of one block; comments do nothing. */
+  /** Runs the commands of one block, ignoring comments. */
   play(block: string): string {
     const lines = block.split('\n').filter((line) => line.trim() !== '' && !line.startsWith('#'))
     const out = lines.flatMap((line) => this.#line(line.split(/\s+/)))
@@ -69,7 +69,7 @@ export class ProducersScript {
       case 'show':
         return this.#show(subject)
       default:
-        throw new Error(`no such line: ${verb}`)
+        throw new Error(`unknown command: ${verb}`)
     }
   }
 
@@ -124,8 +124,8 @@ export class ProducersScript {
   }
 
   /**
-   * Reads the producers again as a broker does: from the snapshot, unless the log was cut below its end, and
-   * from the batches behind it.
+   * Rebuilds the producer state as a broker does: from the snapshot, unless the log was truncated below it, and then
+   * from the later batches.
    */
   #restart(id: string): string {
     const replica = this.#replica(id)

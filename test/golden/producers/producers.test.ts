@@ -1,4 +1,6 @@
-/** Plays the conversations with idempotent producers and compares the answers. `REWRITE=1` rewrites them. */
+/**
+ * Runs the idempotent producer scripts and compares their output with the golden files. `REWRITE=1` updates the files.
+ */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { ProducersScript } from './producers-script.ts'

@@ -1,7 +1,6 @@
 /**
- * Batches that Apache Kafka's own Java client wrote (kafka-clients 4.3.0, `MemoryRecords`), as hex in
- * kafka-batches.json. Our reader must find the records that were put in, and our writer must make the same
- * bytes.
+ * Checks byte compatibility with batches written by Kafka's Java client (kafka-clients 4.3.0, `MemoryRecords`), stored
+ * as hex in `kafka-batches.json`. Sluice must decode the same records and encode the same bytes.
  */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
@@ -28,7 +27,7 @@ function ours(from: number, leaderEpoch: number, records: readonly RecordToEncod
   return encodeBatch({ baseOffset: offset(from), leaderEpoch: epoch(leaderEpoch), records })
 }
 
-/** The forty records of the batches named after codecs. */
+/** The forty records in the fixtures that are named after codecs. */
 const forty: readonly RecordToEncode[] = Array.from({ length: 40 }, (_, index) => ({
   timestampMs: 1_700_000_000_000 + index,
   ...(index % 3 !== 0 && { key: utf8(`key-${index}`) }),
@@ -42,12 +41,12 @@ const forty: readonly RecordToEncode[] = Array.from({ length: 40 }, (_, index) =
       : [],
 }))
 
-test('a record with key and value is the same bytes as Kafka’s', () => {
+test('a record with a key and a value encodes to the same bytes as in Kafka', () => {
   const record = { key: utf8('k'), value: utf8('hello'), timestampMs: 1_700_000_000_123 }
   expect(ours(5, 3, [record])).toEqual(kafka('one'))
 })
 
-test('null and empty, and a time before the first one, are the same bytes as Kafka’s', () => {
+test('null and empty fields and a negative timestamp delta encode to the same bytes as in Kafka', () => {
   const records = [
     { timestampMs: 1_700_000_000_000 },
     { key: utf8(''), value: utf8(''), timestampMs: 1_699_999_999_000 },
@@ -55,7 +54,7 @@ test('null and empty, and a time before the first one, are the same bytes as Kaf
   expect(ours(0, 0, records)).toEqual(kafka('nulls'))
 })
 
-test('headers are the same bytes as Kafka’s', () => {
+test('headers encode to the same bytes as in Kafka', () => {
   const headers = [
     { name: 'trace', value: utf8('abc') },
     { name: 'été', value: utf8('') },
@@ -65,7 +64,7 @@ test('headers are the same bytes as Kafka’s', () => {
   expect(ours(9, 1, [record])).toEqual(kafka('headers'))
 })
 
-test('large offsets, epochs and spans of time are the same bytes as Kafka’s', () => {
+test('large offsets, epochs and timestamp deltas encode to the same bytes as in Kafka', () => {
   const records = [
     { value: utf8('9999'), timestampMs: 253_402_300_799_999 },
     { value: utf8('1970'), timestampMs: 0 },
@@ -73,7 +72,7 @@ test('large offsets, epochs and spans of time are the same bytes as Kafka’s', 
   expect(ours(9_007_199_254_740_000, 2_147_483_647, records)).toEqual(kafka('far'))
 })
 
-test('a producer’s id, epoch and sequence are read as Kafka wrote them', () => {
+test('the producer ID, epoch and sequence of a Kafka batch are decoded', () => {
   const batch = kafka('transactional')
   expect(header.verifyBatch(batch, 0)).toBeUndefined()
   expect(header.isTransactional(batch, 0)).toBe(true)
@@ -82,12 +81,12 @@ test('a producer’s id, epoch and sequence are read as Kafka wrote them', () =>
   expect(header.baseSequence(batch, 0)).toBe(17)
 })
 
-test('forty mixed records are the same bytes as Kafka’s', () => {
+test('forty mixed records encode to the same bytes as in Kafka', () => {
   expect(ours(100, 7, forty)).toEqual(kafka('none'))
 })
 
 test.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)(
-  'what Kafka packed with %s is read',
+  'a batch that Kafka compressed with %s is decoded',
   async (codec) => {
     const batch = kafka(codec)
     expect(header.verifyBatch(batch, 0)).toBeUndefined()
@@ -119,7 +118,7 @@ const first = { nodeId: nodeId(1), directoryId: directoryId('AAAAAAAAAAEAAAAAAAA
 const second = { nodeId: nodeId(2), directoryId: directoryId('__________0AAAAAAAAABA') }
 const nowhere = directoryId(uuidFromBytes(new Uint8Array(16)))
 
-test('a voter set is the same bytes as Kafka’s', () => {
+test('a voter set encodes to the same bytes as in Kafka', () => {
   const endpoints = [{ listener: 'CONTROLLER', host: '::1', port: 65_535 }]
   const voters = { type: 'voters', voters: [{ ...first, endpoints }] } as const
   const batch = encodeBatch({
@@ -131,7 +130,7 @@ test('a voter set is the same bytes as Kafka’s', () => {
   expect(batch).toEqual(kafka('voters'))
 })
 
-test('a leader change is the same bytes as Kafka’s, and its older version is read', () => {
+test('a leader change encodes to the same bytes as in Kafka, and version 0 is decoded', () => {
   const change = {
     type: 'leader-change',
     leaderId: nodeId(2),

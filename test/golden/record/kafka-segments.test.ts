@@ -1,7 +1,7 @@
 /**
- * Segments written by a real Kafka broker (4.3.0) for its own Java producer: all codecs, repacked by the
- * broker, LogAppendTime, with and without producer ids, transactions with their markers. What each
- * record is was said by Kafka's own reader; `kafka/make.ts` makes the file anew.
+ * Checks compatibility with segments written by a Kafka 4.3.0 broker for its Java producer. They cover all codecs,
+ * broker-side recompression, LogAppendTime, batches with and without producer IDs, and transactions. The expected
+ * records come from Kafka's own reader. `kafka/make.ts` regenerates the fixture.
  */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
@@ -53,7 +53,7 @@ const segments = readFileSync(file, 'utf8')
 const compressor = nativeCompressor()
 const inflatedBytesMax = 100_000
 
-/** The batches of a segment, each alone in its memory, beside what Kafka says of it. */
+/** Returns a copy of each batch of a segment, paired with Kafka's description of it. */
 function batchesOf(segment: KafkaSegment): readonly (readonly [Uint8Array, KafkaBatch])[] {
   const bytes = new Uint8Array(Buffer.from(segment.segment, 'base64'))
   const batches: (readonly [Uint8Array, KafkaBatch])[] = []
@@ -85,7 +85,7 @@ function base64(bytes: Uint8Array | undefined): string | null {
   return bytes === undefined ? null : Buffer.from(bytes).toString('base64')
 }
 
-test('the file holds what it is for', () => {
+test('the fixture covers all codecs, transactions, LogAppendTime and non-idempotent batches', () => {
   const all = segments.flatMap(({ batches }) => batches)
   expect(new Set(all.map(({ compression }) => compression)).size).toBe(5)
   const isSome = (holds: (batch: KafkaBatch) => boolean): boolean => all.some(holds)
@@ -95,7 +95,7 @@ test('the file holds what it is for', () => {
   expect(isSome((batch) => batch.producerId === -1)).toBe(true)
 })
 
-test.each(segments)('$topic: headers are read as Kafka reads them', (segment) => {
+test.each(segments)('$topic: batch headers decode as in Kafka', (segment) => {
   for (const [batch, said] of batchesOf(segment)) {
     expect(header.verifyBatch(batch, 0)).toBeUndefined()
     expect({
@@ -116,7 +116,7 @@ test.each(segments)('$topic: headers are read as Kafka reads them', (segment) =>
   }
 })
 
-test.each(segments)('$topic: records are read as Kafka reads them', async (segment) => {
+test.each(segments)('$topic: records decode as in Kafka', async (segment) => {
   for (const [batch, said] of batchesOf(segment)) {
     const cursor = new RecordCursor().openInflated(batch, 0, await plainOf(batch))
     const records: KafkaBatch['records'][number][] = []
@@ -125,7 +125,7 @@ test.each(segments)('$topic: records are read as Kafka reads them', async (segme
   }
 })
 
-test.each(segments)('$topic: what is written anew is the same bytes', async (segment) => {
+test.each(segments)('$topic: re-encoding produces the same bytes', async (segment) => {
   for (const [batch, said] of batchesOf(segment)) {
     const plain = await plainOf(batch)
     const inflated = header.repackBatch(batch, 0, { codec: 'none', records: plain })
@@ -134,20 +134,23 @@ test.each(segments)('$topic: what is written anew is the same bytes', async (seg
   }
 })
 
-test.each(segments)('$topic: packed anew with every codec, the records stay', async (segment) => {
-  for (const [batch] of batchesOf(segment)) {
-    const plain = await plainOf(batch)
-    for (const codec of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
-      const records = await compressor.compress(codec, plain)
-      const packed = header.repackBatch(batch, 0, { codec, records })
-      expect(header.verifyBatch(packed, 0)).toBeUndefined()
-      expect(await plainOf(packed)).toEqual(plain)
+test.each(segments)(
+  '$topic: recompression with any codec preserves the records',
+  async (segment) => {
+    for (const [batch] of batchesOf(segment)) {
+      const plain = await plainOf(batch)
+      for (const codec of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
+        const records = await compressor.compress(codec, plain)
+        const packed = header.repackBatch(batch, 0, { codec, records })
+        expect(header.verifyBatch(packed, 0)).toBeUndefined()
+        expect(await plainOf(packed)).toEqual(plain)
+      }
+      expect(new RecordCheck(batch, 0, plain).step(1000)).toBe('sound')
     }
-    expect(new RecordCheck(batch, 0, plain).step(1000)).toBe('sound')
-  }
-})
+  },
+)
 
-test('the markers of transactions are control records of kinds 0 (abort) and 1 (commit)', () => {
+test('transaction markers are control records of type 0 (abort) and 1 (commit)', () => {
   const transactions = segments.find(({ topic }) => topic === 'transactions')
   const kinds = (transactions ? batchesOf(transactions) : [])
     .filter(([batch]) => header.isControl(batch, 0))
@@ -155,9 +158,9 @@ test('the markers of transactions are control records of kinds 0 (abort) and 1 (
   expect(kinds).toEqual([1, 0, 1].map((typeNumber) => ({ type: 'unknown', typeNumber })))
 })
 
-/** The records of a plain batch through our writer, under the header that Kafka gave it. */
+/** Re-encodes the records of an uncompressed batch with `BatchWriter`, using Kafka's header fields. */
 function writtenAnew(inflated: Uint8Array, said: KafkaBatch): Uint8Array {
-  // Under LogAppendTime the records keep the producer's times; only readers show the header's.
+  // With LogAppendTime the stored records keep the producer's timestamps. Clear the flag to read them.
   const producers = inflated.slice()
   producers[22] = (producers[22] ?? 0) & ~8
   const records = readRecords(producers, 0)

@@ -1,4 +1,7 @@
-/** Conversations between three replicas of one partition: commands in, what happened out. `REWRITE=1` rewrites them. */
+/**
+ * Runs replication scripts on three replicas and compares their output with the golden files. `REWRITE=1` updates the
+ * files.
+ */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { Trio, type Replica } from '../../unit/core/replica/trio.ts'
@@ -56,7 +59,7 @@ function perform(
     case 'show':
       return [show(trio.replica(id))]
     default:
-      throw new Error(`no such command: ${verb}`)
+      throw new Error(`unknown command: ${verb}`)
   }
 }
 

@@ -1,6 +1,6 @@
-// Writes records to a Kafka broker with Kafka's own clients (`write BOOTSTRAP`), and says what stands in
-// the broker's segment files, as Kafka's own reader sees it (`read LOG_DIR OUT_FILE`): a line of JSON a
-// topic, with the segment's bytes in base64. Run by make.ts.
+// Generates the Kafka fixtures. `write BOOTSTRAP` produces records with Kafka's clients, and `read LOG_DIR OUT_FILE`
+// dumps the broker's segment files with Kafka's reader: one JSON line per topic, with the segment's bytes in base64.
+// make.ts runs it.
 import java.io.File;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.*;
@@ -64,7 +64,7 @@ public class Fixtures {
   }
 
   static NewTopic topic(String name, Map<String, String> configs) {
-    // One segment that stays, whatever the times of its records.
+    // Keep a single segment, regardless of the record timestamps.
     Map<String, String> all = new HashMap<>(configs);
     all.put("segment.ms", String.valueOf(Long.MAX_VALUE));
     all.put("retention.ms", "-1");
@@ -78,7 +78,7 @@ public class Fixtures {
     return new KafkaProducer<>(configs, new ByteArraySerializer(), new ByteArraySerializer());
   }
 
-  /** Keys and values absent, empty, short and long, repeated and absent headers, times going back: one batch. */
+  /** One batch with null, empty, short and long keys and values, repeated and absent headers, and decreasing timestamps. */
   static void mixed(KafkaProducer<byte[], byte[]> producer, String topic, int round) {
     send(producer, topic, 0, bytes("key"), bytes("value " + round));
     send(producer, topic, 1, null, bytes("no key"));
@@ -110,7 +110,7 @@ public class Fixtures {
       if (folder.getName().startsWith("__") || !folder.getName().endsWith("-0")) continue;
       File segment = new File(folder, "00000000000000000000.log");
       List<String> batches = new ArrayList<>();
-      // Segments of a running or killed broker may be longer than what is in them.
+      // The segment files of a running or killed broker may be longer than their contents.
       int end = 0;
       try (FileRecords records = FileRecords.open(segment, false)) {
         for (FileLogInputStream.FileChannelRecordBatch batch : records.batches()) {

@@ -1,7 +1,7 @@
 /**
- * Makes `kafka-segments.jsonl` anew: fetches Kafka with Maven, starts a broker on loopback, lets Kafka's
- * own clients write to it, and has its own reader say what stands in the segments. Needs a JDK (17 or
- * newer) and Maven; `node test/golden/record/kafka/make.ts`.
+ * Regenerates `kafka-segments.jsonl`. It downloads Kafka with Maven, starts a broker on loopback, writes to it with
+ * Kafka's clients and dumps the segments with Kafka's reader. Requires JDK 17 or later and Maven. Run it with
+ * `node test/golden/record/kafka/make.ts`.
  */
 import { fileURLToPath } from 'node:url'
 import { run } from '../../../bench/child.ts'

@@ -1,3 +1,4 @@
+/** Tests the encoding, decoding and header validation of record batches. */
 import { expect, test } from 'vitest'
 import { MalformedBytesError, utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
@@ -12,7 +13,7 @@ import { validateClaim, type ClaimLimits } from '../../../../src/core/record/val
 
 const nowMs = 1_700_000_000_000
 
-/** Limits of a topic that takes batches of so many bytes, of any time up to a minute from now. */
+/** Limits with this batch size that accept timestamps from one second ago to one minute ahead. */
 function taking(batchBytesMax: number): ClaimLimits {
   return { batchBytesMax, timestampMinMs: nowMs - 1000, timestampMaxMs: nowMs + 60_000 }
 }
@@ -22,7 +23,7 @@ function batchOf(values: readonly string[], from = 7): Uint8Array {
   return encodeBatch({ baseOffset: offset(from), leaderEpoch: epoch(3), records })
 }
 
-test('a sealed batch says where it is, how long it is and what it holds', () => {
+test('a sealed batch has the expected header fields', () => {
   const batch = batchOf(['a', 'b', 'c'])
   expect(header.batchBytes(batch, 0)).toBe(batch.length)
   expect(header.baseOffset(batch, 0)).toBe(7)
@@ -37,7 +38,7 @@ test('a sealed batch says where it is, how long it is and what it holds', () => 
   expect(header.verifyBatch(batch, 0)).toBeUndefined()
 })
 
-test('stamping a batch moves it without touching what its CRC covers', () => {
+test('stamping sets the offset and epoch without invalidating the CRC', () => {
   const batch = batchOf(['a'])
   header.stampBatch(batch, 0, { baseOffset: offset(2 ** 52), leaderEpoch: epoch(9) })
   expect(header.baseOffset(batch, 0)).toBe(2 ** 52)
@@ -46,7 +47,7 @@ test('stamping a batch moves it without touching what its CRC covers', () => {
   expect(readRecords(batch, 0)[0]?.offset).toBe(2 ** 52)
 })
 
-test('a flipped bit below the CRC is found, whichever it is', () => {
+test('any flipped bit in the range that the CRC covers is detected', () => {
   const batch = batchOf(['hello'])
   for (let bit = header.crcFrom * 8; bit < batch.length * 8; bit++) {
     const broken = batch.slice()
@@ -55,7 +56,7 @@ test('a flipped bit below the CRC is found, whichever it is', () => {
   }
 })
 
-test('a cut batch is not whole, at every length', () => {
+test('a truncated batch is detected at every length', () => {
   const batch = batchOf(['hello', 'you'])
   for (let length = 0; length < batch.length; length++) {
     expect(header.verifyBatch(batch.slice(0, length), 0)).toBeDefined()
@@ -63,7 +64,7 @@ test('a cut batch is not whole, at every length', () => {
   }
 })
 
-test('a run is walked batch by batch', () => {
+test('forEachBatch visits consecutive batches in order', () => {
   const run = new Uint8Array([...batchOf(['a'], 0), ...batchOf(['b', 'c'], 1)])
   const seen: number[] = []
   header.forEachBatch(run, (at) => seen.push(header.nextOffset(run, at)))
@@ -81,19 +82,19 @@ test('a writer never writes outside its region', () => {
   expect(bytes.subarray(250).every((byte) => byte === 0xaa)).toBe(true)
 })
 
-test('a record that does not fit is a defect, not an overrun', () => {
+test('appending a record that does not fit fails an assertion instead of overrunning', () => {
   const writer = new BatchWriter(new Uint8Array(100), 0, 100)
   expect(() => writer.append(undefined, new Uint8Array(100), nowMs)).toThrow('does not fit')
 })
 
-test('a record may be older than the one before it', () => {
+test('timestamps may decrease within a batch', () => {
   const records = [{ timestampMs: 1000 }, { timestampMs: 10 }, { timestampMs: 2 ** 43 }]
   const batch = encodeBatch({ baseOffset: offset(0), leaderEpoch: epoch(0), records })
   expect(readRecords(batch, 0).map((record) => record.timestampMs)).toEqual([1000, 10, 2 ** 43])
   expect(header.maxTimestampMs(batch, 0)).toBe(2 ** 43)
 })
 
-test('key and value tell absent from empty', () => {
+test('null keys and values are distinct from empty ones', () => {
   const records = [{ timestampMs: 0 }, { key: utf8(''), value: utf8(''), timestampMs: 0 }]
   const batch = encodeBatch({ baseOffset: offset(0), leaderEpoch: epoch(0), records })
   const [absent, empty] = readRecords(batch, 0)
@@ -101,15 +102,15 @@ test('key and value tell absent from empty', () => {
   expect([empty?.key()?.length, empty?.value()?.length]).toEqual([0, 0])
 })
 
-test('a cursor refuses a batch with bytes after its last record', () => {
+test('a cursor rejects trailing bytes after the last record', () => {
   const batch = batchOf(['a', 'b'])
-  batch[60] = 1 // the header claims one record less
+  batch[60] = 1 // The header declares one record too few.
   const cursor = new RecordCursor().open(batch, 0)
   expect(cursor.next()).toBe(true)
   expect(() => cursor.next()).toThrow(MalformedBytesError)
 })
 
-test('a claim is refused by name when it is not what a producer sends', () => {
+test('each kind of invalid produced batch is rejected with its error code', () => {
   const sound = batchOf(['a', 'b'], 0)
   expect(validateClaim(sound, taking(1000))).toEqual({ ok: true, batchCount: 1, recordCount: 2 })
   expect(validateClaim(new Uint8Array(0), taking(1000))).toMatchObject({ code: 'INVALID_RECORD' })
@@ -131,7 +132,7 @@ test('a claim is refused by name when it is not what a producer sends', () => {
   expect(validateClaim(control, taking(1000))).toMatchObject({ code: 'INVALID_RECORD' })
 })
 
-test('the second of two claimed batches is checked as well', () => {
+test('batches after the first are validated too', () => {
   const second = batchOf(['b'])
   second[second.length - 1] = 1
   const run = new Uint8Array([...batchOf(['a']), ...second])
@@ -141,7 +142,7 @@ test('the second of two claimed batches is checked as well', () => {
   })
 })
 
-test('times beyond what the topic takes are refused, and none at all is taken', () => {
+test('timestamps outside the topic’s range are rejected, and -1 is accepted', () => {
   const at = (...times: readonly number[]): Uint8Array =>
     encodeBatch({
       records: times.map((timestampMs) => ({ timestampMs })),

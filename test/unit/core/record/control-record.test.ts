@@ -1,3 +1,4 @@
+/** Tests the encoding of the control records of the metadata log. */
 import { expect, test } from 'vitest'
 import { directoryId, epoch, nodeId, offset } from '../../../../src/base/id.ts'
 import { isControl } from '../../../../src/core/record/batch-header.ts'
@@ -23,7 +24,7 @@ function throughBatch(records: readonly RecordToEncode[]): readonly ControlRecor
   return readRecords(batch, 0).map(decodeControlRecord)
 }
 
-test('a leader change and a voter set come back as they were', () => {
+test('a leader change and a voter set survive a round trip', () => {
   const change = {
     type: 'leader-change',
     leaderId: nodeId(2),
@@ -42,7 +43,7 @@ test('a leader change and a voter set come back as they were', () => {
   expect(throughBatch(records)).toEqual([change, voters])
 })
 
-test('a kind of control record that is not known is passed over, not refused', () => {
+test('an unknown control record type decodes as unknown instead of failing', () => {
   const key = new Uint8Array([0, 0, 0, 5])
   expect(throughBatch([{ key, timestampMs: 0 }])).toEqual([{ type: 'unknown', typeNumber: 5 }])
 })

@@ -1,3 +1,4 @@
+/** Tests the validation of batches that are imported from another cluster. */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
@@ -7,7 +8,7 @@ import { encodeGap } from '../../../../src/core/record/producer-reset.ts'
 
 type Batch = Parameters<typeof encodeBatch>[0]
 
-/** Two records from an offset on. */
+/** A batch of two records at `base`. */
 function pair(base: number, leaderEpoch = 0, more: Partial<Batch> = {}): Uint8Array {
   const records = [{ timestampMs: 1 }, { timestampMs: 2 }]
   return encodeBatch({
@@ -22,7 +23,7 @@ function changed(bytes: Uint8Array, at: number, value: number): Uint8Array {
   return bytes.with(at, value)
 }
 
-test('gaps belong to the stretch after them; old batches and a cut-off one are left out', () => {
+test('an offset gap belongs to the following range, and duplicate and partial batches are skipped', () => {
   const fresh = [pair(10, 3), pair(20, 3), pair(30, 5), encodeGap(offset(40))]
   const bytes = concatBytes([pair(2), ...fresh, pair(40).subarray(0, 30)])
   expect(checkCopied(bytes, offset(4))).toEqual({
@@ -41,15 +42,15 @@ const producer = { id: 7, epoch: 0, baseSequence: -1 }
 test.each([
   ['a flipped bit', changed(pair(4), 62, 9), 'damaged'],
   ['a negative length', changed(pair(4), 8, 255), 'damaged'],
-  ['offsets on both sides of the end', pair(3), 'overlapping'],
+  ['offsets that straddle the log end offset', pair(3), 'overlapping'],
   ['an old format', changed(pair(4), 16, 1), 'unusable'],
   ['a producer without a sequence', pair(4, 0, { producer }), 'unusable'],
   [
-    'a marker without a kind',
+    'a marker without a type',
     pair(4, 0, { producer, isControl: true, isTransactional: true }),
     'unusable',
   ],
-])('a batch with %s is never appended, and those before it are', (_, wrong, why) => {
+])('a batch with %s is rejected, and the batches before it are accepted', (_, wrong, why) => {
   expect(checkCopied(wrong, offset(4))).toMatchObject({ ok: false, why })
   expect(checkCopied(concatBytes([pair(2), wrong]), offset(2))).toMatchObject({ batches: pair(2) })
 })

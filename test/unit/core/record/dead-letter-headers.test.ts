@@ -1,3 +1,4 @@
+/** Tests both formats of dead-letter headers. */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import {

@@ -1,3 +1,4 @@
+/** Tests the leader epoch history of a log. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { EpochHistory } from '../../../../src/core/record/epoch-history.ts'
@@ -10,23 +11,23 @@ function history(): EpochHistory {
   ])
 }
 
-test('an epoch that the log has ends where the next one starts', () => {
+test('an epoch ends where the next one starts', () => {
   expect(history().endOffsetFor(epoch(3), offset(40))).toEqual({ epoch: 3, endOffset: 25 })
 })
 
-test('an epoch that the log skipped is answered with the closest smaller one', () => {
+test('a lookup of a missing epoch returns the closest smaller one', () => {
   expect(history().endOffsetFor(epoch(6), offset(40))).toEqual({ epoch: 3, endOffset: 25 })
 })
 
-test('the last epoch, and any later one, end with the log', () => {
+test('the last epoch, and any later one, ends at the log end offset', () => {
   expect(history().endOffsetFor(epoch(9), offset(40))).toEqual({ epoch: 7, endOffset: 40 })
 })
 
-test('nothing is known of an epoch before the first', () => {
+test('a lookup before the first epoch returns undefined', () => {
   expect(history().endOffsetFor(epoch(0), offset(40))).toBeUndefined()
 })
 
-test('a cut takes the epochs that start behind it, and a later start keeps the one in force', () => {
+test('truncation removes later epochs, and advancing the start keeps the epoch that covers it', () => {
   const cut = history()
   cut.truncateTo(offset(25))
   expect(cut.lastEpoch()).toBe(3)
@@ -40,13 +41,13 @@ test('a cut takes the epochs that start behind it, and a later start keeps the o
   expect(trimmed.epochAt(offset(24))).toBe(3)
 })
 
-test('a log that starts at its end has no epochs', () => {
+test('an empty log has no epochs', () => {
   const emptied = history()
   emptied.truncateStart(offset(40), offset(40))
   expect(emptied.lastEpoch()).toBeUndefined()
 })
 
-test('the same epoch again adds nothing, an older one is a defect', () => {
+test('assigning the current epoch is a no-op, and an older epoch fails an assertion', () => {
   const grown = history()
   grown.assign(epoch(7), offset(30))
   expect(grown.entries()).toHaveLength(3)

@@ -1,3 +1,4 @@
+/** Tests the validation of the individual records in a produced batch. */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
@@ -18,7 +19,7 @@ const batch = encodeBatch({
 })
 const plain = batch.subarray(header.batchHeaderBytes)
 
-/** The verdict on these records under the header of `batch`. */
+/** Validates these records against the header of `bytes`. */
 function verdictOn(records: Uint8Array, bytes = batch, perStep = 100): unknown {
   const check = new RecordCheck(bytes, 0, records)
   let verdict = check.step(perStep)
@@ -26,23 +27,23 @@ function verdictOn(records: Uint8Array, bytes = batch, perStep = 100): unknown {
   return verdict
 }
 
-test('sound records are sound, in slices of any size', () => {
+test('valid records pass with any step size', () => {
   for (const perStep of [1, 2, 3, 4, 100]) expect(verdictOn(plain, batch, perStep)).toBe('sound')
 })
 
-test('a slice looks at no more records than it may', () => {
+test('a step validates no more records than its limit', () => {
   const check = new RecordCheck(batch, 0, plain)
   expect([check.step(2), check.step(1), check.step(1)]).toEqual(['more', 'more', 'sound'])
 })
 
-test('more or fewer records than the header says are refused', () => {
+test('a record count that differs from the header is rejected', () => {
   const recordBytes = plain.length / 3
   expect(verdictOn(plain.subarray(0, 2 * recordBytes))).toMatchObject({ code: 'INVALID_RECORD' })
   const twice = new Uint8Array([...plain, ...plain])
   expect(verdictOn(twice)).toMatchObject({ code: 'INVALID_RECORD' })
 })
 
-test('overlapping offsets inside a batch are refused', () => {
+test('overlapping offsets within a batch are rejected', () => {
   const recordBytes = plain.length / 3
   const overlapping = plain.slice()
   overlapping.copyWithin(recordBytes, 0, recordBytes)
@@ -52,13 +53,13 @@ test('overlapping offsets inside a batch are refused', () => {
   })
 })
 
-test('a greatest timestamp that no record has is refused', () => {
+test('a max timestamp that no record has is rejected', () => {
   const later = batch.slice()
   later[42] = 99
   expect(verdictOn(plain, later)).toMatchObject({ code: 'INVALID_TIMESTAMP' })
 })
 
-test('whatever the bytes, the verdict is a refusal or sound, never a throw', () => {
+test('corrupt records never make validation throw', () => {
   for (let at = 0; at < plain.length; at++) {
     for (const byte of [0, 1, 2, 127, 128, 255]) {
       const broken = plain.slice()
@@ -69,7 +70,7 @@ test('whatever the bytes, the verdict is a refusal or sound, never a throw', () 
   }
 })
 
-test('a repacked batch keeps everything but its codec, length and CRC', () => {
+test('recompression changes only the codec, length and CRC of the header', () => {
   const records = utf8('packed')
   const packed = header.repackBatch(batch, 0, { codec: 'lz4', records })
   expect(header.verifyBatch(packed, 0)).toBeUndefined()
@@ -78,7 +79,7 @@ test('a repacked batch keeps everything but its codec, length and CRC', () => {
   expect(header.repackBatch(packed, 0, { codec: 'none', records: plain })).toEqual(batch)
 })
 
-test('a record has a limited number of headers', () => {
+test('a record with too many headers is rejected', () => {
   const verdictWith = (length: number): unknown => {
     const headers = Array.from({ length }, () => ({ name: '', value: undefined }))
     const records = [{ timestampMs: 1, headers }]

@@ -1,4 +1,4 @@
-/** Batches that look sound and would do harm: refused by the leader, with what is wrong. */
+/** Tests that the leader rejects batches that have a valid CRC but would be harmful to store. */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { crc32c } from '../../../../src/base/crc32c.ts'
@@ -17,7 +17,7 @@ function batchOfProducer(id: number): Uint8Array {
   return writer.bytes.slice(0, writer.seal({ producer: { id, epoch: 0, baseSequence: 0 } }))
 }
 
-test('a producer cannot say that the time of its tombstones is over', () => {
+test('a producer cannot set a delete horizon', () => {
   const records = [{ key: utf8('k'), timestampMs: 1 }]
   const bytes = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
   expect(validateClaim(bytes, limits).ok).toBe(true)
@@ -26,7 +26,7 @@ test('a producer cannot say that the time of its tombstones is over', () => {
   expect(validateClaim(bytes, limits)).toMatchObject({ ok: false, code: 'INVALID_RECORD' })
 })
 
-test('a producer id beyond 2^53 is refused, and does no harm where a log has one', () => {
+test('a producer ID above 2^53 is rejected on produce and ignored on replay', () => {
   expect(validateClaim(batchOfProducer(5), limits).ok).toBe(true)
   const bytes = batchOfProducer(2 ** 60)
   expect(validateClaim(bytes, limits)).toMatchObject({ ok: false, code: 'INVALID_RECORD' })
@@ -37,7 +37,7 @@ test('a producer id beyond 2^53 is refused, and does no harm where a log has one
 })
 
 test.each(['none', 'zstd'] as const)(
-  'a batch (%s) cannot have more records than bytes',
+  'a batch (%s) cannot declare more records than fit into its bytes',
   (compression) => {
     const bytes = new Uint8Array(100)
     const recordCount = 2 ** 31 - 1
@@ -53,7 +53,7 @@ test.each(['none', 'zstd'] as const)(
   },
 )
 
-test('a partition takes a limited number of batches in one request', () => {
+test('a request may carry a limited number of batches for one partition', () => {
   const batch = batchOfProducer(5)
   const bytes = Buffer.alloc((batchCountMax + 1) * batch.length, batch)
   expect(validateClaim(bytes.subarray(batch.length), limits).ok).toBe(true)

@@ -1,3 +1,4 @@
+/** Tests stamping batches with LogAppendTime. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { concatBytes, utf8 } from '../../../../src/base/bytes.ts'
@@ -10,7 +11,7 @@ import {
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { stampAppendTime } from '../../../../src/core/replica/append-time.ts'
 
-test('every batch of a run gets the broker’s time and a right CRC', () => {
+test('every batch gets the append time and a valid CRC', () => {
   const batch = encodeBatch({
     records: [{ value: utf8('a'), timestampMs: 5 }],
     baseOffset: offset(0),

@@ -1,3 +1,4 @@
+/** Tests when compaction is due and which segments it covers. */
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
 import {
@@ -8,7 +9,9 @@ import {
   type PlannedSegment,
 } from '../../../../src/core/replica/compaction-plan.ts'
 
-/** Segments of ten offsets each, the last one active, with the given sizes; timestamps 0, 100, 200 … */
+/**
+ * Segments of the given sizes, with ten offsets each and first timestamps 0, 100, 200 and so on. The last is active.
+ */
 function segments(...sizes: readonly number[]): readonly PlannedSegment[] {
   return sizes.map((bytes, index) => ({
     base: offset(index * 10),
@@ -20,7 +23,7 @@ function segments(...sizes: readonly number[]): readonly PlannedSegment[] {
   }))
 }
 
-/** Ages by one clock that never jumps. */
+/** Computes ages from a clock that never jumps. */
 const ageAt = (nowMs: number) => (_key: string, storedAtMs: number) => nowMs - storedAtMs
 
 function plan(
@@ -43,12 +46,12 @@ test('everything but the active segment is compacted', () => {
   expect(plan(segments(5))).toBeUndefined()
 })
 
-test('what may still be cut off is not compacted', () => {
+test('records at or above the high watermark are not compacted', () => {
   expect(plan(segments(5, 5, 5), { highWatermark: offset(19) })?.upTo).toBe(10)
   expect(plan(segments(5, 5, 5), { highWatermark: offset(9) })).toBeUndefined()
 })
 
-test('a log is left alone until enough of it is dirty', () => {
+test('a log is not compacted below the minimum dirty ratio', () => {
   expect(plan(segments(60, 40, 1), { cleanedTo: offset(10) })).toBeUndefined()
   expect(plan(segments(60, 60, 1), { cleanedTo: offset(10) })).toMatchObject({
     from: 10,
@@ -57,22 +60,22 @@ test('a log is left alone until enough of it is dirty', () => {
   })
 })
 
-test('a record that waited for the greatest lag is compacted however little is dirty', () => {
+test('max.compaction.lag.ms overrides the minimum dirty ratio', () => {
   const list = segments(60, 1, 1)
   expect(plan(list, { cleanedTo: offset(10), maxLagMs: 9901 })).toBeUndefined()
   expect(plan(list, { cleanedTo: offset(10), maxLagMs: 9900 })?.upTo).toBe(20)
 })
 
-test('nothing is compacted before its least lag, nor what lies behind it', () => {
+test('compaction stops at the first segment that is younger than min.compaction.lag.ms', () => {
   expect(plan(segments(5, 5, 5, 5), { minLagMs: 9802 })?.upTo).toBe(10)
   expect(plan(segments(5, 5, 5), { minLagMs: 9902 })).toBeUndefined()
 })
 
-test('without a least lag, timestamps ahead of the clock hold nothing up', () => {
+test('without a minimum lag, future timestamps do not block compaction', () => {
   expect(plan(segments(5, 5, 5), { minLagMs: 0, ageOf: ageAt(1) })?.upTo).toBe(20)
 })
 
-test('after what the keys had no room for, it goes on inside a segment', () => {
+test('compaction resumes inside a segment after the offset map filled up', () => {
   expect(plan(segments(5, 5, 5), { cleanedTo: offset(14) })).toEqual({
     from: 14,
     upTo: 20,
@@ -80,7 +83,7 @@ test('after what the keys had no room for, it goes on inside a segment', () => {
   })
 })
 
-test('small neighbours are joined up to the size of a segment', () => {
+test('small adjacent segments are merged up to the segment size', () => {
   const list = segments(3, 3, 3, 9, 1, 1)
   const groups = groupSegments(list, { upTo: offset(50), segmentBytes: 7 })
   expect(groups.map((group) => group.map(({ base }) => base))).toEqual([[0, 10], [20], [30], [40]])

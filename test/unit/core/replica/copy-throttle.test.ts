@@ -1,9 +1,10 @@
+/** Tests replication quotas: the byte budget, and which replicas it applies to. */
 import { expect, test } from 'vitest'
 import { nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { copyBudget, isThrottled, mayWait } from '../../../../src/core/replica/copy-throttle.ts'
 import { registered, Stage } from './stage.ts'
 
-test('bytes are paid for by waiting', () => {
+test('bytes beyond the budget cause a proportional delay', () => {
   const budget = copyBudget()
   budget.limit(1_000_000)
   expect(budget.waitMs(10_000)).toBe(0)
@@ -13,7 +14,7 @@ test('bytes are paid for by waiting', () => {
   expect(budget.waitMs(10_400)).toBe(500)
 })
 
-test('after a rest a tenth of a second is free, however long it was', () => {
+test('idle time earns a burst of at most 100 ms', () => {
   const budget = copyBudget()
   budget.limit(1000)
   budget.spend(100, 1_000_000)
@@ -22,7 +23,7 @@ test('after a rest a tenth of a second is free, however long it was', () => {
   expect(budget.waitMs(1_000_000)).toBe(100)
 })
 
-test('the smallest rate lets a large batch pass every ten minutes', () => {
+test('the delay is capped at ten minutes', () => {
   const budget = copyBudget()
   budget.limit(1)
   budget.spend(1_000_000, 0)
@@ -30,7 +31,7 @@ test('the smallest rate lets a large batch pass every ten minutes', () => {
   expect(budget.waitMs(600_000)).toBe(0)
 })
 
-test('a new rate, or none, holds at once', () => {
+test('changing or removing the rate takes effect immediately', () => {
   const budget = copyBudget()
   budget.limit(1)
   budget.spend(1_000_000, 10_000)
@@ -43,7 +44,7 @@ test('a new rate, or none, holds at once', () => {
   expect(budget.waitMs(10_000)).toBe(0)
 })
 
-test('a replica is slowed down while a move adds it, or while a topic setting names it and it is out of sync', () => {
+test('an out-of-sync replica is throttled if a reassignment adds it or a topic setting lists it', () => {
   const lists = { isr: [1, 2].map(nodeId), addingReplicas: [nodeId(3)] }
   const slows = (follower: number, named: readonly string[] = [], isr = lists.isr): boolean =>
     isThrottled({
@@ -62,7 +63,7 @@ test('a replica is slowed down while a move adds it, or while a topic setting na
   expect(slows(4, ['7:4', '17:1'])).toBe(false)
 })
 
-test('a follower may wait only for committed records, and only while enough others are in sync', () => {
+test('a follower is delayed only below the high watermark, and only while the ISR is large enough', () => {
   const stage = new Stage()
   stage.image({ isr: [1, 2] })
   stage.append(10)

@@ -1,3 +1,4 @@
+/** Tests the completion conditions of delayed produces and fetches. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import {
@@ -16,7 +17,7 @@ function appended(): Stage {
 
 const parked = { leaderEpoch: epoch(1), endOffset: offset(10) }
 
-test('an append is done when the high watermark has passed it', () => {
+test('an append completes when the high watermark reaches its end', () => {
   const stage = appended()
   stage.acknowledge(2, 10)
   stage.acknowledge(3, 9)
@@ -25,7 +26,7 @@ test('an append is done when the high watermark has passed it', () => {
   expect(appendVerdict(stage.partition, stage.log, parked)).toBe('done')
 })
 
-test('an append whose leader lost its role is unsure until the next leader says that it is committed', () => {
+test('after a leader change, an append is unsure until the new leader commits it', () => {
   const stage = appended()
   stage.image({ leader: 2, leaderEpoch: 2, partitionEpoch: 2 })
   expect(appendVerdict(stage.partition, stage.log, parked)).toBe('unsure')
@@ -33,7 +34,7 @@ test('an append whose leader lost its role is unsure until the next leader says 
   expect(appendVerdict(stage.partition, stage.log, parked)).toBe('done')
 })
 
-test('an append that was cut from the log is lost, whatever was written in its place', () => {
+test('a truncated append is lost, even if other records reuse its offsets', () => {
   const stage = appended()
   stage.image({ leader: 2, leaderEpoch: 2, partitionEpoch: 2 })
   stage.log.truncateTo(8)
@@ -43,7 +44,7 @@ test('an append that was cut from the log is lost, whatever was written in its p
   expect(appendVerdict(stage.partition, stage.log, parked)).toBe('lost')
 })
 
-test('an append is done when its leader leads again and commits past it', () => {
+test('an append completes when the same broker commits it in a later epoch', () => {
   const stage = appended()
   stage.image({ leaderEpoch: 3, partitionEpoch: 3 })
   expect(appendVerdict(stage.partition, stage.log, parked)).toBe('unsure')
@@ -52,14 +53,14 @@ test('an append is done when its leader leads again and commits past it', () => 
   expect(appendVerdict(stage.partition, stage.log, parked)).toBe('done')
 })
 
-test('a late append names a shrunken ISR as the reason', () => {
+test('an append that times out below the minimum ISR reports NOT_ENOUGH_REPLICAS_AFTER_APPEND', () => {
   const stage = appended()
   expect(lateAppendCode(stage.partition)).toBe('REQUEST_TIMED_OUT')
   stage.image({ isr: [1], partitionEpoch: 2 })
   expect(lateAppendCode(stage.partition)).toBe('NOT_ENOUGH_REPLICAS_AFTER_APPEND')
 })
 
-test('a client’s fetch has news when more is committed or the leader is gone', () => {
+test('a consumer fetch completes when the high watermark advances or the leader changes', () => {
   const stage = appended()
   expect(hasNewsForClient(stage.partition, offset(0))).toBe(false)
   stage.acknowledge(2, 10)

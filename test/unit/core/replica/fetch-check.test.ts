@@ -1,3 +1,4 @@
+/** Tests the validation of follower positions, and truncation by leader epoch. */
 import { expect, test } from 'vitest'
 import { brokerEpoch, epoch, nodeId, offset } from '../../../../src/base/id.ts'
 import {
@@ -7,7 +8,7 @@ import {
 } from '../../../../src/core/replica/fetch-check.ts'
 import { firstLife, NumberLog, positionOf, Stage } from './stage.ts'
 
-/** Broker 1 leads epoch 7; its log holds epoch 3 from 0, epoch 5 from 100, and ends at 150. */
+/** Broker 1 leads epoch 7. Its log has epoch 3 from offset 0 and epoch 5 from offset 100, and ends at 150. */
 function leading(): Stage {
   const stage = new Stage()
   stage.log.append(100, 3)
@@ -31,7 +32,7 @@ test('a follower whose log is a prefix is served', () => {
   expect(check(stage, { fetchOffset: 0 })).toEqual({ type: 'serve' })
 })
 
-test('a follower with an epoch that the leader never had is told the closest smaller one', () => {
+test('a follower with an epoch that the leader lacks diverges at the closest smaller epoch', () => {
   expect(check(leading(), { fetchOffset: 170, lastFetchedEpoch: 6 })).toEqual({
     type: 'diverging',
     epoch: 5,
@@ -39,7 +40,7 @@ test('a follower with an epoch that the leader never had is told the closest sma
   })
 })
 
-test('a follower with more of an epoch than the leader is told where that epoch ends', () => {
+test('a follower with more records of an epoch than the leader diverges at the end of that epoch', () => {
   expect(check(leading(), { fetchOffset: 120, lastFetchedEpoch: 3 })).toEqual({
     type: 'diverging',
     epoch: 3,
@@ -47,7 +48,7 @@ test('a follower with more of an epoch than the leader is told where that epoch 
   })
 })
 
-test('a follower all of whose epochs are older than the leader’s starts at the leader’s start', () => {
+test('a follower whose epochs all precede the leader’s diverges at the log start offset', () => {
   expect(check(leading(), { fetchOffset: 20, lastFetchedEpoch: 1 })).toEqual({
     type: 'diverging',
     epoch: 1,
@@ -65,17 +66,17 @@ test('a position outside the log is out of range', () => {
   expect(check(stage, { fetchOffset: 40, lastFetchedEpoch: 2 })).toEqual({ type: 'serve' })
 })
 
-test('an older leader epoch is fenced, a newer one is kept until the image arrives', () => {
+test('an older leader epoch is fenced, and a newer one waits for the metadata', () => {
   const stage = leading()
   expect(check(stage, { leaderEpoch: 6 })).toMatchObject({ code: 'FENCED_LEADER_EPOCH' })
   expect(check(stage, { leaderEpoch: 8 })).toEqual({ type: 'later' })
 })
 
-test('a broker that is no replica yet is kept until the image arrives', () => {
+test('a fetch from an unknown replica waits for the metadata', () => {
   expect(check(leading(), { fetchOffset: 0 }, 9)).toEqual({ type: 'later' })
 })
 
-test('a former life of a follower is refused', () => {
+test('a stale broker epoch is fenced', () => {
   const stage = leading()
   stage.acknowledge(2, 150, brokerEpoch(500))
   expect(check(stage, { fetchOffset: 150, lastFetchedEpoch: 5 })).toMatchObject({
@@ -83,13 +84,13 @@ test('a former life of a follower is refused', () => {
   })
 })
 
-test('a broker that does not lead serves no follower', () => {
+test('a broker that is not the leader rejects follower fetches', () => {
   const stage = new Stage(2)
   stage.image({ leaderEpoch: 7 })
   expect(check(stage, {}, 3)).toMatchObject({ code: 'NOT_LEADER_OR_FOLLOWER' })
 })
 
-test('a follower cuts to the smaller end of the epoch that both know', () => {
+test('a follower truncates to the smaller of the two end offsets of the diverging epoch', () => {
   const log = new NumberLog()
   log.append(80, 3)
   log.append(40, 4)
@@ -99,7 +100,7 @@ test('a follower cuts to the smaller end of the epoch that both know', () => {
   expect(planTruncation(log, { epoch: epoch(2), endOffset: offset(50) })).toBe(0)
 })
 
-test('the walk back over several epochs ends where both logs agree', () => {
+test('repeated truncation over several epochs stops where both logs agree', () => {
   const stage = leading()
   const log = new NumberLog()
   log.append(90, 3)
@@ -117,8 +118,8 @@ test('the walk back over several epochs ends where both logs agree', () => {
   expect(log.endOffset()).toBe(90)
 })
 
-// Seed 1071 of the scenario cluster: the replica began anew while its leader asked for its place in the ISR.
-test('the position of an empty log that was taken once is not refused later', () => {
+// Simulator seed 1071, scenario `cluster`: the replica reset its log while the leader was adding it to the ISR.
+test('an accepted position of an empty log is not rejected later', () => {
   const stage = leading()
   stage.partition.leader()?.followerFetched({
     brokerId: nodeId(2),
@@ -132,7 +133,7 @@ test('the position of an empty log that was taken once is not refused later', ()
   expect(check(stage, { fetchOffset: 70 })).toMatchObject({ code: 'OFFSET_OUT_OF_RANGE' })
 })
 
-test('an empty log begins where the leader’s does, unless the replica is counted on', () => {
+test('an empty log must start at the leader’s log start offset, unless the replica is electable', () => {
   const stage = leading()
   expect(check(stage, { fetchOffset: 60 })).toEqual({ type: 'serve' })
   stage.image({ leaderEpoch: 7, partitionEpoch: 2, isr: [1, 3] })

@@ -1,3 +1,4 @@
+/** Tests both sides of an incremental fetch session. */
 import { expect, test } from 'vitest'
 import { brokerEpoch, nodeId, partitionIndex, topicId } from '../../../../src/base/id.ts'
 import { type ReplicaFetchRequest } from '../../../../src/core/api/replica-fetch.ts'
@@ -37,7 +38,7 @@ function keysOf(session: LeaderSession): readonly string[] {
   return [...session.candidates()].map(([key]) => key)
 }
 
-test('a follower sends every position once, then only what was touched', () => {
+test('a follower sends every position once, then only the touched ones', () => {
   const session = new FollowerSession()
   for (const index of [0, 1, 2]) session.add(place(index))
   const plan = (): readonly number[] =>
@@ -49,7 +50,7 @@ test('a follower sends every position once, then only what was touched', () => {
   expect(plan()).toEqual([1])
 })
 
-test('a partition that left is named once', () => {
+test('a removed partition is listed as forgotten once', () => {
   const session = new FollowerSession()
   session.add(place(0))
   session.plan(() => undefined)
@@ -58,7 +59,7 @@ test('a partition that left is named once', () => {
   expect(session.plan(() => undefined).forgotten).toEqual([])
 })
 
-test('a session that starts anew sends all positions with sequence 0', () => {
+test('a restarted session sends all positions with sequence 0', () => {
   const session = new FollowerSession()
   session.add(place(0))
   session.plan(() => positionOf({}))
@@ -69,7 +70,7 @@ test('a session that starts anew sends all positions with sequence 0', () => {
   expect(planned.positions).toHaveLength(1)
 })
 
-test('a leader takes the requests of a session in order and refuses the others', () => {
+test('a leader rejects requests that are out of order', () => {
   const session = new LeaderSession(request(0, []))
   expect(session.accept(request(1, [0]))).toBe(false)
   expect(session.accept(request(0, [0]))).toBe(true)
@@ -79,7 +80,7 @@ test('a leader takes the requests of a session in order and refuses the others',
   expect(session.accept({ ...request(0, []), brokerEpoch: brokerEpoch(500) })).toBe(true)
 })
 
-test('the start of a session that comes after a later one changes nothing', () => {
+test('a delayed full fetch from an earlier session has no effect', () => {
   const session = new LeaderSession(request(0, [0], 3))
   expect(session.accept(request(0, [0, 1], 4))).toBe(true)
   expect(session.accept(request(0, [0], 3))).toBe(false)
@@ -88,7 +89,7 @@ test('the start of a session that comes after a later one changes nothing', () =
   expect(session.accept(request(1, [], 4))).toBe(true)
 })
 
-test('a leader looks at new positions and at marked ones until they are settled', () => {
+test('new and marked positions are candidates until they are unmarked', () => {
   const session = new LeaderSession(request(0, []))
   session.accept(request(0, [0, 1]))
   expect(keysOf(session)).toEqual([partitionKey(place(0)), partitionKey(place(1))])
@@ -100,7 +101,7 @@ test('a leader looks at new positions and at marked ones until they are settled'
   expect(keysOf(session)).toEqual([partitionKey(place(1))])
 })
 
-test('a served partition goes to the end of the line', () => {
+test('a served partition moves to the back of the queue', () => {
   const session = new LeaderSession(request(0, []))
   session.accept(request(0, [0, 1]))
   session.settle(partitionKey(place(0)))
@@ -108,14 +109,14 @@ test('a served partition goes to the end of the line', () => {
   expect(keysOf(session)).toEqual([partitionKey(place(1)), partitionKey(place(0))])
 })
 
-test('a forgotten partition is looked at no more', () => {
+test('a forgotten partition is no longer a candidate', () => {
   const session = new LeaderSession(request(0, []))
   session.accept(request(0, [0, 1]))
   session.accept({ ...request(1, []), forgotten: [place(0)] })
   expect(keysOf(session)).toEqual([partitionKey(place(1))])
 })
 
-test('more partitions than a request holds go with the next ones, and none is left out', () => {
+test('partitions that do not fit into one request are sent in the following ones', () => {
   const session = new FollowerSession()
   const indexes = Array.from({ length: 9000 }, (_, index) => index)
   const planAll = (): readonly PlannedFetch[] => {

@@ -1,9 +1,9 @@
-/** When a leader that is the whole ISR gives its lead to a member of the ELR. */
+/** Tests when an isolated leader transfers leadership to an ELR member. */
 import { expect, test } from 'vitest'
 import { nodeId, offset } from '../../../../src/base/id.ts'
 import { factsOf, Stage } from './stage.ts'
 
-/** Broker 1 leads, five records are committed and five are not, and it has put its followers out of the ISR. */
+/** Broker 1 leads with five committed and five uncommitted records, and has removed its followers from the ISR. */
 function alone({ elr = [2, 3], minIsr = 2 } = {}): Stage {
   const stage = new Stage()
   stage.image({}, { minIsr })
@@ -14,7 +14,7 @@ function alone({ elr = [2, 3], minIsr = 2 } = {}): Stage {
   return stage
 }
 
-/** Asks now, and again after this time. */
+/** Checks for a transfer now, and again after `ms`. */
 function handsOverAfter(stage: Stage, ms = stage.lagMsMax / 2): boolean {
   const { facts, lagMsMax } = stage
   const ask = (): boolean =>
@@ -24,13 +24,13 @@ function handsOverAfter(stage: Stage, ms = stage.lagMsMax / 2): boolean {
   return ask()
 }
 
-test('after half of the time that a follower may lag', () => {
+test('an isolated leader transfers leadership after half of replica.lag.time.max.ms', () => {
   const stage = alone()
   expect(handsOverAfter(stage, stage.lagMsMax / 2 - 1)).toBe(false)
   expect(handsOverAfter(stage, 1)).toBe(true)
 })
 
-test('once in an epoch, and for good', () => {
+test('a transfer is decided once per epoch and is never revoked', () => {
   const stage = alone()
   expect(handsOverAfter(stage)).toBe(true)
   expect(handsOverAfter(stage)).toBe(false)
@@ -38,7 +38,7 @@ test('once in an epoch, and for good', () => {
   expect(stage.leader().isHandingOver()).toBe(true)
 })
 
-test('not while a follower catches up', () => {
+test('there is no transfer while a follower is catching up', () => {
   const stage = alone({ elr: [2] })
   for (const durable of [1, 2, 3, 4]) {
     stage.acknowledge(3, durable)
@@ -46,22 +46,22 @@ test('not while a follower catches up', () => {
   }
 })
 
-test('not to a replica whose directory is offline', () => {
+test('a replica in an offline directory does not count towards a transfer', () => {
   const stage = alone()
   stage.facts.set(nodeId(2), factsOf(2, { directoryIds: [] }))
   expect(handsOverAfter(stage)).toBe(false)
 })
 
-test('one member of the ELR is enough, none is not', () => {
+test('a transfer requires at least one ELR member', () => {
   expect(handsOverAfter(alone({ elr: [3] }))).toBe(true)
   expect(handsOverAfter(alone({ elr: [] }))).toBe(false)
 })
 
-test('not while it can commit by itself', () => {
+test('there is no transfer while the leader can commit on its own', () => {
   expect(handsOverAfter(alone({ minIsr: 1 }))).toBe(false)
 })
 
-test('not while the others would be too few, and one that comes back has its time to join', () => {
+test('there is no transfer while too few followers are online, and a returning one gets time to join', () => {
   const stage = alone()
   stage.facts.set(nodeId(3), factsOf(3, { isActive: false }))
   expect(handsOverAfter(stage)).toBe(false)
@@ -70,7 +70,7 @@ test('not while the others would be too few, and one that comes back has its tim
   expect(handsOverAfter(stage)).toBe(true)
 })
 
-test('not while a follower is asked into the ISR', () => {
+test('there is no transfer while an ISR expansion is pending', () => {
   const stage = alone()
   stage.acknowledge(2, 10)
   expect(stage.wishes()).toEqual([1, 2])
@@ -80,19 +80,22 @@ test('not while a follower is asked into the ISR', () => {
 test.each([
   [5, true],
   [6, false],
-])('only if all that it promised is committed: up to %i of 5', (end, handsOver) => {
-  const stage = alone()
-  stage.leader().promised(offset(end))
-  expect(handsOverAfter(stage)).toBe(handsOver)
-})
+])(
+  'a transfer requires all acks=1 records to be committed: they end at %i, the high watermark is 5',
+  (end, handsOver) => {
+    const stage = alone()
+    stage.leader().promised(offset(end))
+    expect(handsOverAfter(stage)).toBe(handsOver)
+  },
+)
 
-test('not while records of its own earlier epoch are not committed: their acks are unknown', () => {
+test('uncommitted records from the leader’s own earlier epoch prevent a transfer', () => {
   const stage = alone()
   stage.image({ isr: [1], elr: [2, 3], leaderEpoch: 2, partitionEpoch: 3 })
   expect(handsOverAfter(stage)).toBe(false)
 })
 
-test('one that was handed the lead with uncommitted records can hand it back', () => {
+test('uncommitted records inherited from another leader do not prevent a transfer', () => {
   const stage = alone()
   stage.image({ leader: 2, isr: [2], elr: [1, 3], leaderEpoch: 2, partitionEpoch: 3 })
   stage.image({ isr: [1], elr: [2, 3], leaderEpoch: 3, partitionEpoch: 4 })

@@ -1,3 +1,4 @@
+/** Tests how a leader maintains the high watermark, the low watermark and the ISR. */
 import { expect, test } from 'vitest'
 import { brokerEpoch, nodeId, offset } from '../../../../src/base/id.ts'
 import { present } from '../../../../src/base/assert.ts'
@@ -9,7 +10,7 @@ function leading(isr: readonly number[] = [1, 2, 3]): Stage {
   return stage
 }
 
-test('the high watermark is the smallest durable end over the ISR', () => {
+test('the high watermark is the smallest durable offset in the ISR', () => {
   const stage = leading()
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -20,7 +21,7 @@ test('the high watermark is the smallest durable end over the ISR', () => {
   expect(stage.partition.highWatermark()).toBe(10)
 })
 
-test('the leader’s own disk counts as well', () => {
+test('the leader’s own durable offset limits the high watermark', () => {
   const stage = leading()
   stage.append(10, { isDurable: false })
   stage.acknowledge(2, 10)
@@ -31,14 +32,14 @@ test('the leader’s own disk counts as well', () => {
   expect(stage.partition.highWatermark()).toBe(10)
 })
 
-test('a member of the ISR that has said nothing in this epoch holds the high watermark', () => {
+test('an ISR member that has not fetched in this epoch holds back the high watermark', () => {
   const stage = leading()
   stage.append(10)
   stage.acknowledge(2, 10)
   expect(stage.partition.highWatermark()).toBe(0)
 })
 
-test('the high watermark stands still while the committed ISR is below min.insync.replicas', () => {
+test('the high watermark does not advance while the committed ISR is below min.insync.replicas', () => {
   const stage = leading([1])
   stage.append(10)
   expect(stage.leader().hasEnoughInSync()).toBe(false)
@@ -48,7 +49,7 @@ test('the high watermark stands still while the committed ISR is below min.insyn
   expect(stage.partition.highWatermark()).toBe(10)
 })
 
-test('the high watermark never goes back, not even when a slower replica joins', () => {
+test('the high watermark does not decrease when a slower replica joins the ISR', () => {
   const stage = leading([1, 2])
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -57,7 +58,7 @@ test('the high watermark never goes back, not even when a slower replica joins',
   expect(stage.partition.highWatermark()).toBe(10)
 })
 
-test('a replica that is asked into the ISR counts before the controller has answered', () => {
+test('a replica proposed for the ISR counts before the controller responds', () => {
   const stage = leading([1, 2])
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -70,7 +71,7 @@ test('a replica that is asked into the ISR counts before the controller has answ
   expect(stage.partition.highWatermark()).toBe(15)
 })
 
-test('a member that is asked out of the ISR counts until the image shows that it is out', () => {
+test('a member proposed for removal counts until the metadata shows the removal', () => {
   const stage = leading()
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -81,7 +82,7 @@ test('a member that is asked out of the ISR counts until the image shows that it
   expect(stage.partition.highWatermark()).toBe(10)
 })
 
-test('a refused change counts no more, and may be asked for again', () => {
+test('a rejected proposal no longer counts towards the maximal ISR', () => {
   const stage = leading([1, 2])
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -89,12 +90,12 @@ test('a refused change counts no more, and may be asked for again', () => {
   stage.wishes()
   stage.append(5)
   stage.acknowledge(2, 15)
-  stage.leader().proposalRefused(present(stage.leader().proposal(), 'what was asked for'))
+  stage.leader().proposalRefused(present(stage.leader().proposal(), 'the pending proposal'))
   expect(stage.partition.highWatermark()).toBe(15)
   expect(stage.leader().maximalIsr()).toEqual([1, 2])
 })
 
-test('only one change of the ISR is under way at a time', () => {
+test('only one ISR change is in flight at a time', () => {
   const stage = leading([1])
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -103,7 +104,7 @@ test('only one change of the ISR is under way at a time', () => {
   expect(stage.wishes()).toBeUndefined()
 })
 
-test('a replica joins only when its durable end reaches the high watermark', () => {
+test('a replica joins only when its durable offset reaches the high watermark', () => {
   const stage = leading([1, 2])
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -113,7 +114,7 @@ test('a replica joins only when its durable end reaches the high watermark', () 
   expect(stage.wishes()).toEqual([1, 2, 3])
 })
 
-test('a replica joins only when its durable end reaches the start of the leader’s epoch', () => {
+test('a replica joins only when its durable offset reaches the start of the leader epoch', () => {
   const stage = new Stage()
   stage.log.append(10, 1)
   stage.log.flush()
@@ -125,7 +126,7 @@ test('a replica joins only when its durable end reaches the start of the leader�
   expect(stage.wishes()).toEqual([1, 2])
 })
 
-test('a replica joins only when what was deleted is gone there too', () => {
+test('a replica joins only when its log start offset has reached the leader’s', () => {
   const stage = leading([1, 2])
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -136,7 +137,7 @@ test('a replica joins only when what was deleted is gone there too', () => {
   expect(stage.wishes()).toEqual([1, 2, 3])
 })
 
-test('the low watermark waits for whoever may lead next, in the ISR or not', () => {
+test('the low watermark waits for both ISR and ELR members', () => {
   const stage = leading([1, 2])
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -150,7 +151,7 @@ test('the low watermark waits for whoever may lead next, in the ISR or not', () 
   expect(stage.leader().lowWatermark()).toBe(5)
 })
 
-test('a replica may cut off what is damaged only when nobody counts on it, by what was asked for either', () => {
+test('a replica may rebuild its log only when it is in neither the maximal ISR nor the ELR', () => {
   const stage = leading([1, 2])
   const mayRebuild = (): boolean => stage.leader().mayRebuild(nodeId(3), offset(4))
   stage.append(10)
@@ -158,7 +159,7 @@ test('a replica may cut off what is damaged only when nobody counts on it, by wh
   expect(mayRebuild()).toBe(true)
   stage.acknowledge(3, 10)
   expect(stage.wishes()).toEqual([1, 2, 3])
-  stage.acknowledge(3, 4) // its disk turns out to have less
+  stage.acknowledge(3, 4) // Its disk has lost records.
   expect(mayRebuild()).toBe(false)
   stage.image({ isr: [1, 2, 3], partitionEpoch: 2 })
   expect(mayRebuild()).toBe(false)
@@ -170,8 +171,8 @@ test('a replica may cut off what is damaged only when nobody counts on it, by wh
   expect(mayRebuild()).toBe(false)
 })
 
-// Seed 979632497 of the scenario `transactions`.
-test('a damaged replica that may lead is given up and built anew, though nobody knows yet what is committed', () => {
+// Simulator seed 979632497, scenario `transactions`.
+test('a corrupt ELR member loses its eligibility and may rebuild, even before the high watermark is known', () => {
   const stage = new Stage()
   stage.log.append(10, 1)
   stage.log.flush()
@@ -190,7 +191,7 @@ test('a damaged replica that may lead is given up and built anew, though nobody 
   expect(mayRebuild()).toBe(false)
 })
 
-test('a damaged member leaves the ISR at once, and joins it only when it says that it is whole', () => {
+test('a corrupt member leaves the ISR immediately, and rejoins only when it reports an intact log', () => {
   const stage = leading()
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -203,7 +204,7 @@ test('a damaged member leaves the ISR at once, and joins it only when it says th
   expect(stage.wishes()).toEqual([1, 2, 3])
 })
 
-test('no fenced broker and no other life of it is asked into the ISR', () => {
+test('a fenced broker, or one with a different broker epoch, is not proposed for the ISR', () => {
   const stage = leading([1, 2])
   stage.acknowledge(2, 0)
   stage.acknowledge(3, 0)
@@ -213,7 +214,7 @@ test('no fenced broker and no other life of it is asked into the ISR', () => {
   expect(stage.wishes()).toBeUndefined()
 })
 
-test('no replica whose directory is offline is asked into the ISR, and it keeps nobody else out', () => {
+test('a replica in an offline directory is not proposed for the ISR and does not block others', () => {
   const stage = leading([1])
   stage.acknowledge(2, 0)
   stage.acknowledge(3, 0)
@@ -221,7 +222,7 @@ test('no replica whose directory is offline is asked into the ISR, and it keeps 
   expect(stage.wishes()).toEqual([1, 3])
 })
 
-test('a follower that lags is not asked in again while the high watermark stands still', () => {
+test('a lagging follower is not proposed for the ISR although it has reached a stalled high watermark', () => {
   const stage = leading([1])
   stage.acknowledge(2, 0)
   stage.append(10)
@@ -229,7 +230,7 @@ test('a follower that lags is not asked in again while the high watermark stands
   expect(stage.wishes()).toBeUndefined()
 })
 
-test('a follower’s new life starts without a durable offset', () => {
+test('a follower’s new incarnation starts without a durable offset', () => {
   const stage = leading()
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -244,7 +245,7 @@ test('a follower’s new life starts without a durable offset', () => {
   expect(stage.partition.highWatermark()).toBe(15)
 })
 
-test('a fetch of a newer life that the image does not have yet drops what the older said', () => {
+test('a fetch with a newer broker epoch than the metadata resets the follower’s state', () => {
   const stage = leading()
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -253,7 +254,7 @@ test('a fetch of a newer life that the image does not have yet drops what the ol
   expect(stage.leader().follower(nodeId(3))?.durableOffset).toBe(2)
 })
 
-test('a follower that lags for replica.lag.time.max.ms is asked out', () => {
+test('a follower that lags for replica.lag.time.max.ms is proposed for removal', () => {
   const stage = leading()
   stage.acknowledge(2, 0)
   stage.acknowledge(3, 0)
@@ -266,7 +267,7 @@ test('a follower that lags for replica.lag.time.max.ms is asked out', () => {
   expect(stage.wishes()).toEqual([1, 2])
 })
 
-test('a follower that always has what the leader had one fetch ago stays', () => {
+test('a follower that is always one fetch behind stays in the ISR', () => {
   const stage = leading([1, 2])
   for (let round = 1; round <= 30; round++) {
     stage.nowMs += 1_000
@@ -276,7 +277,7 @@ test('a follower that always has what the leader had one fetch ago stays', () =>
   }
 })
 
-test('a follower of an idle partition stays however long it is silent', () => {
+test('a silent follower of an idle partition stays in the ISR', () => {
   const stage = leading([1, 2])
   stage.append(10)
   stage.acknowledge(2, 10)
@@ -284,14 +285,14 @@ test('a follower of an idle partition stays however long it is silent', () => {
   expect(stage.wishes()).toBeUndefined()
 })
 
-test('a suspect that fetches again is none', () => {
+test('a fetch clears the suspicion of a follower', () => {
   const stage = leading([1, 2])
   stage.leader().suspect(nodeId(2))
   stage.acknowledge(2, 0)
   expect(stage.wishes()).toBeUndefined()
 })
 
-test('a proposal names each member in the broker epoch whose fetches were seen', () => {
+test('a proposal carries the broker epoch from each member’s fetches', () => {
   const stage = leading([1, 2])
   stage.acknowledge(2, 0, brokerEpoch(700))
   stage.acknowledge(3, 0)
@@ -303,7 +304,7 @@ test('a proposal names each member in the broker epoch whose fetches were seen',
   ])
 })
 
-test('a replica that left the assignment is forgotten', () => {
+test('the state of an unassigned replica is dropped', () => {
   const stage = leading([1, 2])
   stage.image({ replicas: [1, 2], isr: [1, 2], partitionEpoch: 2 })
   expect(stage.leader().follower(nodeId(3))).toBeUndefined()
@@ -311,7 +312,7 @@ test('a replica that left the assignment is forgotten', () => {
   expect(stage.leader().highWatermark()).toBe(offset(0))
 })
 
-test('a read needs the word of each follower in the maximal ISR, for a round that is not older than it', () => {
+test('a read needs every follower in the maximal ISR to confirm its round or a later one', () => {
   const stage = leading([1, 2])
   const { confirmations } = stage.leader()
   const [first, second] = [confirmations.begin(0), confirmations.begin(0)]

@@ -1,9 +1,10 @@
+/** Tests the role changes of a replica and their effect on its high watermark. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { Defect } from '../../../../src/base/assert.ts'
 import { Stage } from './stage.ts'
 
-test('a partition leads, follows or idles as the image says', () => {
+test('a replica is leader, follower or idle according to the metadata', () => {
   const stage = new Stage()
   expect(stage.image({ leader: 1 })).toBe(true)
   expect(stage.partition.leader()).toBeDefined()
@@ -14,7 +15,7 @@ test('a partition leads, follows or idles as the image says', () => {
   expect(stage.partition.leader()).toBeUndefined()
 })
 
-test('a change of the ISR alone is no change of role', () => {
+test('an ISR change is not a role change', () => {
   const stage = new Stage()
   stage.image()
   expect(stage.image({ isr: [1, 2], partitionEpoch: 2 })).toBe(false)
@@ -23,7 +24,7 @@ test('a change of the ISR alone is no change of role', () => {
   expect(follower.image({ isr: [1, 2], partitionEpoch: 2 })).toBe(false)
 })
 
-test('an incarnation does not lead an epoch that an earlier one was given', () => {
+test('a broker does not lead an epoch that was assigned to its previous incarnation', () => {
   const stage = new Stage()
   stage.image({ leaderEpoch: 5 }, { isPresent: false })
   expect(stage.partition.leader()).toBeUndefined()
@@ -33,8 +34,8 @@ test('an incarnation does not lead an epoch that an earlier one was given', () =
   expect(stage.partition.leader()).toBeDefined()
 })
 
-// Seed 3091598627 of the scenario `groups`.
-test('a replica follows nobody by an image from before its process registered', () => {
+// Simulator seed 3091598627, scenario `groups`.
+test('a replica does not follow until the image contains its broker’s registration', () => {
   const stage = new Stage(2)
   stage.image({}, { isPresent: false })
   expect(stage.partition.following()).toBeUndefined()
@@ -78,7 +79,7 @@ test('a leader keeps its high watermark when it becomes a follower and leads aga
   expect(stage.partition.highWatermark()).toBe(10)
 })
 
-test('a follower’s high watermark is the leader’s, but never beyond its own end', () => {
+test('a follower takes the leader’s high watermark, capped at its own log end offset', () => {
   const stage = new Stage(2)
   stage.image()
   stage.log.append(5, 1)
@@ -88,7 +89,7 @@ test('a follower’s high watermark is the leader’s, but never beyond its own 
   expect(stage.partition.highWatermark()).toBe(5)
 })
 
-test('a truncation brings the high watermark into the log', () => {
+test('truncation clamps the high watermark to the log end offset', () => {
   const stage = new Stage(2)
   stage.image()
   stage.log.append(5, 1)
@@ -98,19 +99,19 @@ test('a truncation brings the high watermark into the log', () => {
   expect(stage.partition.highWatermark()).toBe(3)
 })
 
-test('what a follower failed to write is not committed when it leads', () => {
+test('records that a follower failed to write are not committed when it becomes leader', () => {
   const stage = new Stage(2)
   stage.image()
   stage.log.append(5, 1)
   stage.partition.leaderToldHighWatermark(offset(5))
   stage.partition.storageFailed()
-  stage.log.truncateTo(3) // as its directory finds it when it is opened again
+  stage.log.truncateTo(3) // The state of the log after its directory is reopened.
   stage.image({ leader: 2, leaderEpoch: 2, partitionEpoch: 2, isr: [2] }, { minIsr: 1 })
   stage.append(2, { isDurable: false })
   expect(stage.partition.highWatermark()).toBe(3)
 })
 
-test('a full truncation raises the high watermark to the new start', () => {
+test('a log reset raises the high watermark to the new log start offset', () => {
   const stage = new Stage(2)
   stage.image()
   stage.log.restartAt(40)
@@ -118,7 +119,7 @@ test('a full truncation raises the high watermark to the new start', () => {
   expect(stage.partition.highWatermark()).toBe(40)
 })
 
-test('a client with another leader epoch is told which of the two is old', () => {
+test('an older leader epoch is fenced and a newer one is unknown', () => {
   const stage = new Stage()
   stage.image({ leaderEpoch: 5 })
   expect(stage.partition.checkEpoch(epoch(4))).toBe('FENCED_LEADER_EPOCH')
@@ -129,7 +130,7 @@ test('a client with another leader epoch is told which of the two is old', () =>
   expect(stage.partition.checkEpoch(undefined)).toBe('NOT_LEADER_OR_FOLLOWER')
 })
 
-test('metadata that goes back is a defect', () => {
+test('a decreasing leader epoch fails an assertion', () => {
   const stage = new Stage()
   stage.image({ leaderEpoch: 5, partitionEpoch: 5 })
   expect(() => stage.image({ leaderEpoch: 4, partitionEpoch: 6 })).toThrow(Defect)

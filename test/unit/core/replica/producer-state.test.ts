@@ -1,3 +1,4 @@
+/** Tests sequence checks, expiry and snapshots of the producer state. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { concatBytes } from '../../../../src/base/bytes.ts'
@@ -27,7 +28,9 @@ function claim(firstSequence: number, recordCount = 1, producerEpoch = 0, produc
   return { producerId, producerEpoch, firstSequence, recordCount }
 }
 
-/** A state that has replayed batches of producer 7, `[base offset, first sequence, count, epoch]` each. */
+/**
+ * A state that has replayed these batches of producer 7, each given as `[base offset, first sequence, count, epoch]`.
+ */
 function stateOf(
   ...batches: readonly (readonly [number, number, number, number?])[]
 ): ProducerState {
@@ -37,20 +40,20 @@ function stateOf(
   return state
 }
 
-test('a producer that nobody knows starts at sequence 0', () => {
+test('an unknown producer must start at sequence 0', () => {
   const state = new ProducerState(offset(0))
   expect(state.check(claim(0))).toEqual({ type: 'accept' })
   expect(state.check(claim(3))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
 })
 
-test('a producer that may have been forgotten goes on where it is', () => {
+test('an expired producer may resume at any sequence number', () => {
   const state = stateOf([0, 0, 4])
   state.expire(1000, 1000)
   expect(state.producerCount()).toBe(0)
   expect(state.check(claim(4))).toEqual({ type: 'accept' })
 })
 
-test('a producer that wrote within the limit is kept', () => {
+test('a producer that wrote within the expiration time is kept', () => {
   const state = stateOf([0, 0, 4])
   state.expire(999, 1000)
   expect(state.producerCount()).toBe(1)
@@ -63,23 +66,23 @@ test('the next sequence is accepted, a gap is not', () => {
   expect(state.check(claim(5, 2))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
 })
 
-test('a retry is answered with the offset that it has', () => {
+test('a retry is a duplicate with its original offset', () => {
   const state = stateOf([10, 0, 4], [20, 4, 2])
   expect(state.check(claim(0, 4))).toMatchObject({ type: 'duplicate', baseOffset: 10 })
   expect(state.check(claim(4, 2))).toMatchObject({ type: 'duplicate', baseOffset: 20 })
 })
 
-test('a part of what was appended in a row is a duplicate, too', () => {
+test('a retry of part of a sequence range is a duplicate', () => {
   const state = stateOf([10, 0, 4], [14, 4, 4])
   expect(state.check(claim(2, 5))).toMatchObject({ type: 'duplicate', baseOffset: 12 })
 })
 
-test('records of which only some are there are out of order', () => {
+test('a retry that only partly overlaps the log is out of order', () => {
   const state = stateOf([10, 0, 4])
   expect(state.check(claim(2, 5))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
 })
 
-test('five stretches are remembered, the sixth takes the place of the oldest', () => {
+test('five sequence ranges are kept, and a sixth evicts the oldest', () => {
   const state = stateOf([0, 0, 1], [2, 1, 1], [4, 2, 1], [6, 3, 1], [8, 4, 1])
   expect(state.check(claim(0))).toMatchObject({ type: 'duplicate', baseOffset: 0 })
   state.replayRun(batch({ id: 7, epoch: 0, baseSequence: 5 }, 1, 10), 0)
@@ -87,7 +90,7 @@ test('five stretches are remembered, the sixth takes the place of the oldest', (
   expect(state.check(claim(1))).toMatchObject({ type: 'duplicate', baseOffset: 2 })
 })
 
-test('a higher epoch starts at sequence 0 and ends the one before', () => {
+test('a higher epoch starts at sequence 0 and fences the previous epoch', () => {
   const state = stateOf([0, 0, 4])
   expect(state.check(claim(4, 1, 1))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
   expect(state.check(claim(0, 1, 1))).toEqual({ type: 'accept' })
@@ -97,7 +100,7 @@ test('a higher epoch starts at sequence 0 and ends the one before', () => {
   expect(state.check(claim(0, 1, 1))).toMatchObject({ type: 'duplicate', baseOffset: 4 })
 })
 
-test('sequence 0 follows on the last one', () => {
+test('sequence numbers wrap around to 0', () => {
   const state = stateOf([0, lastSequence - 1, 2])
   expect(state.check(claim(0))).toEqual({ type: 'accept' })
   state.replayRun(batch({ id: 7, epoch: 0, baseSequence: 0 }, 2, 2), 0)
@@ -105,14 +108,14 @@ test('sequence 0 follows on the last one', () => {
   expect(state.check(claim(2))).toEqual({ type: 'accept' })
 })
 
-test('batches without a producer move the end and are not remembered', () => {
+test('batches without a producer ID only advance the end offset', () => {
   const state = stateOf([0, 0, 4])
   state.replayRun(batch(undefined, 3, 4), 0)
   expect(state.endOffset()).toBe(7)
   expect(state.producerCount()).toBe(1)
 })
 
-test('a run of batches that follow on each other is one claim', () => {
+test('consecutive batches of a producer form one append', () => {
   const run = concatBytes([
     batch({ id: 7, epoch: 2, baseSequence: lastSequence }, 2),
     batch({ id: 7, epoch: 2, baseSequence: 1 }, 3),
@@ -121,7 +124,7 @@ test('a run of batches that follow on each other is one claim', () => {
   expect(claimOf(concatBytes([batch(undefined, 1), batch(undefined, 2)]))).toBe('none')
 })
 
-test('batches of different producers, epochs or with a gap make no claim', () => {
+test('batches with different producers or epochs, or with a sequence gap, do not form an append', () => {
   const first = batch({ id: 7, epoch: 0, baseSequence: 0 }, 2)
   for (const next of [
     batch({ id: 8, epoch: 0, baseSequence: 2 }, 1),
@@ -133,18 +136,18 @@ test('batches of different producers, epochs or with a gap make no claim', () =>
   expect(claimOf(batch({ id: 7, epoch: -1, baseSequence: 0 }, 1))).toBeUndefined()
 })
 
-test('without a producer id, epoch and sequence mean nothing', () => {
+test('epoch and sequence are ignored without a producer ID', () => {
   expect(claimOf(batch({ id: -1, epoch: 0, baseSequence: 0 }, 1))).toBe('none')
 })
 
-test('records that cannot be looked at may have been anybody’s', () => {
+test('after a skipped range, an unknown producer may use any sequence number', () => {
   const state = stateOf([0, 0, 4])
   state.skipTo(offset(9))
   expect(state.endOffset()).toBe(9)
   expect(state.check(claim(5, 1, 0, 8))).toEqual({ type: 'accept' })
 })
 
-test('a snapshot keeps ages, not times', () => {
+test('a snapshot stores idle durations rather than timestamps', () => {
   const bytes = encodeProducers(stateOf([0, 0, 4]), 600)
   const restored = decodeProducers(bytes, { endOffset: offset(4), nowMs: 100 })
   restored?.expire(499, 1000)
@@ -153,14 +156,14 @@ test('a snapshot keeps ages, not times', () => {
   expect(restored?.producerCount()).toBe(0)
 })
 
-test('a snapshot of another format, or a damaged one, is none', () => {
+test('a snapshot that is truncated or has an unknown format is ignored', () => {
   const bytes = encodeProducers(stateOf([0, 0, 4]), 0)
   const at = { endOffset: offset(4), nowMs: 0 }
   expect(decodeProducers(Uint8Array.of(9, ...bytes.subarray(1)), at)).toBeUndefined()
   expect(decodeProducers(bytes.subarray(0, bytes.length - 1), at)).toBeUndefined()
 })
 
-test('the bytes of a snapshot are these: what is on disk is read by every later build', () => {
+test('the snapshot format is stable, because later releases must read it', () => {
   const bytes = encodeProducers(stateOf([10, 0, 4, 2], [20, 4, 1, 2]), 5)
   const hex = Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
   expect(hex).toBe(
@@ -177,9 +180,9 @@ test('the bytes of a snapshot are these: what is on disk is read by every later 
   expect(again?.entries(5)).toEqual(stateOf([10, 0, 4, 2], [20, 4, 1, 2]).entries(5))
 })
 
-test('a batch that compaction took records out of counts as it was sent', () => {
+test('a compacted batch still covers its original sequence numbers', () => {
   const compacted = batch({ id: 7, epoch: 0, baseSequence: 0 }, 5)
-  new DataView(compacted.buffer).setInt32(57, 2) // two of the five are left
+  new DataView(compacted.buffer).setInt32(57, 2) // Two of the five records remain.
   const state = new ProducerState(offset(0))
   state.replayRun(compacted, 0)
   expect(state.endOffset()).toBe(5)
@@ -187,9 +190,9 @@ test('a batch that compaction took records out of counts as it was sent', () => 
   expect(state.check(claim(0, 5))).toMatchObject({ type: 'duplicate', baseOffset: 0 })
 })
 
-test('a producer known from before a stretch that cannot be read goes on where it is, also from a snapshot', () => {
+test('a known producer may resume after a skipped range, also after a restore from a snapshot', () => {
   const state = stateOf([0, 0, 10])
-  state.skipTo(offset(20)) // held its sequences 10 to 19
+  state.skipTo(offset(20)) // The range held sequences 10 to 19.
   expect(state.check(claim(3))).toMatchObject({ type: 'duplicate', baseOffset: 3 })
   expect(state.check(claim(20))).toEqual({ type: 'accept' })
   const restored = decodeProducers(encodeProducers(state, 0), { endOffset: offset(20), nowMs: 0 })
@@ -198,9 +201,9 @@ test('a producer known from before a stretch that cannot be read goes on where i
   expect(state.check(claim(25))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })
 })
 
-test('a producer that began an epoch where the log cannot be read goes on in it', () => {
+test('a producer may resume in an epoch that began in a skipped range', () => {
   const state = stateOf([0, 0, 10])
-  state.skipTo(offset(20)) // held sequences 0 to 9 of epoch 1
+  state.skipTo(offset(20)) // The range held sequences 0 to 9 of epoch 1.
   expect(state.check(claim(10, 1, 1))).toEqual({ type: 'accept' })
   state.replayRun(batch({ id: 7, epoch: 1, baseSequence: 10 }, 1, 20), 0)
   expect(state.check(claim(12, 1, 1))).toMatchObject({ code: 'OUT_OF_ORDER_SEQUENCE_NUMBER' })

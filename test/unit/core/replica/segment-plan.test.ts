@@ -1,3 +1,4 @@
+/** Tests which segments time-based and size-based retention delete. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
@@ -17,17 +18,17 @@ const unbounded = {
   ageOf: ageAt(9000),
 }
 
-test('a log without bounds keeps everything', () => {
+test('a log without retention limits keeps everything', () => {
   expect(planRetention(segments, unbounded)).toBeUndefined()
 })
 
-test('old segments go in order, and a younger one keeps all that follow it', () => {
+test('expired segments are deleted in order, up to the first unexpired one', () => {
   expect(planRetention(segments, { ...unbounded, retentionMs: 7000 })).toBe(10)
   expect(planRetention(segments, { ...unbounded, retentionMs: 8000 })).toBeUndefined()
   expect(planRetention(segments, { ...unbounded, retentionMs: 5999 })).toBe(30)
 })
 
-test('a segment that compaction emptied is as old as the one after it', () => {
+test('a segment that compaction emptied expires with the next one', () => {
   const [first, ...others] = segments
   const emptied = [{ ...present(first, 'a segment'), maxTimestampMs: -1 }, ...others]
   expect(planRetention(emptied, { ...unbounded, retentionMs: 5999 })).toBe(30)
@@ -36,18 +37,18 @@ test('a segment that compaction emptied is as old as the one after it', () => {
   expect(planRetention(timeless, { ...unbounded, retentionMs: 0 })).toBeUndefined()
 })
 
-test('what is kept is at least as much as the bound, by whole segments', () => {
+test('size-based retention deletes whole segments and keeps at least retention.bytes', () => {
   expect(planRetention(segments, { ...unbounded, retentionBytes: 200 })).toBe(10)
   expect(planRetention(segments, { ...unbounded, retentionBytes: 201 })).toBeUndefined()
   expect(planRetention(segments, { ...unbounded, retentionBytes: 0 })).toBe(30)
 })
 
-test('nothing goes that is not wholly below the high watermark', () => {
+test('only segments entirely below the high watermark are deleted', () => {
   const rules = { ...unbounded, retentionBytes: 0, highWatermark: offset(19) }
   expect(planRetention(segments, rules)).toBe(10)
 })
 
-test('whatever the log, the start is a segment’s end below the high watermark and enough is kept', () => {
+test('for any log, the new start offset is a committed segment boundary and enough data is kept', () => {
   const aLog = fc.array(
     fc.record({
       count: fc.integer({ min: 1, max: 9 }),

@@ -1,4 +1,4 @@
-/** A partition with a log of plain numbers, for tests of replication without an engine. */
+/** A fixture for testing replication decisions without the engine: one partition on a log that has only offsets. */
 import {
   brokerEpoch,
   directoryId,
@@ -18,7 +18,7 @@ import { type BrokerFacts } from '../../../../src/core/replica/isr-change.ts'
 import { type LogView } from '../../../../src/core/replica/log-view.ts'
 import { Partition } from '../../../../src/core/replica/partition.ts'
 
-/** A log without bytes: its offsets, how far it is durable, and its epochs. */
+/** A log without records. It tracks only offsets, durability and epochs. */
 export class NumberLog implements LogView {
   #start = 0
   #end = 0
@@ -31,7 +31,7 @@ export class NumberLog implements LogView {
   readonly epochs = (): EpochHistory => this.#epochs
   readonly lastEpoch = (): ReturnType<EpochHistory['lastEpoch']> => this.#epochs.lastEpoch()
 
-  /** Appends records of an epoch; they are durable after `flush`. */
+  /** Appends records in an epoch. They become durable on `flush`. */
   append(recordCount: number, inEpoch: number): void {
     this.#epochs.assign(epoch(inEpoch), offset(this.#end))
     this.#end += recordCount
@@ -59,10 +59,10 @@ export class NumberLog implements LogView {
   }
 }
 
-/** The directory of every replica here. */
+/** The log directory of every replica. */
 const onlyDirectory = directoryId('D'.repeat(22))
 
-/** A partition's registration; by default replicas and ISR 1, 2, 3, led by 1. */
+/** A partition registration. By default the replicas and the ISR are 1, 2 and 3, and broker 1 leads. */
 export function registered(
   given: {
     readonly replicas?: readonly number[]
@@ -91,17 +91,17 @@ export function registered(
   }
 }
 
-/** Broker epoch of a broker's first life: 100 and its id. */
+/** The broker epoch of a broker's first incarnation. */
 export function firstLife(id: number): ReturnType<typeof brokerEpoch> {
   return brokerEpoch(100 + id)
 }
 
-/** A broker in service, by default in its first life. */
+/** An active broker, by default in its first incarnation. */
 export function factsOf(id: number, given: Partial<BrokerFacts> = {}): BrokerFacts {
   return { epoch: firstLife(id), isActive: true, directoryIds: [onlyDirectory], ...given }
 }
 
-/** A partition on broker 1 (or another), its log, and the world around it. */
+/** One replica, by default on broker 1, with its log, broker metadata and clock. */
 export class Stage {
   readonly log = new NumberLog()
   readonly partition: Partition
@@ -118,7 +118,7 @@ export class Stage {
     }
   }
 
-  /** An image arrives. */
+  /** Applies a metadata update. */
   image(
     given: Parameters<typeof registered>[0] = {},
     how: { readonly minIsr?: number; readonly isPresent?: boolean } = {},
@@ -131,7 +131,7 @@ export class Stage {
     })
   }
 
-  /** The leader appends and its disk has it. */
+  /** Appends as the leader, durably by default. */
   append(recordCount: number, how: { readonly isDurable?: boolean } = {}): void {
     const leader = this.leader()
     const endBefore = this.log.endOffset()
@@ -142,7 +142,7 @@ export class Stage {
     leader.advance()
   }
 
-  /** A follower's fetch that passed the checks. */
+  /** Applies a valid follower fetch. */
   acknowledge(id: number, durable: number, life = firstLife(id), start = 0): boolean {
     return this.leader().followerFetched({
       brokerId: nodeId(id),
@@ -153,13 +153,13 @@ export class Stage {
     })
   }
 
-  /** A follower's fetch says that its log is damaged. */
+  /** Applies a follower fetch that reports a corrupt log. */
   damage(id: number): void {
     const fetch = { brokerId: nodeId(id), brokerEpoch: firstLife(id), nowMs: this.nowMs }
     this.leader().followerDamaged(fetch)
   }
 
-  /** The ISR that the leader asks for now. */
+  /** Runs the leader's ISR decision and returns the proposed ISR. */
   wishes(): readonly number[] | undefined {
     const proposal = this.leader().decideIsr({
       brokers: (id) => this.facts.get(id),
@@ -171,12 +171,12 @@ export class Stage {
 
   leader(): NonNullable<ReturnType<Partition['leader']>> {
     const leader = this.partition.leader()
-    if (leader === undefined) throw new Error('it does not lead')
+    if (leader === undefined) throw new Error('the replica is not the leader')
     return leader
   }
 }
 
-/** A follower's position; everything at zero unless given. */
+/** A follower's position. Offsets default to 0. */
 export function positionOf(given: {
   readonly leaderEpoch?: number
   readonly fetchOffset?: number

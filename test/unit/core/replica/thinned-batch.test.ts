@@ -1,4 +1,4 @@
-/** Thins out single batches, as compaction does. */
+/** Tests how compaction filters a single batch. */
 import { assert, expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { batchHeaderBytes } from '../../../../src/core/record/batch-header.ts'
@@ -14,7 +14,7 @@ import {
 import { TransactionCleaning } from '../../../../src/core/replica/transaction-cleaning.ts'
 import { keyedBatch } from '../../../../src/sim/storage/keyed-log.ts'
 
-test('a tombstone behind the stretch that was looked at gets no delete horizon yet', () => {
+test('a tombstone after the mapped range gets no delete horizon yet', () => {
   const batch = keyedBatch(10, [['k', undefined]])
   const keys = new KeyOffsets({ bytesMax: 1 << 20, seed: 1 })
   const transactions = new TransactionCleaning([])
@@ -24,7 +24,7 @@ test('a tombstone behind the stretch that was looked at gets no delete horizon y
   })
 })
 
-test('aborted records go, and then their marker, after a delete horizon', () => {
+test('aborted records are removed, and their marker follows after a delete horizon', () => {
   const keys = new KeyOffsets({ bytesMax: 1 << 20, seed: 1 })
   const aborted = [{ producerId: 7, first: offset(0), last: offset(2) }]
   const rulesAt = (nowMs: number): SurvivalRules => ({
@@ -48,7 +48,7 @@ test('aborted records go, and then their marker, after a delete horizon', () => 
   expect(thinned(second, rulesAt(6000))).toEqual({ type: 'empty' })
 })
 
-test('a delete horizon that was set by a clock far ahead is brought near again', () => {
+test('a delete horizon that was set by a clock far ahead is reset', () => {
   const rulesAt = (nowMs: number): SurvivalRules => ({
     keys: new KeyOffsets({ bytesMax: 1 << 20, seed: 1 }),
     upTo: offset(20),

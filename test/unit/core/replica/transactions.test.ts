@@ -1,3 +1,4 @@
+/** Tests the transaction state of a partition: markers, the last stable offset and aborted ranges. */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
@@ -14,7 +15,7 @@ import { hideAborted } from '../../../../src/core/replica/hide-aborted.ts'
 import { decodeProducers, encodeProducers } from '../../../../src/core/replica/producer-snapshot.ts'
 import { ProducerState } from '../../../../src/core/replica/producer-state.ts'
 
-/** Puts batches at the end of a log, one offset each. */
+/** Replays single-offset batches into a producer state. */
 class Log {
   readonly state = new ProducerState(offset(0))
 
@@ -35,13 +36,13 @@ class Log {
   }
 }
 
-test('a marker says how its transaction ended', () => {
+test('a marker records whether its transaction committed or aborted', () => {
   const marker = { producerId: 7, producerEpoch: 1, coordinatorEpoch: 3 }
   expect(markerKind(encodeMarker({ ...marker, isCommit: true }, 1), 0)).toBe('commit')
   expect(markerKind(encodeMarker({ ...marker, isCommit: false }, 1), 0)).toBe('abort')
 })
 
-test('a marker of an earlier transaction is told apart, however late it comes', () => {
+test('a marker of any earlier transaction is recognized as stale', () => {
   const { transactions } = new Log().write(7, 0, 5).state
   const isLate = (endedEpoch: number): boolean =>
     transactions.isLate({ producerId: 7, producerEpoch: endedEpoch + 1, hasNewEpoch: true })
@@ -56,13 +57,13 @@ test('the last stable offset waits for the oldest open transaction', () => {
   expect(transactions.open()).toEqual([{ producerId: 8, producerEpoch: 0, first: 1 }])
 })
 
-test('a transaction holds readers back until its marker is committed', () => {
+test('a transaction holds back the last stable offset until its marker is committed', () => {
   const { transactions } = new Log().write(7, 0).mark(7, true).state
   expect(transactions.lastStableOffset(offset(1))).toBe(0)
   expect(transactions.lastStableOffset(offset(2))).toBe(2)
 })
 
-test('aborted ranges are found by where they have records, until the log starts behind them', () => {
+test('aborted ranges are found by overlap, until the log start offset passes them', () => {
   const { transactions } = new Log()
     .write(7, 0)
     .write(8, 0)
@@ -81,7 +82,7 @@ test('aborted ranges are found by where they have records, until the log starts 
   expect(transactions.abortedIn(offset(0), offset(9))).toEqual([second])
 })
 
-test('a marker with a greater epoch shuts out what its producer sent under the old one', () => {
+test('a marker with a higher epoch fences the producer’s old epoch', () => {
   const { state } = new Log().write(7, 0).mark(7, true, 1)
   const claim = { producerId: 7, firstSequence: 1, recordCount: 1 }
   expect(state.check({ ...claim, producerEpoch: 0 })).toMatchObject({
@@ -98,13 +99,13 @@ test('a snapshot keeps open, ended and aborted transactions', () => {
   expect(again?.entries(0)).toEqual(state.entries(0))
 })
 
-test('a producer with an open transaction is not forgotten', () => {
+test('a producer with an open transaction does not expire', () => {
   const { state } = new Log().write(7, 0).write(8, 0).mark(8, true)
   state.expire(10_000, 1000)
   expect(state.entries(10_000).map(({ producerId }) => producerId)).toEqual([7])
 })
 
-test('a reader that knows nothing of transactions gets aborted batches without their records', () => {
+test('hideAborted replaces aborted batches with empty ones', () => {
   const batchOf = (producerId: number, at: number): Uint8Array =>
     encodeBatch({
       records: [{ timestampMs: 1, value: new Uint8Array(10) }],
@@ -125,7 +126,7 @@ test('a reader that knows nothing of transactions gets aborted batches without t
   expect(hideAborted([log], [])).toEqual([log])
 })
 
-test('after the reset a producer with an id of the other cluster is new, and what was aborted stays so', () => {
+test('a producer reset clears the source cluster’s producers but keeps its aborted ranges', () => {
   const { state } = new Log().write(7, 0).mark(7, false).write(8, 0, 4).mark(8, true, 5)
   const verdicts = (of: ProducerState | undefined): readonly unknown[] =>
     [7, 8].map(

@@ -1,7 +1,7 @@
 /**
- * Three replicas of one partition and a controller of a few lines, without an engine: every step is a
- * call, so that golden conversations and random walks can put them in any order. Records are numbers
- * that are never used twice, so that a lost or replaced one is seen.
+ * A model of three replicas of one partition and a minimal controller, without the engine. Every step is a method call,
+ * so golden scripts and property tests can order them freely. Each record is a unique number, which exposes lost or
+ * replaced records.
  */
 import {
   brokerEpoch,
@@ -25,7 +25,7 @@ interface NumberedRecord {
   readonly value: number
 }
 
-/** A log of numbers, the first `durableCount` of which survive a crash. */
+/** A log of numbers, of which the first `durableCount` survive a crash. */
 export class RecordLog implements LogView {
   records: NumberedRecord[] = []
   durableCount = 0
@@ -48,7 +48,6 @@ export class RecordLog implements LogView {
   }
 }
 
-/** One replica. */
 export interface Replica {
   readonly id: number
   readonly log: RecordLog
@@ -60,7 +59,7 @@ export interface Replica {
 /** The fields of the registration that an AlterPartition or an election changes. */
 type Change = Partial<Pick<PartitionRegistration, 'isr' | 'leader' | 'leaderEpoch'>>
 
-/** The three, and what is committed about them. */
+/** The three replicas and their committed partition state. */
 export class Trio {
   readonly replicas: readonly Replica[]
   readonly minIsrCount = 2
@@ -84,7 +83,7 @@ export class Trio {
     return found
   }
 
-  /** The replica that thinks it leads, of the newest epoch. */
+  /** Of the replicas that consider themselves leader, the one with the highest epoch. */
   leading(): Replica | undefined {
     const leaders = this.replicas.filter(
       ({ isUp, partition }) => isUp && partition.leader() !== undefined,
@@ -92,7 +91,7 @@ export class Trio {
     return leaders.sort((left, right) => epochOf(right) - epochOf(left))[0]
   }
 
-  /** A replica that leads, maybe of an old epoch, appends. */
+  /** Appends to a replica if it considers itself leader, even in a stale epoch. */
   produce(id: number, recordCount: number): void {
     const { log, partition, isUp } = this.replica(id)
     const leader = partition.leader()
@@ -105,7 +104,7 @@ export class Trio {
     leader.appended(end, this.nowMs)
   }
 
-  /** All that a replica has appended is durable now. */
+  /** Makes a replica's appends durable. */
   flush(id: number): void {
     const { log, partition, isUp } = this.replica(id)
     if (!isUp) return
@@ -113,7 +112,7 @@ export class Trio {
     partition.leader()?.advance()
   }
 
-  /** A follower fetches from whom it follows and applies the answer; says what happened. */
+  /** Runs one fetch of a follower and applies the response. Returns a description of the outcome. */
   fetch(id: number): string {
     const follower = this.replica(id)
     const following = follower.partition.following()
@@ -147,7 +146,7 @@ export class Trio {
     return `takes ${taken.length}`
   }
 
-  /** The leader asks for the ISR that it wants, and the controller grants what is fit. */
+  /** Sends the leader's ISR proposal to the controller, which accepts it if all members are eligible. */
   alterIsr(id: number): string {
     const { partition, isUp } = this.replica(id)
     const leader = partition.leader()
@@ -176,7 +175,7 @@ export class Trio {
     return `granted [${asked.join(',')}]`
   }
 
-  /** The controller notices a death: out of the ISR unless it is the last, and another leader. */
+  /** Fences a broker: removes it from the ISR unless it is the last member, and elects a new leader if it led. */
   fence(id: number): void {
     const { isr, leader, leaderEpoch } = this.registration
     const left = isr.filter((member) => member !== id)
@@ -186,7 +185,7 @@ export class Trio {
     else this.#commit({ ...change, leader: next, leaderEpoch: epoch(leaderEpoch + 1) } as Change)
   }
 
-  /** The process dies with everything that was not durable; the controller hears of it at once. */
+  /** Crashes a broker, which loses its non-durable records and is fenced immediately. */
   crash(id: number): void {
     const replica = this.replica(id)
     replica.isUp = false
@@ -194,7 +193,7 @@ export class Trio {
     this.fence(id)
   }
 
-  /** The replica comes back as a new incarnation. It is out of the ISR, unless it was the last in it. */
+  /** Restarts a broker as a new incarnation. It is out of the ISR unless it was the last member. */
   restart(id: number): void {
     const replica = this.replica(id)
     if (replica.isUp) return
@@ -208,14 +207,14 @@ export class Trio {
     }
   }
 
-  /** Leadership goes to another member of the ISR that is up. */
+  /** Moves leadership to another live ISR member. */
   elect(id: number): void {
     const { isr, leader, leaderEpoch } = this.registration
     if (!isr.includes(nodeId(id)) || !this.replica(id).isUp || leader === id) return
     this.#commit({ leader: nodeId(id), leaderEpoch: epoch(leaderEpoch + 1) })
   }
 
-  /** The newest image reaches a replica. */
+  /** Delivers the latest metadata to a replica. */
   deliver(id: number): void {
     const { partition, isUp } = this.replica(id)
     if (!isUp) return

@@ -1,6 +1,6 @@
 /**
- * Replicas of compacted topics that start anew: deleted keys stay deleted, and producers that the replica has
- * forgotten go on.
+ * Tests replicas of compacted topics that refetch their log: deleted keys stay deleted, and producers that the replica
+ * no longer knows can resume.
  */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -9,7 +9,7 @@ import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
 import { keyedBatch, keyedRecordsOf, valuesByKey } from '../../../../src/sim/storage/keyed-log.ts'
 import { alter, onBrokers } from './stage.ts'
 
-test('a deleted key stays deleted on a follower that gets damaged bytes again', async () => {
+test('a deleted key stays deleted on a follower that refetches a corrupt range', async () => {
   await onBrokers(
     2,
     async (stage) => {
@@ -49,7 +49,7 @@ test('a deleted key stays deleted on a follower that gets damaged bytes again', 
       await put('secret')
       for (let round = 0; round < 5; round++) await more()
       expect([await valueAt(1), await valueAt(2)]).toEqual([undefined, undefined])
-      // Rot between the value and its tombstone.
+      // Corrupt the log between the value and its tombstone.
       const { disk } = stage.node(2).machine
       disk.flipBit(
         disk.filePaths().find((path) => /^\/data\/.*\.segment$/.test(path)) ?? '',
@@ -59,7 +59,7 @@ test('a deleted key stays deleted on a follower that gets damaged bytes again', 
       await stage.until(() => damagedFrom() !== undefined)
       await stage.until(() => damagedFrom() === undefined)
       await stage.until(() => stage.replica(1, 't')?.state.registration()?.isr.length === 2)
-      expect([await valueAt(1), await valueAt(2)]).toEqual([undefined, undefined]) // [undefined, 'old']
+      expect([await valueAt(1), await valueAt(2)]).toEqual([undefined, undefined])
     },
     {
       'log.tail.cache.bytes': '0',
@@ -76,7 +76,7 @@ function numbered(baseSequence: number, id: number): Uint8Array {
 }
 
 test.each(['delete', 'compact'])(
-  'a producer that was idle for long goes on after a fail-over, %s',
+  'a long-idle producer can resume after a failover, with cleanup.policy=%s',
   async (policy) => {
     await onBrokers(
       3,
@@ -90,7 +90,7 @@ test.each(['delete', 'compact'])(
         stage.cluster.stop(stage.node(2), 'kill')
         while ((await stage.describe('t')).isr.length > 1) await stage.sleep(10)
         for (let n = 0; n < 3; n++) await stage.produce(1, id, { bytes: numbered(n, 5) })
-        await stage.sleep(75_000) // longer than producer.id.expiration.ms
+        await stage.sleep(75_000) // Longer than `producer.id.expiration.ms`.
         for (let n = 0; n < 40; n++) await stage.produce(1, id, { bytes: numbered(n, 6) })
         await stage.sleep(5000)
         stage.cluster.start(stage.node(2))

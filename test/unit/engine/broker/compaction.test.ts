@@ -1,4 +1,4 @@
-/** Compacted topics on brokers: refused records, and the records that replicas end with. */
+/** Tests compacted topics on running brokers: key validation, scheduling, and what each replica retains. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -20,7 +20,7 @@ const compacted = {
   'min.cleanable.dirty.ratio': '0',
 }
 
-test('records without keys are refused, each by its index; with a key they are taken', async () => {
+test('a compacted topic rejects records without a key and reports their indexes', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1], compacted)
     const bytes = encodeBatch({
@@ -43,7 +43,7 @@ test('records without keys are refused, each by its index; with a key they are t
   })
 })
 
-test('a quiet topic is compacted too: its old values are gone in time', async () => {
+test('a low-traffic topic is compacted within max.compaction.lag.ms', async () => {
   const quiet = { ...compacted, 'segment.ms': '1000', 'max.compaction.lag.ms': '2000' }
   await onBrokers(
     1,
@@ -51,7 +51,7 @@ test('a quiet topic is compacted too: its old values are gone in time', async ()
       const id = await stage.topic('t', [1], quiet)
       for (let count = 1; count <= 6; count++) {
         await stage.produce(1, id, { bytes: keyedBatch(0, [['secret', `${count}`]]) })
-        await stage.sleep(1200) // virtual: the records are to be so far apart
+        await stage.sleep(1200) // Spaces the records apart in virtual time.
       }
       await stage.until(() => (stage.replica(1, 't')?.log.cleanedTo() ?? 0) > 1)
       const values = (await readFrom(stage, 1)).map(({ value }) => value)
@@ -63,7 +63,7 @@ test('a quiet topic is compacted too: its old values are gone in time', async ()
 })
 
 test.each([101, 500, 900, 1500])(
-  'records that came %i ms before the newest are compacted, however few they are',
+  'even a few records are compacted when the next one arrives %i ms later',
   async (pauseMs) => {
     const small = { ...compacted, 'segment.ms': '500', 'max.compaction.lag.ms': '100' }
     await onBrokers(
@@ -72,7 +72,7 @@ test.each([101, 500, 900, 1500])(
         const id = await stage.topic('t', [1], small)
         const old = Array.from({ length: 40 }, (_, index) => [`${index % 4}`, `${index}`] as const)
         await stage.produce(1, id, { bytes: keyedBatch(0, old) })
-        await stage.sleep(pauseMs) // virtual
+        await stage.sleep(pauseMs) // Virtual time.
         await stage.produce(1, id, { bytes: keyedBatch(0, [['last', '40']]) })
         await stage.until(() => stage.replica(1, 't')?.log.cleanedTo() === 40)
         const values = (await readFrom(stage, 1)).map(({ value }) => value)
@@ -83,7 +83,7 @@ test.each([101, 500, 900, 1500])(
   },
 )
 
-test('a burst of more than a segment closes one, so that what came before it is compacted', async () => {
+test('a burst larger than segment.bytes rolls the segment, so that earlier records can be compacted', async () => {
   const segmentBytes = 1024 * 1024
   await onBrokers(
     1,
@@ -121,7 +121,7 @@ async function readFrom(stage: BrokerStage, id: number): Promise<readonly KeyedR
   return keyedRecordsOf(slices)
 }
 
-test('leader and followers compact by themselves, and one that was away takes what is left', async () => {
+test('replicas compact independently, and a returning follower fetches the compacted log', async () => {
   const settings = { 'log.cleaner.backoff.ms': '100', 'log.tail.cache.bytes': '0' }
   await onBrokers(
     3,
@@ -151,7 +151,7 @@ test('leader and followers compact by themselves, and one that was away takes wh
   )
 })
 
-test('with compact,delete old values go by key, and what is over its time goes whole', async () => {
+test('with compact,delete old values are compacted and expired segments are deleted', async () => {
   const settings = { 'log.cleaner.backoff.ms': '100', 'log.retention.check.interval.ms': '200' }
   await onBrokers(
     1,
@@ -165,7 +165,7 @@ test('with compact,delete old values go by key, and what is over its time goes w
       const records = await readFrom(stage, 1)
       expect(records.length).toBeLessThan(120)
       expect(valuesByKey(records).size).toBe(9)
-      await stage.sleep(70_000) // the newest value of a key is over its time too
+      await stage.sleep(70_000) // Now the latest value of each key has expired too.
       await stage.until(() => log?.startOffset() === log?.endOffset())
       expect(await readFrom(stage, 1)).toEqual([])
     },
@@ -173,7 +173,7 @@ test('with compact,delete old values go by key, and what is over its time goes w
   )
 })
 
-test('compaction reads and writes no more bytes a second than it may', async () => {
+test('compaction respects log.cleaner.io.max.bytes.per.second', async () => {
   const secondsOf = async (bytesPerSecond: number): Promise<number> => {
     let seconds = 0
     const settings = {
@@ -194,12 +194,12 @@ test('compaction reads and writes no more bytes a second than it may', async () 
     )
     return seconds
   }
-  // More than 300 kB are read: once for their keys, once to be written anew.
+  // More than 300 kB are read: once for the offset map and once to be rewritten.
   expect(await secondsOf(20_000)).toBeGreaterThan(15)
   expect(await secondsOf(20_000_000)).toBeLessThan(5)
 })
 
-test('a compaction for which the disk had no room is tried again', async () => {
+test('a compaction that ran out of disk space is retried', async () => {
   const settings = { 'log.cleaner.backoff.ms': '3000', 'log.tail.cache.bytes': '0' }
   await onBrokers(
     1,
@@ -218,7 +218,7 @@ test('a compaction for which the disk had no room is tried again', async () => {
   )
 })
 
-test('a follower that loses what compaction kept takes the older values back from its leader', async () => {
+test('a follower that truncates the records that compaction kept refetches the older values', async () => {
   const settings = { 'log.cleaner.backoff.ms': '100', 'log.tail.cache.bytes': '0' }
   await onBrokers(
     3,
@@ -252,9 +252,9 @@ for (const how of [
   'came from a leader that had compacted it',
   'came half from a leader that had compacted it',
 ])
-  test(`a log that ${how} takes back what was dropped for the sake of records that it loses`, async () => {
+  test(`a log that ${how} refetches compacted records when the newer ones are truncated`, async () => {
     const isHalf = how.startsWith('came half')
-    // Records that compaction keeps: without them one fetch would bring the whole log.
+    // Records that survive compaction. Without them one fetch would return the whole log.
     const keptCount = isHalf ? 100 : 0
     const settings = {
       'log.cleaner.backoff.ms': '4000',
@@ -297,7 +297,7 @@ for (const how of [
           const end = isHalf ? 20 : (log(1)?.endOffset() ?? 0)
           await stage.until(() => (log(3)?.endOffset() ?? 0) >= end)
           expect((log(3)?.endOffset() ?? 0) < shortEnd).toBe(isHalf)
-          if (!isHalf) await stage.sleep(100) // the table is gathered for 50 ms
+          if (!isHalf) await stage.sleep(100) // Writes to the segment table are batched for 50 ms.
           if (!isHalf) await stop(3)
         }
         stage.cluster.stop(stage.node(1), 'kill')
@@ -315,7 +315,7 @@ for (const how of [
     )
   })
 
-test('a key that was deleted while a replica was away stays deleted there too', async () => {
+test('a key that was deleted while a replica was offline is deleted there too', async () => {
   const config = { ...compacted, 'delete.retention.ms': '1000', 'min.insync.replicas': '1' }
   await onBrokers(
     3,
@@ -337,23 +337,23 @@ test('a key that was deleted while a replica was away stays deleted there too', 
       await put('secret')
       for (let round = 0; round < 6; round++) {
         await fill()
-        await stage.sleep(1500) // enough for compaction to take the value, and then the tombstone
+        await stage.sleep(1500) // Long enough for compaction to remove the value and then the tombstone.
       }
-      expect((await keysOf(1)).filter((key) => key === 'secret')).toHaveLength(1) // the tombstone
+      expect((await keysOf(1)).filter((key) => key === 'secret')).toHaveLength(1) // The tombstone.
       stage.cluster.start(stage.node(3))
       await stage.until(() => stage.replica(1, 't')?.state.registration()?.isr.length === 2)
       for (let round = 0; round < 6; round++) {
         await fill()
         await stage.sleep(1500)
       }
-      expect(await keysOf(1)).not.toContain('secret') // now it may go
+      expect(await keysOf(1)).not.toContain('secret') // The tombstone may be removed now.
       expect(valuesByKey(await readFrom(stage, 3)).get('secret')).toBeUndefined()
     },
     { 'log.tail.cache.bytes': '0', 'log.cleaner.backoff.ms': '200' },
   )
 })
 
-test('a tombstone stays until the machine whose records are here has replayed it', async () => {
+test('a tombstone is kept until the partition’s state machine has replayed it', async () => {
   const config = { ...compacted, 'delete.retention.ms': '1000' }
   await onBrokers(
     1,
@@ -382,7 +382,7 @@ test('a tombstone stays until the machine whose records are here has replayed it
   )
 })
 
-test('compaction goes by ends of producers that no cut can take away: it waits until they are committed', async () => {
+test('compaction waits until the last batch of each producer is committed', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 3], { 'min.insync.replicas': '1' })
     await stage.produce(1, id, {})

@@ -1,3 +1,4 @@
+/** Tests how brokers detect corrupt log ranges and repair them from other replicas. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type ListedOffset } from '../../../../src/core/api/list-offsets.ts'
@@ -5,7 +6,7 @@ import { type HostedPartition } from '../../../../src/engine/partitions/hosted-p
 import { onBrokers, type BrokerStage } from './stage.ts'
 
 const batchCount = 60
-/** So small that most of the log has to come from disk. */
+/** The cache is small enough that most reads go to disk. */
 const settings = { 'log.tail.cache.bytes': '100000' }
 
 async function fill(stage: BrokerStage, topicId: Parameters<BrokerStage['produce']>[1]) {
@@ -15,7 +16,7 @@ async function fill(stage: BrokerStage, topicId: Parameters<BrokerStage['produce
   await stage.sleep(1500)
 }
 
-/** Damages the first batch of every segment file with records: its header, or its body alone. */
+/** Corrupts the header or only the body of the first batch in every segment file. */
 function damage(stage: BrokerStage, id: number, where: 'header' | 'body' = 'header'): void {
   const { disk } = stage.node(id).machine
   for (const path of disk.filePaths()) {
@@ -24,7 +25,7 @@ function damage(stage: BrokerStage, id: number, where: 'header' | 'body' = 'head
   }
 }
 
-/** Waits until broker `id` has found its damage, has all bytes again and is in the ISR. */
+/** Waits until broker `id` has detected its corruption, refetched the records and rejoined the ISR. */
 async function isHealed(stage: BrokerStage, id: number): Promise<void> {
   await stage.until(() => stage.replica(id, 't')?.log.damagedFrom() !== undefined)
   await stage.until(() => stage.replica(id, 't')?.log.damagedFrom() === undefined)
@@ -45,7 +46,7 @@ async function isReadable(hosted: HostedPartition | undefined): Promise<boolean>
   return hosted.log.endOffset() === batchCount
 }
 
-test('a leader with damaged bytes is in the ISR again only when it has them from its successor', async () => {
+test('a leader with a corrupt log rejoins the ISR only after refetching from its successor', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -64,7 +65,7 @@ test('a leader with damaged bytes is in the ISR again only when it has them from
   )
 })
 
-test('a time that leads to damage, be it in records alone, is answered by the successor', async () => {
+test('a timestamp lookup that hits a corrupt batch body fails over to the next leader', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -92,7 +93,7 @@ test('a time that leads to damage, be it in records alone, is answered by the su
   )
 })
 
-test('a damaged log that nobody else can give is failed by name, and nothing of it is dropped', async () => {
+test('a corrupt range without another replica returns CORRUPT_MESSAGE, and nothing is deleted', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -100,12 +101,12 @@ test('a damaged log that nobody else can give is failed by name, and nothing of 
       await fill(stage, id)
       damage(stage, 1)
       const { leaderEpoch = 0 } = stage.replica(1, 't')?.state.registration() ?? {}
-      // At first the error may pass, since another replica may lead. Then its code tells readers to stop trying.
+      // The first error is retriable, because another replica might take over. Later ones are permanent.
       for (const code of ['KAFKA_STORAGE_ERROR', 'CORRUPT_MESSAGE', 'CORRUPT_MESSAGE']) {
         expect(await stage.fetch(1, id)).toMatchObject({ error: { code } })
         await stage.sleep(1000)
       }
-      // It gave the lead up once, and got it back since nobody else can lead.
+      // The leader resigned once and was re-elected, because it is the only replica.
       expect(stage.replica(1, 't')?.state.registration()?.leaderEpoch).toBe(leaderEpoch + 1)
       expect(stage.replica(1, 't')?.log.endOffset()).toBe(batchCount)
       expect((await stage.fetch(1, id, { from: batchCount - 1 }))?.records.length).toBe(1)
@@ -114,7 +115,7 @@ test('a damaged log that nobody else can give is failed by name, and nothing of 
   )
 })
 
-test('damage that a restart finds is out of the ISR until the leader has given the bytes again', async () => {
+test('a replica that restarts with known corruption rejoins the ISR only after refetching', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -140,7 +141,7 @@ test('damage that a restart finds is out of the ISR until the leader has given t
   )
 })
 
-test('rot in a body is found when a reader says that what it got does not prove itself', async () => {
+test('a corrupt batch body is detected when a consumer reports a CRC failure', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -158,7 +159,7 @@ test('rot in a body is found when a reader says that what it got does not prove 
 })
 
 test.each([1, 2])(
-  'rot in a body that nobody reads is found by the scrubber of broker %i',
+  'a corrupt batch body that no client reads is detected by the scrubber of broker %i',
   async (at) => {
     await onBrokers(
       3,
@@ -173,7 +174,7 @@ test.each([1, 2])(
   },
 )
 
-test('rot in a body is found by a move to another directory, which ends when the log is healed', async () => {
+test('a log directory move detects a corrupt batch body and completes after the repair', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -189,7 +190,7 @@ test('rot in a body is found by a move to another directory, which ends when the
   )
 })
 
-test('a single replica with damage leads again after a restart: all but the damage is served', async () => {
+test('a sole replica with corruption leads again after a restart and serves its intact records', async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -210,8 +211,8 @@ test('a single replica with damage leads again after a restart: all but the dama
   )
 })
 
-// Seed 979632497 of the scenario `transactions`.
-test('a damaged replica is healed that may lead by the metadata, after a restart of all brokers', async () => {
+// Simulator seed 979632497, scenario `transactions`.
+test('a corrupt ELR member is repaired after all replicas restart', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -224,14 +225,14 @@ test('a damaged replica is healed that may lead by the metadata, after a restart
       stage.cluster.stop(stage.node(1), 'kill')
       stage.cluster.start(stage.node(1))
       await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
-      // Below min.insync.replicas it does not learn what is committed.
+      // Below `min.insync.replicas`, the leader cannot recover its high watermark.
       expect(stage.replica(1, 't')?.state.highWatermark()).toBe(0)
       const { network } = stage.cluster
       const [leading = '', eligible = ''] = stage.cluster.nodes.map(({ host }) => host)
       network.links.cut(eligible, leading)
       stage.cluster.start(stage.node(2))
       await stage.until(() => stage.replica(2, 't')?.log.damagedFrom() !== undefined)
-      // The fetches that were sent before the damage was found do not arrive.
+      // Drop the fetches that were sent before the corruption was detected.
       network.resetBetween(eligible, leading)
       network.links.healAll()
       await stage.sleep(10_000)
@@ -243,7 +244,7 @@ test('a damaged replica is healed that may lead by the metadata, after a restart
   )
 })
 
-test('replicas that are damaged in different places keep what only one of them has', async () => {
+test('replicas that are corrupt in different ranges keep the only intact copy of each record', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -275,7 +276,7 @@ test('replicas that are damaged in different places keep what only one of them h
   )
 })
 
-test('a damaged follower is healed where min.insync.replicas needs it', async () => {
+test('a corrupt follower is repaired even if the ISR drops below min.insync.replicas', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -293,7 +294,7 @@ test('a damaged follower is healed where min.insync.replicas needs it', async ()
       await stage.until(() => damagedFrom() !== undefined)
       await stage.sleep(60_000)
       expect(wasEligible).toBe(false)
-      expect(await stage.describe('t')).toMatchObject({ isr: [1, 2], elr: [] }) // isr [1], elr [2]
+      expect(await stage.describe('t')).toMatchObject({ isr: [1, 2], elr: [] })
       expect(damagedFrom()).toBeUndefined()
       expect(await stage.produce(1, id)).toMatchObject({ baseOffset: 60 })
     },

@@ -1,4 +1,4 @@
-/** A leader that could not read a marker does not know how its transaction ended. */
+/** Tests leaders that cannot read a transaction marker, and so do not know the outcome of its transaction. */
 import { expect, test, vi } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -26,7 +26,7 @@ function marker(isCommit: boolean, producerEpoch: number): Uint8Array {
   return encodeMarker({ producerId: 7, producerEpoch, isCommit, coordinatorEpoch: 0 }, 1)
 }
 
-/** Appends each batch at broker 1, in an extent of its own. */
+/** Appends each batch on broker 1 in a separate extent. */
 async function lead(stage: BrokerStage, batches: readonly Uint8Array[]): Promise<void> {
   const hosted = present(stage.replica(1, 't'), 'a replica')
   const { leaderEpoch } = present(hosted.state.leader(), 'a leader').registration()
@@ -49,21 +49,21 @@ function rot(stage: BrokerStage, batch: Uint8Array): void {
   }
 }
 
-/** Damages a marker on the disk of broker 1, which then loads its producers without it. */
+/** Corrupts a marker on broker 1 and reloads the producer state, which skips it. */
 async function skip(
   stage: BrokerStage,
   abort: Uint8Array,
   beforeRot?: () => Promise<void>,
 ): Promise<void> {
   const { topicId } = present(stage.replica(1, 't'), 'a replica')
-  // The follower gets the batches so far from memory; the large records then push them out of it.
+  // The follower fetches the earlier batches from the cache. The large records then evict them.
   for (const length of [1, 600_000, 600_000]) {
     await stage.produce(1, topicId, { values: ['x'.repeat(length)] })
     await stage.sleep(1500)
   }
   await beforeRot?.()
   rot(stage, abort)
-  // As after a restart that finds no snapshot behind the marker.
+  // Simulates a restart without a snapshot after the marker.
   const { log, producers } = present(stage.replica(1, 't'), 'a replica')
   const snapshots = vi.spyOn(log, 'producersSnapshot').mockReturnValue(undefined)
   producers.invalidate()
@@ -71,7 +71,9 @@ async function skip(
   snapshots.mockRestore()
 }
 
-/** Broker 1 leads an aborted and a committed transaction of one producer, and has skipped the marker between them. */
+/**
+ * Broker 1 leads a log with an aborted and a committed transaction of one producer, and has skipped the abort marker.
+ */
 async function skipAbort(stage: BrokerStage, replicas: number[], beforeRot?: () => Promise<void>) {
   const topicId = await stage.topic('t', replicas, { 'min.insync.replicas': `${replicas.length}` })
   const abort = marker(false, 1)
@@ -82,13 +84,13 @@ async function skipAbort(stage: BrokerStage, replicas: number[], beforeRot?: () 
     const entry = { topicId, partition: partitionIndex(0), fetchOffset: offset(from), bytesMax: 1 }
     const how = { waitMsMax: 0, bytesMin: 1, bytesMax: 1000, isolation: 'committed' } as const
     const outcome = await stage.ask(id, 'fetch', { ...how, partitions: [entry] })
-    const fetched = present(outcome.ok ? outcome.value.partitions[0] : undefined, 'an answer')
+    const fetched = present(outcome.ok ? outcome.value.partitions[0] : undefined, 'a response')
     if (fetched.error !== undefined) return fetched.error.code
     return /aborted|committed/.exec(Buffer.concat(fetched.records).toString())?.[0] ?? 'hidden'
   }
 }
 
-test('a leader gives up before it serves committed records whose marker may lie in its damage', async () => {
+test('a leader resigns before serving read_committed records whose marker may be corrupt', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -105,7 +107,7 @@ test.each([
   { who: 'is the only replica', replicas: [1], code: 'CORRUPT_MESSAGE' },
   { who: 'has a follower that is down', replicas: [1, 2], code: 'KAFKA_STORAGE_ERROR' },
 ])(
-  'a damaged leader that $who serves what follows the damage, and nothing aborted',
+  'a corrupt leader that $who serves the records after the corruption, but no aborted ones',
   async ({ replicas, code }) => {
     await onBrokers(
       3,
@@ -119,23 +121,24 @@ test.each([
         await stage.sleep(3000)
         expect(await read(1)).toBe(code)
         expect(await read(1, 2)).toBe('committed')
-        expect(stage.replica(1, 't')?.lastSureOffset(), 'the end for compaction and uploads').toBe(
-          0,
-        )
+        expect(
+          stage.replica(1, 't')?.lastSureOffset(),
+          'the limit for compaction and uploads',
+        ).toBe(0)
       },
       settings,
     )
   },
 )
 
-// The index of an object names its aborted transactions for good.
-test('uploads end before a transaction whose marker may lie in damage', async () => {
+// An uploaded object's index of aborted transactions can never be corrected.
+test('uploads stop before a transaction whose marker may be corrupt', async () => {
   await onBrokers(
     1,
     async (stage) => {
       await stage.topic('t', [1])
       const abort = marker(false, 1)
-      // This record fills an object, so an upload of it does not come to read the damage.
+      // This record fills a whole object, so uploading it would not read the corrupt range.
       const aborted = record('aborted'.padEnd(5000), 0)
       await lead(stage, [
         batchOf(['plain']),
@@ -158,7 +161,7 @@ test('uploads end before a transaction whose marker may lie in damage', async ()
   )
 })
 
-test('a transaction whose marker is corrupt does not hold back read_committed consumers behind it', async () => {
+test('a transaction with a corrupt marker does not block read_committed consumers after it', async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -179,7 +182,7 @@ test('a transaction whose marker is corrupt does not hold back read_committed co
         const text = Buffer.concat(fetched?.records ?? []).toString()
         return fetched?.error?.code ?? /aborted|plain/.exec(text)?.[0]
       }
-      await read(0) // the leader resigns, and is elected again
+      await read(0) // The leader resigns and is re-elected.
       await stage.sleep(3000)
       expect([await read(0), await read(2)]).toEqual(['CORRUPT_MESSAGE', 'plain'])
       stage.replica(1, 't')?.producers.save()

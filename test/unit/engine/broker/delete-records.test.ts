@@ -1,3 +1,4 @@
+/** Tests DeleteRecords. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
 import { type DeletedRecords, type DeletionBound } from '../../../../src/core/api/delete-records.ts'
@@ -15,7 +16,7 @@ async function deleted(
   return outcome.value.partitions[0]
 }
 
-test('what is deleted at the leader is gone from every in-sync replica when it is answered', async () => {
+test('DeleteRecords responds once every in-sync replica has deleted the records', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     for (let count = 0; count < 5; count++) await stage.produce(1, id)
@@ -26,7 +27,7 @@ test('what is deleted at the leader is gone from every in-sync replica when it i
     expect(await stage.fetch(1, id, { from: 2 })).toMatchObject({
       error: { code: 'OFFSET_OUT_OF_RANGE' },
     })
-    // Less than is gone already: nothing happens.
+    // An offset below the log start offset has no effect.
     expect(await deleted(stage, id, { before: offset(1) })).toMatchObject({ lowWatermark: 3 })
     expect(await deleted(stage, id, { before: 'high-watermark' })).toMatchObject({
       lowWatermark: 5,
@@ -35,7 +36,7 @@ test('what is deleted at the leader is gone from every in-sync replica when it i
   })
 })
 
-test('beyond the high watermark, at a follower and on a compacted topic it is refused by name', async () => {
+test('DeleteRecords is rejected above the high watermark, on a follower and on a compacted topic', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     await stage.produce(1, id)
@@ -49,7 +50,7 @@ test('beyond the high watermark, at a follower and on a compacted topic it is re
   })
 })
 
-test('a follower that restarts at a log start inside a batch takes that batch whole, then starts there', async () => {
+test('a follower fetches the whole batch that contains the log start offset, then adopts that offset', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     stage.cluster.stop(stage.node(3), 'kill')
@@ -62,7 +63,7 @@ test('a follower that restarts at a log start inside a batch takes that batch wh
   })
 })
 
-test('a deletion is not done while a replica that may still be elected has the records', async () => {
+test('DeleteRecords does not complete while an ELR member still has the records', async () => {
   await onBrokers(5, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     for (let count = 0; count < 5; count++) await stage.produce(1, id)

@@ -1,3 +1,4 @@
+/** Tests brokers with several log directories (JBOD). */
 import { expect, test } from 'vitest'
 import { type DirectoryState } from '../../../../src/engine/storage/partition-log.ts'
 import { onBrokers, type BrokerStage } from './stage.ts'
@@ -23,7 +24,7 @@ function homeOf(stage: BrokerStage, id: number, topic: string): string | undefin
   return stage.replica(id, topic)?.log.home().path
 }
 
-test('a failing directory goes offline with its partitions only; leadership moves, the rest goes on', async () => {
+test('a failed directory takes only its own partitions offline, and their leadership moves', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -50,7 +51,7 @@ test('a failing directory goes offline with its partitions only; leadership move
   )
 })
 
-test('what a node keeps in its other directory is served again at once after a restart', async () => {
+test('after a restart with a failed directory, the other directory is served immediately', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -85,7 +86,7 @@ test('what a node keeps in its other directory is served again at once after a r
   )
 })
 
-test('a node without a directory left stops, and says which were lost', async () => {
+test('a node stops when all of its log directories have failed, and lists them', async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -104,7 +105,7 @@ test('a node without a directory left stops, and says which were lost', async ()
   )
 })
 
-test('the directories of a node share the memory for the newest batches', async () => {
+test('the directories of a node share the tail cache', async () => {
   const readsWith = async (dirs: string): Promise<number> => {
     let reads = -1
     await onBrokers(
@@ -113,7 +114,7 @@ test('the directories of a node share the memory for the newest batches', async 
         const id = await stage.topic('t', [1])
         for (let count = 0; count < 4; count++)
           await stage.produce(1, id, { values: ['x'.repeat(70_000)] })
-        await stage.sleep(1000) // all of it has its place on disk, so that memory may let it go
+        await stage.sleep(1000) // Wait for the checkpoint, so that the cache may evict the batches.
         const { faults } = stage.node(1).machine.disk
         const before = faults.count('read')
         expect((await stage.fetch(1, id, { from: 0 }))?.records).not.toHaveLength(0)

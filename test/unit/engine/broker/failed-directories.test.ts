@@ -1,4 +1,4 @@
-/** Directories that fail or are full: the node goes on with the others, and uses them again by itself. */
+/** Tests failed and full log directories: the node keeps running, and resumes using them automatically. */
 import { expect, test } from 'vitest'
 import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
 import { keyedBatch } from '../../../../src/sim/storage/keyed-log.ts'
@@ -17,7 +17,7 @@ function failures(stage: BrokerStage): readonly string[] {
     .map(({ fields }) => `${String(fields['name'])}: ${String(fields['cause'])}`)
 }
 
-test('a node outlives a change of flush for a log whose directory has failed', async () => {
+test('a node survives a change of flush mode for a log in a failed directory', async () => {
   await onBrokers(
     2,
     async (stage) => {
@@ -34,7 +34,7 @@ test('a node outlives a change of flush for a log whose directory has failed', a
   )
 })
 
-test('a node outlives a full disk while it has unclean logs', async () => {
+test('a node survives a full disk while it has unclean logs', async () => {
   await onBrokers(3, async (stage) => {
     const t = await stage.topic('t', [1, 2], { flush: 'interval' })
     const u = await stage.topic('u', [1])
@@ -60,7 +60,7 @@ test('a node outlives a full disk while it has unclean logs', async () => {
   })
 })
 
-test('retention makes room on a disk that is full', async () => {
+test('retention frees space on a full disk', async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -73,7 +73,7 @@ test('retention makes room on a disk that is full', async () => {
       for (let n = 0; n < 30; n++) await stage.produce(1, id, { values: ['x'.repeat(500_000)] })
       await stage.sleep(2000)
       const { disk } = stage.node(1).machine
-      disk.capacityBytes = disk.usedBytes() + mib / 2 // with 4 * mib, "low", it passes
+      disk.capacityBytes = disk.usedBytes() + mib / 2 // With 4 MiB free the disk would only be `low`.
       await stage.until(() => stateOf(stage, 1) === 'full')
       await alter(stage, 1, 't', { key: 'retention.bytes', value: '0' })
       await stage.sleep(60_000)
@@ -88,7 +88,7 @@ test('retention makes room on a disk that is full', async () => {
   )
 })
 
-test('compaction does not fill up a disk that is low', async () => {
+test('compaction does not fill a disk that is low on space', async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -106,7 +106,7 @@ test('compaction does not fill up a disk that is low', async () => {
       disk.capacityBytes = disk.usedBytes() + 5 * mib
       await stage.until(() => stateOf(stage, 1) === 'low')
       await stage.sleep(300_000)
-      expect(stateOf(stage, 1)).toBe('low') // it is 'full', for good, with 0.13 MiB free
+      expect(stateOf(stage, 1)).toBe('low')
     },
     {
       'log.dir.reserve.bytes': String(16 * mib),
@@ -116,11 +116,11 @@ test('compaction does not fill up a disk that is low', async () => {
   )
 })
 
-test('a topic that is deleted while its disk is full gives its room back once it can', async () => {
+test('a topic that is deleted on a full disk frees its space once the disk accepts writes', async () => {
   await onBrokers(1, async (stage) => {
     const [old, other] = [await stage.topic('old', [1]), await stage.topic('other', [1])]
     for (let n = 0; n < 10; n++) await stage.produce(1, old, { values: ['x'.repeat(500_000)] })
-    await stage.sleep(70_000) // what no image names is looked for a minute after the start, and never again
+    await stage.sleep(70_000) // Wait out the only scan for stray logs, a minute after startup.
     const { disk } = stage.node(1).machine
     const fault = { code: 'no-space', afterCount: 0, isLasting: true, pathPrefix: '/data' } as const
     disk.faults.inject({ ...fault, on: 'write' })
@@ -130,13 +130,13 @@ test('a topic that is deleted while its disk is full gives its room back once it
     await stage.sleep(3000)
     disk.faults.clear()
     await stage.until(() => stateOf(stage, 1) === 'online')
-    await stage.sleep(90_000) // `file.delete.delay.ms` is a minute
+    await stage.sleep(90_000) // `file.delete.delay.ms` is one minute.
     expect(disk.filePaths().filter((path) => path.startsWith('/data/segments'))).toEqual([])
     expect(failures(stage)).toEqual([])
   })
 })
 
-test('a replica that comes back to a broker gets a log in a sound directory, not the one of a failed directory', async () => {
+test('a replica that is reassigned back to a broker gets a new log in a healthy directory', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -171,8 +171,8 @@ test('a replica that comes back to a broker gets a log in a sound directory, not
   )
 })
 
-// Seed 731001 of the scenario `counters`: the next leader lost bytes, and nobody could lead.
-test('a leader that resigns for a full disk stays eligible', async () => {
+// Simulator seed 731001, scenario `counters`: the next leader lost data and no replica was eligible.
+test('a leader that resigns because of a full disk stays in the ELR', async () => {
   await onBrokers(3, async (stage) => {
     const t = await stage.topic('t', [1, 2], { 'min.insync.replicas': '2' })
     await stage.produce(1, t)

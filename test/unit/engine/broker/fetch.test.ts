@@ -1,3 +1,4 @@
+/** Tests the read requests of a broker: Fetch, ListOffsets and Metadata. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -8,7 +9,7 @@ import { batchHeaderBytes, repackBatch } from '../../../../src/core/record/batch
 import { simCompressor } from '../../../../src/sim/sim-compressor.ts'
 import { batchOf, offsetsOf, onBrokers } from './stage.ts'
 
-test('a parked fetch is answered by the commit itself', async () => {
+test('a delayed fetch completes as soon as records are committed', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     const before = stage.nowMs()
@@ -20,7 +21,7 @@ test('a parked fetch is answered by the commit itself', async () => {
   })
 })
 
-test('a parked fetch ends with its wait, and a fetch for more bytes waits for them', async () => {
+test('a delayed fetch waits for its minimum bytes or its maximum wait', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1])
     const before = stage.nowMs()
@@ -35,7 +36,7 @@ test('a parked fetch ends with its wait, and a fetch for more bytes waits for th
   })
 })
 
-test('one answer has the records of all partitions that fit, and the offsets of the others', async () => {
+test('a response has records for the partitions that fit, and only offsets for the rest', async () => {
   await onBrokers(1, async (stage) => {
     const ids: TopicId[] = []
     for (const name of ['a', 'b', 'c', 'd']) ids.push(await stage.topic(name, [1]))
@@ -64,7 +65,7 @@ test('one answer has the records of all partitions that fit, and the offsets of 
   })
 })
 
-test('nothing beyond the high watermark is given to a client', async () => {
+test('a consumer receives nothing above the high watermark', async () => {
   await onBrokers(2, async (stage) => {
     const id = await stage.topic('t', [1, 2], { 'min.insync.replicas': '2' })
     await stage.produce(1, id)
@@ -79,7 +80,7 @@ test('nothing beyond the high watermark is given to a client', async () => {
   })
 })
 
-test('a fetch with another leader epoch is fenced', async () => {
+test('a fetch is rejected by a follower and for an unknown leader epoch', async () => {
   await onBrokers(2, async (stage) => {
     const id = await stage.topic('t', [1, 2])
     const { leaderEpoch } = await stage.describe('t')
@@ -91,7 +92,7 @@ test('a fetch with another leader epoch is fenced', async () => {
   })
 })
 
-test('a parked fetch hears at once that its leader is none any more', async () => {
+test('a delayed fetch completes when its broker loses leadership', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     const before = stage.nowMs()
@@ -105,7 +106,7 @@ test('a parked fetch hears at once that its leader is none any more', async () =
   })
 })
 
-test('offsets are listed by position and time, below the high watermark', async () => {
+test('ListOffsets returns the earliest offset, the latest offset and offsets by timestamp', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1])
     await stage.produce(1, id, { values: ['a', 'b'] })
@@ -126,7 +127,7 @@ test('offsets are listed by position and time, below the high watermark', async 
   })
 })
 
-test('a broker that tells of a new topic tells its offsets, too', async () => {
+test('ListOffsets succeeds immediately after a topic is created', async () => {
   await onBrokers(1, async (stage) => {
     const topics = [{ name: 't', partitionCount: 50, configs: {} }]
     const created = await stage.ask(1, 'create-topics', { topics, validateOnly: false })
@@ -142,7 +143,7 @@ test('a broker that tells of a new topic tells its offsets, too', async () => {
   })
 })
 
-test('a record is found by its time, also inside a compressed batch and above the log start', async () => {
+test('a timestamp lookup searches inside compressed batches and respects the log start offset', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1])
     const compressor = simCompressor()
@@ -171,7 +172,7 @@ test('a record is found by its time, also inside a compressed batch and above th
   })
 })
 
-test('a batch that cannot be opened is where a time leads to', async () => {
+test('a timestamp lookup stops at a batch that cannot be decoded', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1])
     await stage.produce(1, id)
@@ -189,7 +190,7 @@ test('a batch that cannot be opened is where a time leads to', async () => {
   })
 })
 
-test('any broker answers for the cluster and takes admin operations', async () => {
+test('any broker serves metadata and admin requests', async () => {
   await onBrokers(3, async (stage) => {
     await stage.topic('t', [2, 3])
     for (const id of [1, 2, 3]) {
@@ -213,7 +214,7 @@ test('any broker answers for the cluster and takes admin operations', async () =
   })
 })
 
-test('a fetch of replicas is honoured only from a broker that introduced itself', async () => {
+test('a replica fetch is accepted only on a connection that identified itself as that broker', async () => {
   await onBrokers(2, async (stage) => {
     const outcome = await stage.ask(1, 'replica-fetch', {
       replicaId: stage.node(2).planned.id as never,

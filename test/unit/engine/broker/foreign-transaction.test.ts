@@ -1,4 +1,7 @@
-/** Records get into a transaction only with its transactional id, for which access control asks. */
+/**
+ * Tests that records join a transaction only with its transactional ID, which ACLs authorize, and that operators can
+ * inspect and abort transactions.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { concatBytes } from '../../../../src/base/bytes.ts'
@@ -37,7 +40,7 @@ function batchOf(
   })
 }
 
-test('records come into a running transaction only with its transactional id', async () => {
+test('records join an open transaction only with its transactional ID', async () => {
   await onBrokers(1, async (stage) => {
     const topicId = await stage.topic('t', [1])
     const producer = await begin(stage)
@@ -63,7 +66,7 @@ test('records come into a running transaction only with its transactional id', a
   })
 })
 
-test('under access control the right to one transactional id lets no record into the transaction of another', async () => {
+test('permission for one transactional ID does not allow writing to the transaction of another', async () => {
   const guarded = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',
@@ -84,7 +87,7 @@ test('under access control the right to one transactional id lets no record into
       expect(await write(transactionalId, 0)).toBeUndefined()
       expect(await write('other', 1)).toBe('INVALID_PRODUCER_ID_MAPPING')
       expect(await write(transactionalId, 1)).toBeUndefined()
-      // The next leader knows the transaction from its log, which does not say whose it is.
+      // The next leader learns of the transaction from its log, which does not contain the transactional ID.
       const moved = [{ topic: 't', partition: partitionIndex(0), replicas: [nodeId(2)] }]
       await stage.ask(1, 'alter-reassignments', { partitions: moved })
       await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)
@@ -95,11 +98,11 @@ test('under access control the right to one transactional id lets no record into
   )
 })
 
-test('plain records never use up the sequence numbers of a transaction that is still to come', async () => {
+test('non-transactional records cannot consume the sequence numbers of a future transaction', async () => {
   await onBrokers(1, async (stage) => {
     const topicId = await stage.topic('t', [1])
     let producer = await begin(stage)
-    // Before the producer's first transaction in the partition, and between two.
+    // Before the producer's first transaction in the partition, and between two transactions.
     for (const baseOffset of [0, 2]) {
       const plain = await stage.produce(1, topicId, { bytes: batchOf(producer, 0, false) })
       expect(plain).toHaveProperty('error.code', 'INVALID_TXN_STATE')
@@ -114,7 +117,7 @@ test('plain records never use up the sequence numbers of a transaction that is s
   })
 })
 
-test('records of a transaction do not hide behind others', async () => {
+test('a transactional batch cannot hide behind a non-transactional one', async () => {
   await onBrokers(1, async (stage) => {
     const topicId = await stage.topic('t', [1])
     const producer = await begin(stage)
@@ -125,7 +128,7 @@ test('records of a transaction do not hide behind others', async () => {
   })
 })
 
-test('transactions are listed by a pattern of their ids, and a wrong pattern is refused', async () => {
+test('ListTransactions filters by ID pattern and rejects an invalid pattern', async () => {
   await onBrokers(1, async (stage) => {
     await begin(stage)
     const listed = async (idPattern: string): Promise<unknown> =>
@@ -138,7 +141,7 @@ test('transactions are listed by a pattern of their ids, and a wrong pattern is 
   })
 })
 
-test('a partition names the producer whose open transaction holds readers back', async () => {
+test('DescribeProducers shows the producer of an open transaction', async () => {
   await onBrokers(1, async (stage) => {
     const topicId = await stage.topic('t', [1])
     const producer = await begin(stage)
@@ -166,7 +169,7 @@ test('a partition names the producer whose open transaction holds readers back',
   })
 })
 
-/** Asks as `kafka-transactions.sh abort` does, and gives the code of the refusal. */
+/** Sends the request of `kafka-transactions.sh abort`, and returns its error code. */
 async function abortAt(
   stage: BrokerStage,
   topic: string,
@@ -180,7 +183,7 @@ async function abortAt(
   return outcome.ok ? outcome.value.failed[0]?.error.code : outcome.code
 }
 
-test('an operator who aborts a transaction in one partition aborts all of it', async () => {
+test('an operator’s abort in one partition aborts the whole transaction', async () => {
   await onBrokers(1, async (stage) => {
     const topicIds = [await stage.topic('t', [1]), await stage.topic('u', [1])]
     const producer = await begin(stage)
@@ -205,7 +208,7 @@ test('an operator who aborts a transaction in one partition aborts all of it', a
   })
 })
 
-test('a transaction that no coordinator knows is aborted in its partition, once all coordinators have answered', async () => {
+test('a hanging transaction is aborted in its partition once all coordinators have responded', async () => {
   const settings = { 'transaction.state.log.replication.factor': '1' }
   await onBrokers(
     3,

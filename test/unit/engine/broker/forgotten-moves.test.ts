@@ -1,4 +1,4 @@
-/** A move between directories ends with the stay of its replica on the broker. */
+/** Tests that a log directory move is cancelled when its replica is reassigned away. */
 import { expect, test } from 'vitest'
 import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
 import { type BrokerStage, onBrokers } from './stage.ts'
@@ -17,7 +17,7 @@ async function reassign(stage: BrokerStage, ids: readonly number[]): Promise<voi
   )
 }
 
-test('a move whose copy went with its stray log does not begin again when the partition comes back', async () => {
+test('a move whose future log was deleted as a stray does not restart when the replica returns', async () => {
   const play = async (stage: BrokerStage): Promise<void> => {
     const { cluster } = stage
     const node = stage.node(3)
@@ -30,7 +30,7 @@ test('a move whose copy went with its stray log does not begin again when the pa
     cluster.stop(node, 'kill')
     await reassign(stage, [1])
     cluster.start(node)
-    await stage.sleep(90_000) // `file.delete.delay.ms` is a minute
+    await stage.sleep(90_000) // `file.delete.delay.ms` is one minute.
     const startCount = (): number =>
       cluster.telemetry.lines().filter(({ event }) => event === 'log-move-started').length
     const countBefore = startCount()

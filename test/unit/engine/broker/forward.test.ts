@@ -1,7 +1,8 @@
+/** Tests forwarding admin requests to the controller. */
 import { expect, test } from 'vitest'
 import { onBrokers } from './stage.ts'
 
-test('a broker asks the next controller when the one that it asked dies before it answers a read', async () => {
+test('a forwarded read is retried on the next controller if the first one crashes', async () => {
   await onBrokers(3, async (stage) => {
     const { nodes } = stage.cluster
     const controller = nodes.find(({ node }) => node?.status().isActiveController === true)

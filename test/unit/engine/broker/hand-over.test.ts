@@ -1,4 +1,4 @@
-/** A leader that reaches the controller and none of its followers: its partition goes on at another replica. */
+/** Tests leadership transfer from a leader that can reach the controller but none of its followers. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { offsetsOf, onBrokers, type BrokerStage } from './stage.ts'
@@ -9,7 +9,10 @@ const settings = {
   'auto.leader.rebalance.enable': 'false',
 }
 
-/** A topic with one committed record on the three brokers that are not the controller, its leader cut from the rest. */
+/**
+ * Creates a topic with one committed record on the three non-controller brokers, and partitions its leader from the
+ * followers.
+ */
 async function cutOffLeader(stage: BrokerStage) {
   const described = await stage.ask(1, 'describe-quorum', {})
   const controller = described.ok ? described.value.leaderId : undefined
@@ -27,7 +30,7 @@ async function cutOffLeader(stage: BrokerStage) {
 }
 
 // Container seed 26122605.6.
-test('it hands over, and the others take records without it', async () => {
+test('an isolated leader transfers leadership, and the other replicas accept writes', async () => {
   const work = async (stage: BrokerStage): Promise<void> => {
     const { id, leader, followers } = await cutOffLeader(stage)
     const lost = await stage.produce(leader, id, { timeoutMs: 3 * lagMsMax })
@@ -41,20 +44,23 @@ test('it hands over, and the others take records without it', async () => {
   await onBrokers(4, work, settings)
 })
 
-test.each([0, 1] as const)('it stays while it alone has a record of acks=%i', async (acks) => {
-  const work = async (stage: BrokerStage): Promise<void> => {
-    const { id, leader } = await cutOffLeader(stage)
-    await stage.produce(leader, id, { acks })
-    await stage.sleep(5 * lagMsMax)
-    expect(await stage.describe('t')).toMatchObject({ leader, isr: [leader] })
-    stage.cluster.network.links.healAll()
-    await stage.until(() => stage.replica(leader, 't')?.state.highWatermark() === 2)
-    expect(offsetsOf(await stage.fetch(leader, id))).toEqual([0, 1])
-  }
-  await onBrokers(4, work, settings)
-})
+test.each([0, 1] as const)(
+  'an isolated leader stays while only it has a record with acks=%i',
+  async (acks) => {
+    const work = async (stage: BrokerStage): Promise<void> => {
+      const { id, leader } = await cutOffLeader(stage)
+      await stage.produce(leader, id, { acks })
+      await stage.sleep(5 * lagMsMax)
+      expect(await stage.describe('t')).toMatchObject({ leader, isr: [leader] })
+      stage.cluster.network.links.healAll()
+      await stage.until(() => stage.replica(leader, 't')?.state.highWatermark() === 2)
+      expect(offsetsOf(await stage.fetch(leader, id))).toEqual([0, 1])
+    }
+    await onBrokers(4, work, settings)
+  },
+)
 
-test('it stays below metadata.version 4, where a controller may not know a hand-over', async () => {
+test('an isolated leader stays below metadata.version 4, where a controller may not support transfers', async () => {
   const work = async (stage: BrokerStage): Promise<void> => {
     const updates = [{ name: 'metadata.version', level: 3, mayLower: true }]
     const lowered = await stage.ask(1, 'update-features', { updates, validateOnly: false })
@@ -67,7 +73,7 @@ test('it stays below metadata.version 4, where a controller may not know a hand-
   await onBrokers(4, work, settings)
 })
 
-test('it takes no record of acks=1 once it has asked for another leader', async () => {
+test('a leader rejects acks=1 produces once it has requested a transfer', async () => {
   const work = async (stage: BrokerStage): Promise<void> => {
     const { id, leader } = await cutOffLeader(stage)
     await stage.produce(leader, id, { timeoutMs: 500 })

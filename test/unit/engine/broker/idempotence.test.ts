@@ -1,3 +1,4 @@
+/** Tests idempotent producers across retries, failovers, restarts and expiry. */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
@@ -5,7 +6,7 @@ import { type PartitionProduced } from '../../../../src/core/api/produce.ts'
 import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
 import { offsetsOf, onBrokers } from './stage.ts'
 
-/** A batch of one record a sequence, from `baseSequence` on. */
+/** A batch of `count` empty records, starting at `baseSequence`. */
 function numbered(baseSequence: number, count = 1, epoch = 0, id = 5): Uint8Array {
   return batchOf(baseSequence, Array.from({ length: count }), { epoch, id })
 }
@@ -22,7 +23,7 @@ function batchOf(
   return writer.bytes.slice(0, length)
 }
 
-test('every producer that asks any broker gets an id of its own', async () => {
+test('producer IDs are unique across brokers', async () => {
   await onBrokers(3, async (stage) => {
     const ids: number[] = []
     for (const id of [1, 2, 3, 1, 2]) {
@@ -34,7 +35,7 @@ test('every producer that asks any broker gets an id of its own', async () => {
   })
 })
 
-test('a run that comes again is answered with its offset and appended once', async () => {
+test('a retry returns the original offset and is not appended again', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1])
     await stage.produce(1, id)
@@ -46,7 +47,7 @@ test('a run that comes again is answered with its offset and appended once', asy
   })
 })
 
-test('a run that comes again under LogAppendTime is answered with its first time', async () => {
+test('a retry with LogAppendTime returns the original append time', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1], { 'message.timestamp.type': 'LogAppendTime' })
     const first = await stage.produce(1, id, { bytes: numbered(0, 2) })
@@ -61,7 +62,7 @@ test('a run that comes again under LogAppendTime is answered with its first time
   })
 })
 
-test('two copies that arrive at once, before either is durable, are appended once', async () => {
+test('a retry that arrives before the original is durable is not appended again', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     const answers = await Promise.all([
@@ -74,7 +75,7 @@ test('two copies that arrive at once, before either is durable, are appended onc
   })
 })
 
-test('a copy of what is not committed yet is not acknowledged either', async () => {
+test('a retry of an uncommitted batch is not acknowledged', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2], { 'min.insync.replicas': '2' })
     stage.cluster.stop(stage.node(2), 'kill')
@@ -87,7 +88,7 @@ test('a copy of what is not committed yet is not acknowledged either', async () 
   })
 })
 
-test('a gap, an old epoch and batches that do not follow each other are refused', async () => {
+test('a sequence gap, an old epoch and non-consecutive batches are rejected', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1])
     const code = async (bytes: Uint8Array): Promise<unknown> =>
@@ -103,7 +104,7 @@ test('a gap, an old epoch and batches that do not follow each other are refused'
   })
 })
 
-test('the next leader knows what the one before had appended', async () => {
+test('a new leader detects duplicates of the previous leader’s appends', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     for (const sequence of [0, 1, 2]) await stage.produce(1, id, { bytes: numbered(sequence) })
@@ -116,14 +117,14 @@ test('the next leader knows what the one before had appended', async () => {
 })
 
 for (const how of ['kill', 'power-loss'] as const)
-  test(`a broker that comes back after ${how} knows its producers, with a snapshot and without`, async () => {
+  test(`after a ${how}, producer state is rebuilt from the snapshot and the log`, async () => {
     await onBrokers(1, async (stage) => {
       const id = await stage.topic('t', [1])
       await stage.produce(1, id, { bytes: numbered(0) })
       await stage.produce(1, id, { bytes: batchOf(1, [new Uint8Array(100_000)]) })
-      await stage.sleep(3000) // a snapshot is taken meanwhile, and the log is settled that far
+      await stage.sleep(3000) // A snapshot is taken and the log is checkpointed up to here.
       await stage.produce(1, id, { bytes: numbered(2) })
-      await stage.sleep(3000) // of this one the journal alone knows
+      await stage.sleep(3000) // This batch is only in the journal.
       stage.cluster.stop(stage.node(1), how)
       stage.cluster.start(stage.node(1))
       await stage.until(() => stage.replica(1, 't')?.producers.isCurrent() === true)
@@ -142,7 +143,7 @@ for (const [before, how] of [
   [2, 'kill'],
   [2, 'power-loss'],
 ] as const)
-  test(`a broker that comes back after ${how} knows the producers of records deleted below ${before} of 3`, async () => {
+  test(`after a ${how}, producer state survives the deletion of ${before} of 3 records`, async () => {
     await onBrokers(1, async (stage) => {
       const id = await stage.topic('t', [1])
       for (const sequence of [0, 1, 2]) await stage.produce(1, id, { bytes: numbered(sequence) })
@@ -161,7 +162,7 @@ for (const [before, how] of [
     })
   })
 
-test('a snapshot of very many producers is not taken again for a few bytes', async () => {
+test('a large producer snapshot is not retaken after a small append', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1])
     for (let producer = 0; producer < 100; producer++)
@@ -177,7 +178,7 @@ test('a snapshot of very many producers is not taken again for a few bytes', asy
   })
 })
 
-test('a producer that writes nothing for producer.id.expiration.ms is forgotten, and may go on where it is', async () => {
+test('a producer expires after producer.id.expiration.ms and may then resume at any sequence number', async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -194,7 +195,7 @@ test('a producer that writes nothing for producer.id.expiration.ms is forgotten,
   )
 })
 
-test('the next leader answers a copy with its offset whatever the acks', async () => {
+test('a new leader returns the original offset of a duplicate for every acks setting', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     await stage.produce(1, id, { bytes: numbered(0) })
@@ -209,9 +210,9 @@ test('the next leader answers a copy with its offset whatever the acks', async (
   })
 })
 
-// `tiered` 179827329793701
+// Simulator seed 179827329793701, scenario `tiered`.
 test.each([2, 3])(
-  'a leader that comes back with %i uncommitted records forgets their producer, also when the log starts at 2 by then',
+  'a former leader with %i uncommitted records drops their producer state, even if the log now starts at 2',
   async (count) => {
     await onBrokers(3, async (stage) => {
       const id = await stage.topic('t', [1, 2, 3])

@@ -1,8 +1,9 @@
+/** Tests the protection and on-demand creation of internal topics. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { onBrokers } from './stage.ts'
 
-test('clients neither write nor delete the topics that keep the state of coordinators', async () => {
+test('clients can neither produce to nor delete a coordinator’s topic', async () => {
   await onBrokers(1, async (stage) => {
     const name = '__consumer_offsets'
     const id = await stage.topic(name, [1])
@@ -13,7 +14,7 @@ test('clients neither write nor delete the topics that keep the state of coordin
   })
 })
 
-test('the offsets of a group join a transaction though nobody has looked for a group yet', async () => {
+test('AddOffsetsToTxn succeeds before __consumer_offsets exists', async () => {
   await onBrokers(1, async (stage) => {
     const transactionalId = 'transfers'
     await stage.ask(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })

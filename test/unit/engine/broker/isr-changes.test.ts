@@ -1,3 +1,4 @@
+/** Tests how `AlterPartitionManager` sends resignations. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { type AlterPartitionRequest } from '../../../../src/core/api/alter-partition.ts'
@@ -6,28 +7,28 @@ import { IsrChanges } from '../../../../src/engine/broker/isr-changes.ts'
 import { Bell } from '../../../../src/engine/runtime/bell.ts'
 
 test.each([
-  { damagedFrom: undefined, mayHandOver: true, resignCount: 1 },
-  { damagedFrom: 7, mayHandOver: true, resignCount: 0 },
-  { damagedFrom: undefined, mayHandOver: false, resignCount: 0 },
+  { corruptAt: undefined, isSupported: true, resignCount: 1 },
+  { corruptAt: 7, isSupported: true, resignCount: 0 },
+  { corruptAt: undefined, isSupported: false, resignCount: 0 },
 ])(
-  'a leader hands over only with a whole log and controllers that allow it: damaged from $damagedFrom, allowed $mayHandOver',
-  ({ damagedFrom, mayHandOver, resignCount }) => {
+  'a leader transfers only with an intact log and controller support: corrupt from $corruptAt, supported $isSupported',
+  ({ corruptAt, isSupported, resignCount }) => {
     const changes = new IsrChanges({
       clock: { nowMs: () => 0 },
-      mayHandOver: () => mayHandOver,
+      mayHandOver: () => isSupported,
       telemetry: { log: () => undefined },
     } as never)
     const resign = vi.spyOn(changes, 'resign').mockReturnValue()
     const none = (): undefined => undefined
     const leader = { proposal: none, decideIsr: none, decideHandOver: () => true }
-    const hosted = { state: { leader: () => leader }, log: { damagedFrom: () => damagedFrom } }
+    const hosted = { state: { leader: () => leader }, log: { damagedFrom: () => corruptAt } }
     changes.consider(hosted as never)
     expect(resign).toHaveBeenCalledTimes(resignCount)
   },
 )
 
-// Seed 179826479372010 of the scenario queues.
-test('the late answer to one resignation does not settle the next one of the same partition', async () => {
+// Simulator seed 179826479372010, scenario `queues`.
+test('a late response to one resignation does not complete the partition’s next resignation', async () => {
   const askedEpochs: number[] = []
   const answering = new Bell()
   const request = async (_api: string, { partitions }: AlterPartitionRequest): Promise<unknown> => {

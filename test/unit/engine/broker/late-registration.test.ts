@@ -1,3 +1,4 @@
+/** Tests a registration request that arrives after its process has been replaced. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type Hello } from '../../../../src/core/api/hello.ts'
@@ -11,7 +12,7 @@ function isRegistration(served: ServedRequest): served is Registration {
   return served.api === 'register-broker'
 }
 
-test('a late registration of an earlier process takes no trust from the logs of the one in service', async () => {
+test('a delayed registration of an earlier incarnation does not mark the current logs as unclean', async () => {
   await onBrokers(3, async (stage) => {
     const { cluster } = stage
     const quorum = await stage.ask(1, 'describe-quorum', {})

@@ -1,3 +1,4 @@
+/** Tests moving logs between the directories of a broker (KIP-113), including crashes and lost reports. */
 import { expect, test } from 'vitest'
 import { nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type DescribedLogDir } from '../../../../src/core/api/log-directories.ts'
@@ -20,7 +21,7 @@ async function fill(stage: BrokerStage, topic: Topic, batchCount: number): Promi
 async function move(stage: BrokerStage, id: number, topic: string, path: string): Promise<unknown> {
   const moves = [{ topic, partition: partitionIndex(0), path }]
   const outcome = await stage.ask(id, 'alter-replica-log-dirs', { moves })
-  return outcome.ok ? (outcome.value.moves[0]?.error?.code ?? 'taken on') : outcome.code
+  return outcome.ok ? (outcome.value.moves[0]?.error?.code ?? 'accepted') : outcome.code
 }
 
 async function describe(stage: BrokerStage, id: number): Promise<readonly DescribedLogDir[]> {
@@ -44,7 +45,9 @@ async function readAll(stage: BrokerStage, id: number, topic: string): Promise<n
   return at
 }
 
-/** Counts the logs of a topic in both directories, served or not. Other topics lead to the directories. */
+/**
+ * Counts a topic's logs in both directories, including unserved ones. Extra topics provide access to the directories.
+ */
 async function countCopies(stage: BrokerStage, id: number, topic: Topic): Promise<number> {
   const homes = new Set<LogDirectory>()
   for (let count = 0; homes.size < 2; count++) {
@@ -56,18 +59,18 @@ async function countCopies(stage: BrokerStage, id: number, topic: Topic): Promis
     .length
 }
 
-/** Moves `t` on broker 3, which is cut off from the controller and stays so. Gives the directory that the log has left. */
+/** Partitions broker 3 from the controller and moves its log of `t`. Returns the source directory. */
 async function moveUnheard(stage: BrokerStage): Promise<string> {
   const { cluster } = stage
   for (const { host } of cluster.nodes) cluster.network.links.cut(stage.node(3).host, host)
   const from = homeOf(stage, 3, 't') ?? ''
-  expect(await move(stage, 3, 't', otherThan(from))).toBe('taken on')
+  expect(await move(stage, 3, 't', otherThan(from))).toBe('accepted')
   await stage.until(() => homeOf(stage, 3, 't') !== from)
   await stage.sleep(500)
   return from
 }
 
-test('a log moves to another directory while records arrive; the controller learns of it', async () => {
+test('a log moves between directories during produces, and the controller records the move', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -75,7 +78,7 @@ test('a log moves to another directory while records arrive; the controller lear
       await fill(stage, id, 40)
       expect(homeOf(stage, 1, 't')).toBe('/data')
       expect(await move(stage, 1, 't', '/elsewhere')).toBe('INVALID_REQUEST')
-      expect(await move(stage, 1, 't', '/more')).toBe('taken on')
+      expect(await move(stage, 1, 't', '/more')).toBe('accepted')
       const whileMoving = fill(stage, id, 40)
       await stage.until(() => homeOf(stage, 1, 't') === '/more')
       const end = await whileMoving
@@ -83,7 +86,7 @@ test('a log moves to another directory while records arrive; the controller lear
       const other = stage.node(1).node?.status().broker?.directories[1]?.directoryId
       await stage.until(() => stage.replica(2, 't')?.state.registration()?.directories[0] === other)
       expect(await readAll(stage, 1, 't')).toBe(stage.replica(1, 't')?.log.endOffset())
-      expect(await move(stage, 2, 't', '/more')).toBe('taken on')
+      expect(await move(stage, 2, 't', '/more')).toBe('accepted')
       await stage.until(() => homeOf(stage, 2, 't') === '/more')
       await fill(stage, id, 5)
       await stage.until(() => stage.replica(1, 't')?.state.registration()?.isr.length === 3)
@@ -97,7 +100,7 @@ test('a log moves to another directory while records arrive; the controller lear
   )
 })
 
-test('a move that is throttled is seen under way, and given up on request', async () => {
+test('a throttled move shows as a future log and can be cancelled', async () => {
   const slow = { ...settings, 'replica.alter.log.dirs.io.max.bytes.per.second': '1024' }
   await onBrokers(
     1,
@@ -108,7 +111,7 @@ test('a move that is throttled is seen under way, and given up on request', asyn
       await stage.sleep(1000)
       const [, second] = await describe(stage, 1)
       expect(second?.logs).toMatchObject([{ topic: 't', isFuture: true }])
-      expect(await move(stage, 1, 't', '/data')).toBe('taken on')
+      expect(await move(stage, 1, 't', '/data')).toBe('accepted')
       await stage.sleep(2000)
       const [first, other] = await describe(stage, 1)
       expect(first?.logs).toMatchObject([{ topic: 't', isFuture: false }])
@@ -118,7 +121,7 @@ test('a move that is throttled is seen under way, and given up on request', asyn
   )
 })
 
-test('a follower whose move is given up at any moment tells its leader what it has', async () => {
+test('a follower keeps reporting its position when its move is cancelled at any point', async () => {
   await onBrokers(
     2,
     async (stage) => {
@@ -140,8 +143,8 @@ test('a follower whose move is given up at any moment tells its leader what it h
 })
 
 /**
- * Cuts the power at the k-th write after the request: acknowledged records are there afterwards, and the move
- * goes on.
+ * Cuts the power at the given write of a move, and checks that one log with all acknowledged records remains. Returns
+ * false if the move finished first.
  */
 async function crashAt(write: number): Promise<boolean> {
   let hasCrashed = false
@@ -175,18 +178,18 @@ async function crashAt(write: number): Promise<boolean> {
   return hasCrashed
 }
 
-test('a power loss at any step of a move leaves one whole log', async () => {
+test('a power loss at any step of a move leaves one complete log', async () => {
   let write = 1
   while (await crashAt(write)) write += 1
   expect(write).toBeGreaterThan(10)
 })
 
-// `later` 179826960650215
+// Simulator seed 179826960650215, scenario `later`.
 test.each([
-  ['has heard of the move', false],
-  ['has not heard of the move', true],
+  ['has recorded the move', false],
+  ['has not recorded the move', true],
 ])(
-  'no empty log takes the place of one that moved to a directory which does not open, if the controller %s',
+  'a log that moved to a directory that fails to open is not replaced by an empty one, if the controller %s',
   async (_, isCutOff) => {
     await onBrokers(
       3,
@@ -197,7 +200,7 @@ test.each([
         const node = stage.node(id)
         const topic = await stage.topic('t', [id])
         await stage.produce(id, topic)
-        // A start begins with the newest snapshot: this one is from before the move.
+        // Startup begins from the latest metadata snapshot, and this one predates the move.
         const hasSnapshot = (): boolean =>
           cluster.telemetry
             .lines()
@@ -206,7 +209,7 @@ test.each([
         const to = otherThan(homeOf(stage, id, 't'))
         if (isCutOff)
           for (const { host } of cluster.nodes) cluster.network.links.cut(node.host, host)
-        expect(await move(stage, id, 't', to)).toBe('taken on')
+        expect(await move(stage, id, 't', to)).toBe('accepted')
         await stage.until(() => homeOf(stage, id, 't') === to)
         await stage.sleep(500)
         cluster.stop(node, 'power-loss')
@@ -235,10 +238,10 @@ test.each([
 )
 
 test.each([
-  ['at once', false],
-  ['after a start with both', true],
+  ['immediately', false],
+  ['after a restart with both directories', true],
 ])(
-  'a replica does not lead if the directory of a move that the controller has not heard of is taken out %s',
+  'a replica does not lead if the target directory of an unreported move is removed %s',
   async (_, isRestarted) => {
     await onBrokers(
       3,
@@ -251,8 +254,8 @@ test.each([
         await stage.until(() => stage.replica(3, 't')?.state.registration()?.elr.length === 1)
         const from = await moveUnheard(stage)
         if (isRestarted) {
-          // The way back has to wait: its copy would take the place of the old log.
-          expect(await move(stage, 3, 't', from)).toBe('taken on')
+          // The move back must wait, because its future log would overwrite the source log.
+          expect(await move(stage, 3, 't', from)).toBe('accepted')
           await stage.sleep(500)
           expect(homeOf(stage, 3, 't')).toBe(otherThan(from))
           cluster.stop(node, 'kill')
@@ -276,56 +279,59 @@ test.each([
 )
 
 test.each([
-  ['stays while the partition has no leader', false],
-  ['gives way to the records of a leader', true],
-])('the old log of an unclean replica whose new directory does not open %s', async (_, isLed) => {
-  await onBrokers(
-    3,
-    async (stage) => {
-      const { cluster } = stage
-      const [node, other] = [stage.node(3), stage.node(2)]
-      const registration = () => stage.replica(3, 't')?.state.registration()
-      const topic = await stage.topic('t', [3, 2], {
-        'min.insync.replicas': '2',
-        flush: 'interval',
-      })
-      await stage.produce(3, topic)
-      cluster.stop(other, 'kill')
-      await stage.until(() => registration()?.elr.length === 1)
-      await stage.sleep(2000)
-      const restart = async (): Promise<void> => {
-        cluster.stop(node, 'power-loss')
-        cluster.network.links.healAll()
-        cluster.start(node)
-        await stage.until(() => stage.isRunning(node))
-        await stage.sleep(500)
-      }
-      await restart()
-      expect(registration()?.lastKnownElr).toEqual([3])
-      const from = await moveUnheard(stage)
-      const pathPrefix = `${otherThan(from)}/journal`
-      node.machine.disk.faults.inject({
-        on: 'read',
-        code: 'io',
-        afterCount: 0,
-        isLasting: true,
-        pathPrefix,
-      })
-      await restart()
-      if (isLed) {
-        cluster.start(other)
-        await stage.until(() => registration()?.isr.length === 2)
-      } else {
-        Object.assign(node, { settings: { ...node.settings, 'log.dirs': [from] } })
+  ['is kept while the partition has no leader', false],
+  ['is replaced by the leader’s records', true],
+])(
+  'the source log of an unclean replica whose target directory fails to open %s',
+  async (_, isLed) => {
+    await onBrokers(
+      3,
+      async (stage) => {
+        const { cluster } = stage
+        const [node, other] = [stage.node(3), stage.node(2)]
+        const registration = () => stage.replica(3, 't')?.state.registration()
+        const topic = await stage.topic('t', [3, 2], {
+          'min.insync.replicas': '2',
+          flush: 'interval',
+        })
+        await stage.produce(3, topic)
+        cluster.stop(other, 'kill')
+        await stage.until(() => registration()?.elr.length === 1)
+        await stage.sleep(2000)
+        const restart = async (): Promise<void> => {
+          cluster.stop(node, 'power-loss')
+          cluster.network.links.healAll()
+          cluster.start(node)
+          await stage.until(() => stage.isRunning(node))
+          await stage.sleep(500)
+        }
         await restart()
-      }
-      expect(await readAll(stage, 3, 't')).toBe(1)
-    },
-    settings,
-  )
-})
+        expect(registration()?.lastKnownElr).toEqual([3])
+        const from = await moveUnheard(stage)
+        const pathPrefix = `${otherThan(from)}/journal`
+        node.machine.disk.faults.inject({
+          on: 'read',
+          code: 'io',
+          afterCount: 0,
+          isLasting: true,
+          pathPrefix,
+        })
+        await restart()
+        if (isLed) {
+          cluster.start(other)
+          await stage.until(() => registration()?.isr.length === 2)
+        } else {
+          Object.assign(node, { settings: { ...node.settings, 'log.dirs': [from] } })
+          await restart()
+        }
+        expect(await readAll(stage, 3, 't')).toBe(1)
+      },
+      settings,
+    )
+  },
+)
 
-test('the old log of a move is not described as a replica', async () => {
+test('DescribeLogDirs omits the source log of a completed move', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -338,7 +344,7 @@ test('the old log of a move is not described as a replica', async () => {
   )
 })
 
-test('the old log of a move goes after a restart, although the move is asked for again', async () => {
+test('the source log of a move is deleted after a restart, even if the move is requested again', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -351,10 +357,10 @@ test('the old log of a move goes after a restart, although the move is asked for
       cluster.stop(node, 'kill')
       cluster.network.links.healAll()
       cluster.start(node)
-      // The request comes when the broker is registered, and does not serve yet.
+      // The request arrives while the broker is registered but still fenced.
       while ((own()?.incarnationId ?? before) === before) await stage.sleep(0.1)
       for (const { host } of cluster.nodes) cluster.network.links.cut(node.host, host)
-      expect([await move(stage, 3, 't', to), own()?.isFenced]).toEqual(['taken on', true])
+      expect([await move(stage, 3, 't', to), own()?.isFenced]).toEqual(['accepted', true])
       cluster.network.links.healAll()
       await stage.sleep(3000)
       expect(await countCopies(stage, 3, topic)).toBe(1)
@@ -363,7 +369,7 @@ test('the old log of a move goes after a restart, although the move is asked for
   )
 })
 
-test('a move that cannot end does not hold up the next one', async () => {
+test('a move of a deleted topic does not block the next move', async () => {
   const slow = { ...settings, 'replica.alter.log.dirs.io.max.bytes.per.second': '4096' }
   await onBrokers(
     1,
@@ -377,15 +383,15 @@ test('a move that cannot end does not hold up the next one', async () => {
       await stage.ask(1, 'delete-topics', { names: ['first'] })
       await stage.until(() => stage.replica(1, 'first') === undefined)
       const to = otherThan(homeOf(stage, 1, 'second'))
-      expect(await move(stage, 1, 'second', to)).toBe('taken on')
+      expect(await move(stage, 1, 'second', to)).toBe('accepted')
       await stage.until(() => homeOf(stage, 1, 'second') === to)
     },
     slow,
   )
 })
 
-// Seed 179829027920634 of the scenario `transactions`.
-test('the copy of a move goes with the next start, if its log went while its directory was offline', async () => {
+// Simulator seed 179829027920634, scenario `transactions`.
+test('a future log is deleted at the next start if its topic was deleted while its directory was offline', async () => {
   const slow = { ...settings, 'replica.alter.log.dirs.io.max.bytes.per.second': '4096' }
   await onBrokers(
     1,
@@ -402,14 +408,14 @@ test('the copy of a move goes with the next start, if its log went while its dir
       await stage.sleep(1000)
       stage.cluster.stop(node, 'kill')
       stage.cluster.start(node)
-      await stage.sleep(90_000) // `file.delete.delay.ms` is a minute
+      await stage.sleep(90_000) // `file.delete.delay.ms` is one minute.
       expect(await countCopies(stage, 1, id)).toBe(0)
     },
     slow,
   )
 })
 
-test('a node outlives the deletion of a topic whose log moves', async () => {
+test('a node survives the deletion of a topic during a move', async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -417,7 +423,7 @@ test('a node outlives the deletion of a topic whose log moves', async () => {
         const topic = `t${round}`
         const id = await stage.topic(topic, [1])
         await fill(stage, id, 5)
-        expect(await move(stage, 1, topic, otherThan(homeOf(stage, 1, topic)))).toBe('taken on')
+        expect(await move(stage, 1, topic, otherThan(homeOf(stage, 1, topic)))).toBe('accepted')
         const producing = stage.produce(1, id, { values: ['v'.repeat(3000)] })
         await stage.sleep(round * 0.25)
         await stage.ask(1, 'delete-topics', { names: [topic] })
@@ -434,9 +440,9 @@ test('a node outlives the deletion of a topic whose log moves', async () => {
 
 test.each([
   ['is open', false],
-  ['does not open meanwhile', true],
+  ['is temporarily offline', true],
 ])(
-  'a key that was deleted while its log moved stays deleted, if the new directory %s',
+  'a key that was deleted during a move stays deleted, if the target directory %s',
   async (_, isAway) => {
     const config = {
       'cleanup.policy': 'compact',
@@ -455,7 +461,7 @@ test.each([
         await put('secret', 'old')
         for (let count = 0; count < 40; count++) await put(`k${count % 5}`, 'x'.repeat(5000))
         const path = otherThan(homeOf(stage, 1, 't'))
-        expect(await move(stage, 1, 't', path)).toBe('taken on')
+        expect(await move(stage, 1, 't', path)).toBe('accepted')
         await stage.sleep(200)
         const node = stage.node(1)
         const { faults } = node.machine.disk
@@ -473,7 +479,7 @@ test.each([
         await put('secret')
         for (let round = 0; round < 6; round++) {
           for (let count = 0; count < 8; count++) await put(`k${count % 5}`, 'x'.repeat(5000))
-          await stage.sleep(1500) // enough for compaction to take the value, and then the tombstone
+          await stage.sleep(1500) // Long enough for compaction to remove the value and then the tombstone.
         }
         faults.clear()
         if (isAway) await restart()

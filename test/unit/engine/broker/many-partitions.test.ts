@@ -1,4 +1,4 @@
-/** The work of a broker grows with what changes, not with what it hosts. */
+/** Tests that a broker's work is proportional to what changes, not to how many partitions it hosts. */
 import { expect, test } from 'vitest'
 import { alter, type BrokerStage, onBrokers } from './stage.ts'
 
@@ -12,7 +12,7 @@ async function wideTopic(stage: BrokerStage): Promise<void> {
   await stage.sleep(3000)
 }
 
-test('the partitions of a topic share its settings, and all take a change of them', async () => {
+test('the partitions of a topic share one configuration object, also after a change', async () => {
   await onBrokers(2, async (stage) => {
     await wideTopic(stage)
     const configOf = (partition: number): unknown => stage.replica(2, 'wide', partition)?.config()
@@ -23,7 +23,7 @@ test('the partitions of a topic share its settings, and all take a change of the
   })
 })
 
-test('a new topic is fetched at once, and no position of another one is sent again', async () => {
+test('a new topic is fetched immediately, without resending the positions of other topics', async () => {
   await onBrokers(2, async (stage) => {
     await wideTopic(stage)
     const [servedCount, beganAtMs] = [stage.served.length, stage.nowMs()]

@@ -1,9 +1,12 @@
-/** The copy of a move back takes the place of the old log, so it waits until the controller has heard of the move there. */
+/**
+ * Moving a log back overwrites the source log of the previous move, so it must wait until the controller has recorded
+ * that move.
+ */
 import { expect, test } from 'vitest'
 import { partitionIndex } from '../../../../src/base/id.ts'
 import { type BrokerStage, onBrokers } from './stage.ts'
 
-/** Fails one write of a move on a broker that is cut off. True if that write came after the hand-over. */
+/** Fails one write of a move on a partitioned broker. Returns true if that write came after the switch. */
 async function movesBackAfterFault(afterCount: number): Promise<boolean> {
   let isAfterHandOver = false
   const play = async (stage: BrokerStage): Promise<void> => {
@@ -15,7 +18,7 @@ async function movesBackAfterFault(afterCount: number): Promise<boolean> {
       const outcome = await stage.ask(3, 'alter-replica-log-dirs', { moves })
       expect(outcome.ok && outcome.value.moves.map(({ error }) => error)).toEqual([undefined])
     }
-    // A copy is flushed at each append: after the hand-over, a write gives it the topic's flush mode.
+    // A future log syncs every append. After the switch, one more write applies the topic's flush mode.
     await stage.topic('t', [3], { flush: 'interval' })
     await stage.sleep(1000)
     for (const { host } of cluster.nodes) cluster.network.links.cut(node.host, host)
@@ -38,7 +41,7 @@ async function movesBackAfterFault(afterCount: number): Promise<boolean> {
   return isAfterHandOver
 }
 
-test('a move back waits for the controller, also when the move there failed after its hand-over', async () => {
+test('a move back waits for the controller, even if the first move failed after its switch', async () => {
   let isMet = false
   for (let afterCount = 0; afterCount < 10 && !isMet; afterCount++)
     isMet = await movesBackAfterFault(afterCount)

@@ -1,3 +1,4 @@
+/** Tests OffsetForLeaderEpoch. */
 import { expect, test } from 'vitest'
 import { epoch, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
 import { type LeaderEpochEnd } from '../../../../src/core/api/offset-for-leader-epoch.ts'
@@ -18,7 +19,7 @@ async function endsOf(
   return outcome.value.partitions.map(({ error, end }) => error?.code ?? end)
 }
 
-test('an epoch ends where the first record of a later one is, the last one at the end of the log', async () => {
+test('an epoch ends at the first record of a later epoch, and the last one at the log end offset', async () => {
   await onBrokers(3, async (stage) => {
     const topicId = await stage.topic('t', [1, 2, 3])
     const first = (await stage.describe('t')).leaderEpoch

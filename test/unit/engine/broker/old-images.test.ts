@@ -1,11 +1,11 @@
-/** A start replays the newest snapshot of the metadata first. Settings in it may have changed since. */
+/** Tests that a starting broker does not act on stale settings in the metadata snapshot that it replays first. */
 import { expect, test } from 'vitest'
 import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
 import { alter, onBrokers, type BrokerStage } from './stage.ts'
 
 const settings = { 'metadata.log.max.record.bytes.between.snapshots': '3000' }
 
-/** Makes topics until broker 1 has taken a snapshot. */
+/** Creates topics until broker 1 has taken a metadata snapshot. */
 async function untilSnapshot(stage: BrokerStage): Promise<void> {
   const { host } = stage.node(1)
   const lines = (): ReturnType<typeof stage.cluster.telemetry.lines> =>
@@ -15,7 +15,7 @@ async function untilSnapshot(stage: BrokerStage): Promise<void> {
   for (let count = 0; !hasSnapshot(); count++) await stage.topic(`other-${count}`, [2])
 }
 
-/** Stops all nodes, and starts broker 1 alone: without a quorum it stays at its snapshot. */
+/** Stops all nodes and starts only broker 1, which stays at its snapshot without a quorum. */
 async function startAlone(stage: BrokerStage): Promise<void> {
   await stage.sleep(500)
   for (const node of stage.cluster.nodes) stage.cluster.stop(node, 'kill')
@@ -23,7 +23,7 @@ async function startAlone(stage: BrokerStage): Promise<void> {
   await stage.until(() => stage.replica(1, 't') !== undefined)
 }
 
-test('a log is not run by the flush mode of an old image, so a power loss leaves it clean', async () => {
+test('the flush mode of a stale image is not applied, so a power loss leaves the log clean', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -43,7 +43,7 @@ test('a log is not run by the flush mode of an old image, so a power loss leaves
   )
 })
 
-test('producers do not expire by an old image, so a retry stays a duplicate', async () => {
+test('a stale image does not expire producers, so a retry is still a duplicate', async () => {
   await onBrokers(
     3,
     async (stage) => {

@@ -1,3 +1,4 @@
+/** Tests Produce: acknowledgements, validation and error codes. */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { partitionIndex, topicId } from '../../../../src/base/id.ts'
@@ -10,7 +11,7 @@ import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { batchOf, offsetsOf, onBrokers } from './stage.ts'
 
-test('an acks=all produce is answered after one round trip and one sync, and can be read then', async () => {
+test('an acks=all produce completes after one round trip and one fsync, and is then readable', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     await stage.produce(1, id)
@@ -22,7 +23,7 @@ test('an acks=all produce is answered after one round trip and one sync, and can
   })
 })
 
-test('several entries and batches of one request follow each other in the log', async () => {
+test('the entries and batches of one request get consecutive offsets', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1])
     const entry = (records: Uint8Array): object => ({
@@ -44,7 +45,7 @@ test('several entries and batches of one request follow each other in the log', 
   })
 })
 
-test('with acks=0 the answer comes at once and the records come later', async () => {
+test('an acks=0 produce is appended', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1])
     await stage.produce(1, id, { acks: 0 })
@@ -53,7 +54,7 @@ test('with acks=0 the answer comes at once and the records come later', async ()
   })
 })
 
-test('below min.insync.replicas acks=all is refused before the append, acks=1 is taken and not committed', async () => {
+test('below min.insync.replicas, acks=all is rejected and acks=1 is appended but not committed', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2], { 'min.insync.replicas': '2' })
     stage.cluster.stop(stage.node(2), 'kill')
@@ -67,7 +68,7 @@ test('below min.insync.replicas acks=all is refused before the append, acks=1 is
   })
 })
 
-test('what was appended but not committed in time has an unknown outcome', async () => {
+test('an append that is not committed in time has an unknown outcome', async () => {
   await onBrokers(2, async (stage) => {
     const id = await stage.topic('t', [1, 2], { 'min.insync.replicas': '2' })
     stage.cluster.stop(stage.node(2), 'kill')
@@ -77,7 +78,7 @@ test('what was appended but not committed in time has an unknown outcome', async
   })
 })
 
-test('bad batches are refused one by one and nothing of them is appended', async () => {
+test('each invalid batch is rejected with its error code and is not appended', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1], { 'max.message.bytes': '2000' })
     const broken = batchOf(['a'])
@@ -102,7 +103,7 @@ test('bad batches are refused one by one and nothing of them is appended', async
   })
 })
 
-test('a follower and a stranger refuse a produce by name', async () => {
+test('a produce to a follower or an unknown topic is rejected with the matching code', async () => {
   await onBrokers(2, async (stage) => {
     const id = await stage.topic('t', [1, 2])
     expect(await stage.produce(2, id)).toMatchObject({ error: { code: 'NOT_LEADER_OR_FOLLOWER' } })
@@ -112,7 +113,7 @@ test('a follower and a stranger refuse a produce by name', async () => {
   })
 })
 
-test('with LogAppendTime a batch gets the broker’s time, and its CRC stays right', async () => {
+test('with LogAppendTime a batch gets the broker’s timestamp and a valid CRC', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1], { 'message.timestamp.type': 'LogAppendTime' })
     const { logAppendTimeMs } = (await stage.produce(1, id)) as { readonly logAppendTimeMs: number }
@@ -123,7 +124,7 @@ test('with LogAppendTime a batch gets the broker’s time, and its CRC stays rig
   })
 })
 
-test('a full disk refuses produces, serves reads, and takes produces again when there is space', async () => {
+test('a full disk rejects produces, serves reads, and recovers when space is freed', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1])
     await stage.produce(1, id)
@@ -147,7 +148,7 @@ test('a full disk refuses produces, serves reads, and takes produces again when 
   })
 })
 
-test('a produce that waits is answered when its topic is deleted', async () => {
+test('a delayed produce completes when its topic is deleted', async () => {
   await onBrokers(3, async (stage) => {
     const other = stage.node(2).node?.status().isActiveController === true ? 3 : 2
     const id = await stage.topic('t', [1, other])

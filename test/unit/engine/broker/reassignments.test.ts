@@ -1,4 +1,4 @@
-/** Partitions that move to other brokers: what becomes of the logs. */
+/** Tests what happens to logs when partitions are reassigned between brokers. */
 import { expect, test, vi } from 'vitest'
 import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
 import { type DescribedLog } from '../../../../src/core/api/log-directories.ts'
@@ -24,7 +24,7 @@ async function move(stage: BrokerStage, replicas: readonly number[]): Promise<vo
   await stage.until(isThere)
 }
 
-/** The number of the log in its directory: a log that is made anew has another. */
+/** The log's ID in its directory. A recreated log has a different one. */
 function logIdOn(stage: BrokerStage, id: number): number | undefined {
   const log = stage.replica(id, 't')?.log
   const home = log?.home()
@@ -33,8 +33,8 @@ function logIdOn(stage: BrokerStage, id: number): number | undefined {
 }
 
 /**
- * Counts the drops of logs, and holds those beyond `dropCountMax` for good. A drop in a failed directory does no I/O: a broker that
- * repeats it would never let the test end.
+ * Counts log deletions, and blocks those beyond `dropCountMax` forever. A deletion in a failed directory does no I/O,
+ * so a broker that kept retrying it would hang the test.
  */
 function countDrops(): () => number {
   // eslint-disable-next-line @typescript-eslint/unbound-method -- it is called with its object below
@@ -50,7 +50,7 @@ function countDrops(): () => number {
   return () => count
 }
 
-/** Writes more than a starting node replays at once, so that it sees the image of this moment again. */
+/** Writes more metadata than a starting node replays at once, so that it will see an image of this moment. */
 async function fillMetadata(stage: BrokerStage, letter: string): Promise<void> {
   const changes = [{ key: 'producer_byte_rate', value: '1' }]
   const resources = Array.from({ length: 50 }, (_, index) => ({
@@ -66,7 +66,7 @@ async function logsOn(stage: BrokerStage, id: number): Promise<readonly Describe
   return outcome.ok ? outcome.value.directories.flatMap(({ logs }) => logs) : []
 }
 
-test('a leader leaves while records arrive: all are kept, and its log is gone', async () => {
+test('reassigning the leader away during produces keeps all records and deletes its log', async () => {
   await onBrokers(4, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     const sent: number[] = []
@@ -86,7 +86,9 @@ test('a leader leaves while records arrive: all are kept, and its log is gone', 
   })
 })
 
-/** A replica leaves and comes back while its broker hears nothing of that, and gets in sync with a log made anew. */
+/**
+ * Reassigns a replica away and back while its broker is partitioned, and checks that it rejoins the ISR with a new log.
+ */
 async function comesBackUnheard(policy: string, isFailed: boolean): Promise<void> {
   const work = async (stage: BrokerStage): Promise<void> => {
     const quorum = await stage.ask(1, 'describe-quorum', {})
@@ -121,7 +123,7 @@ async function comesBackUnheard(policy: string, isFailed: boolean): Promise<void
     const dropCount = countDrops()
     links.heal(from, to)
     await stage.sleep(5000)
-    expect(dropCount(), 'drops of the log').toBeLessThan(dropCountMax)
+    expect(dropCount(), 'log deletions').toBeLessThan(dropCountMax)
     await stage.until(() => stage.replica(leader, 't')?.state.registration()?.isr.length === 3)
     const after = stage.replica(away, 't')?.log.home().path
     expect([after, logIdOn(stage, away)]).not.toEqual(before)
@@ -129,19 +131,19 @@ async function comesBackUnheard(policy: string, isFailed: boolean): Promise<void
   await onBrokers(4, work, { 'log.dirs': '/data,/more' })
 }
 
-test('a replica that left and came back while it heard nothing of that is fetched anew', async () => {
+test('a compacted replica that was reassigned away and back while partitioned is refetched', async () => {
   await comesBackUnheard('compact', false)
 })
 
-test('so is one whose topic is compacted only since it left', async () => {
+test('a returning replica is refetched if its topic became compacted while it was away', async () => {
   await comesBackUnheard('delete', false)
 })
 
-test('so is one whose directory has failed, in another directory', async () => {
+test('a returning replica is refetched into another directory if its directory has failed', async () => {
   await comesBackUnheard('delete', true)
 })
 
-test('a replica that left and came back keeps its log over a restart, which replays that it was away', async () => {
+test('a replica that was reassigned away and back keeps its log when a restart replays that history', async () => {
   await onBrokers(4, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     await stage.produce(1, id, { values: ['first'] })
@@ -159,14 +161,14 @@ test('a replica that left and came back keeps its log over a restart, which repl
   })
 })
 
-// Seed 3091598627 of the scenario `groups`.
-test('nobody counts on the log of a compacted topic that a replica had before it left and came back', async () => {
+// Simulator seed 3091598627, scenario `groups`.
+test('a leader never relies on a compacted log that is left over from an earlier assignment', async () => {
   await onBrokers(4, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3], { 'cleanup.policy': 'compact' })
     await stage.produce(1, id, { bytes: keyedBatch(0, [['key', 'value']]) })
     await stage.until(() => stage.replica(3, 't')?.state.highWatermark() === 1)
     stage.cluster.stop(stage.node(3), 'kill')
-    // The node registers before it sees that it left and came back, and sees its registration much later.
+    // The node registers before it sees the reassignments, and sees its own registration much later.
     await fillMetadata(stage, 'a')
     await move(stage, [1, 2])
     await ask(stage, 2, [1, 2, 3])
@@ -183,8 +185,8 @@ test('nobody counts on the log of a compacted topic that a replica had before it
   })
 })
 
-// Seed 6 of the scenario `counters`: the broker dropped the log and found it again, without a pause.
-test('a broker goes on though a compacted partition comes back whose old log lies in a directory that failed', async () => {
+// Simulator seed 6, scenario `counters`: the broker deleted and rediscovered the log in a tight loop.
+test('a broker keeps running when a compacted replica returns and its old log is in a failed directory', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -204,7 +206,7 @@ test('a broker goes on though a compacted partition comes back whose old log lie
       const dropCount = countDrops()
       await ask(stage, 1, [1, 2, 3])
       await stage.sleep(1000)
-      expect(dropCount(), 'drops of the log').toBeLessThan(dropCountMax)
+      expect(dropCount(), 'log deletions').toBeLessThan(dropCountMax)
       await stage.until(() => stage.replica(3, 't') !== undefined)
       expect(await produce('three')).toMatchObject({ baseOffset: 2 })
     },

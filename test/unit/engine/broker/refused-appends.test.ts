@@ -1,4 +1,7 @@
-/** A log whose directory has failed refuses an append at once, and its end stays where it was: at committed records. */
+/**
+ * A log in a failed directory rejects appends immediately, and its end offset stays at committed records. These tests
+ * check that such an append is not mistaken for a committed one.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { incarnationId, nodeId, offset, partitionIndex } from '../../../../src/base/id.ts'
@@ -8,8 +11,8 @@ import { batchOf, onBrokers, type BrokerStage } from './stage.ts'
 const partition = partitionIndex(0)
 
 /**
- * Runs work on a broker that leads topic `t` in a directory that has failed. The broker is cut off from the others, so
- * the controller does not take the leadership from it.
+ * Runs a test on a broker that leads topic `t` in a failed directory. The broker is partitioned from the others, so it
+ * cannot report the failure and remains the leader.
  */
 async function onFailedLeader(
   configs: Readonly<Record<string, string>>,
@@ -19,7 +22,7 @@ async function onFailedLeader(
     3,
     async (stage) => {
       await stage.topic('t', [1], configs)
-      await stage.topic('spare', [1]) // goes to the other directory
+      await stage.topic('spare', [1]) // Lands in the other directory.
       const neighbour = await stage.topic('neighbour', [1])
       const home = present(stage.replica(1, 't'), 'a replica').log.home()
       for (const other of ['node-2', 'node-3']) {
@@ -37,8 +40,8 @@ async function onFailedLeader(
   )
 }
 
-// Seed 179828781393931 of the scenario `transactions`.
-test('a marker that the log refused is not answered as written', async () => {
+// Simulator seed 179828781393931, scenario `transactions`.
+test('a marker that the log rejected is not reported as written', async () => {
   await onFailedLeader({}, async (stage) => {
     const topics = [{ topic: 't', partitions: [partition] }]
     const marker = { producerId: 7, producerEpoch: 1, isCommit: true, coordinatorEpoch: 0, topics }
@@ -56,9 +59,9 @@ test('a marker that the log refused is not answered as written', async () => {
 
 test.each([
   ['records', { records: [batchOf(['old'])] }],
-  ['the end', { records: [], finalStart: offset(0) }],
-  ['records and the end', { records: [batchOf(['old'])], finalStart: offset(0) }],
-])('a restore is not told that the log has kept %s when it refused', async (_, what) => {
+  ['the final request', { records: [], finalStart: offset(0) }],
+  ['records with the final request', { records: [batchOf(['old'])], finalStart: offset(0) }],
+])('a restore gets an unknown outcome when the log rejects %s', async (_, what) => {
   await onFailedLeader({ [restoreKey]: 'backup' }, async (stage) => {
     const { topicId } = present(stage.replica(1, 't'), 'a replica')
     const request = { topicId, partition, reached: offset(0), ...what }

@@ -1,4 +1,4 @@
-/** `compression.type`: the codec and the order of stored records, and refusals. */
+/** Tests recompression for `compression.type`: the stored codec, append order and errors. */
 import { expect, test } from 'vitest'
 import { concatBytes, utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
@@ -40,7 +40,7 @@ async function send(
   return outcome.ok ? outcome.value.partitions : []
 }
 
-test('a batch of another codec is stored with the topic’s, all its records and places kept', async () => {
+test('a batch is recompressed to the topic’s codec, keeping its records and offsets', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1], { 'compression.type': 'lz4' })
     const plain = encodeBatch({
@@ -74,7 +74,7 @@ test('a batch of another codec is stored with the topic’s, all its records and
 })
 
 test.each(['none', 'uncompressed'])(
-  'compression.type=%s inflates, producer keeps',
+  'compression.type=%s decompresses, and producer keeps the original codec',
   async (type) => {
     await onBrokers(1, async (stage) => {
       const none = await stage.topic('none', [1], { 'compression.type': type })
@@ -93,7 +93,7 @@ test.each(['none', 'uncompressed'])(
   },
 )
 
-test('records of a partition keep their order while some are repacked and some are not', async () => {
+test('a partition keeps its order when only some batches need recompression', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1], { 'compression.type': 'snappy' })
     const plain = batchOf(['x'])
@@ -107,7 +107,7 @@ test('records of a partition keep their order while some are repacked and some a
   })
 })
 
-test('a batch that is refused while it is repacked harms no other of its request', async () => {
+test('a batch that fails recompression does not affect the other entries of its request', async () => {
   await onBrokers(1, async (stage) => {
     const options = { 'compression.type': 'gzip', 'max.message.bytes': '2000' }
     const id = await stage.topic('t', [1], options)
@@ -149,7 +149,7 @@ test('a batch that is refused while it is repacked harms no other of its request
   })
 })
 
-test('an idempotent batch sent again while the first is repacked is appended once', async () => {
+test('a retry that arrives while the original is being recompressed is not appended again', async () => {
   await onBrokers(1, async (stage) => {
     const id = await stage.topic('t', [1], { 'compression.type': 'gzip' })
     const batch = batchOf(['once'])
@@ -163,7 +163,7 @@ test('an idempotent batch sent again while the first is repacked is appended onc
   })
 })
 
-test('what cannot be packed, or is too late, is left out, and what waits behind it is placed', async () => {
+test('a failed or expired entry is skipped, and the entries behind it are appended', async () => {
   await onBrokers(1, async (stage) => {
     await stage.topic('t', [1], { 'compression.type': 'gzip' })
     const config = present(stage.replica(1, 't'), 'the partition').config()

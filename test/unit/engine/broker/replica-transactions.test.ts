@@ -1,4 +1,4 @@
-/** What a replica knows of transactions after records were deleted, or lost by an unclean election. */
+/** Tests a replica's transaction state after records are deleted, or lost in an unclean election. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
@@ -8,7 +8,7 @@ import { encodeMarker } from '../../../../src/core/record/transaction-marker.ts'
 import { decodeProducers } from '../../../../src/core/replica/producer-snapshot.ts'
 import { onBrokers, type BrokerStage } from './stage.ts'
 
-/** Appends a step of a producer's transaction to topic `t`, without a coordinator, and one plain record behind it. */
+/** Appends a transactional record or an abort marker to `t` without a coordinator, followed by one plain record. */
 async function write(
   stage: BrokerStage,
   leaderId: number,
@@ -42,7 +42,7 @@ async function deleteBefore(
   expect(stage.replica(leaderId, 't')?.log.startOffset()).toBe(before)
 }
 
-test('readers of committed records are told no end below the start, where an open transaction began', async () => {
+test('the last stable offset never falls below the log start offset', async () => {
   await onBrokers(1, async (stage) => {
     const topicId = await stage.topic('t', [1])
     await write(stage, 1, 'record')
@@ -57,7 +57,7 @@ test('readers of committed records are told no end below the start, where an ope
   })
 })
 
-test('a follower forgets an open transaction that an unclean election lost, also below the start of its leader', async () => {
+test('a follower drops an open transaction that an unclean election lost, even below the leader’s log start offset', async () => {
   await onBrokers(3, async (stage) => {
     const { cluster } = stage
     const id = await stage.topic('t', [1, 2], {
@@ -67,7 +67,7 @@ test('a follower forgets an open transaction that an unclean election lost, also
     cluster.stop(stage.node(2), 'kill')
     while ((await stage.describe('t')).isr.length > 1) await stage.sleep(10)
     await write(stage, 1, 'record')
-    // Broker 1 is not restarted: it keeps its high watermark of the lost history.
+    // Broker 1 is not restarted, so it keeps the high watermark of the lost history.
     for (const other of ['node-2', 'node-3']) {
       cluster.network.links.cut('node-1', other)
       cluster.network.links.cut(other, 'node-1')
@@ -83,7 +83,7 @@ test('a follower forgets an open transaction that an unclean election lost, also
   })
 })
 
-test('a follower forgets transactions that have ended, though no reader asks it', async () => {
+test('a follower prunes ended transactions although no consumer reads from it', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2])
     for (let count = 0; count < 5; count++) {
@@ -91,7 +91,7 @@ test('a follower forgets transactions that have ended, though no reader asks it'
       await write(stage, 1, 'abort')
     }
     await stage.sleep(3000)
-    // A snapshot shows what the follower remembers. It takes a new one only of a longer log.
+    // Inspect the follower's state through a snapshot, which it retakes only after the log has grown.
     await stage.produce(1, id)
     const { log, producers } = present(stage.replica(2, 't'), 'a follower')
     producers.save()

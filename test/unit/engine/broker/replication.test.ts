@@ -1,3 +1,4 @@
+/** Tests replication between brokers: ISR changes, failover, truncation and latency. */
 import { expect, test } from 'vitest'
 import { type Endpoint } from '../../../../src/core/api/endpoint.ts'
 import { concatBytes } from '../../../../src/base/bytes.ts'
@@ -21,7 +22,7 @@ async function inSync(stage: BrokerStage, topic: string, count: number): Promise
   while ((await stage.describe(topic)).isr.length !== count) await stage.sleep(10)
 }
 
-test('a follower that is killed leaves the ISR by evidence, long before its session ends', async () => {
+test('a killed follower is detected and leaves the ISR long before its session expires', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     await stage.produce(1, id)
@@ -33,7 +34,7 @@ test('a follower that is killed leaves the ISR by evidence, long before its sess
   })
 })
 
-test('a replica that comes back catches up, joins the ISR and has the same bytes', async () => {
+test('a restarted replica catches up, rejoins the ISR and has identical bytes', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     stage.cluster.stop(stage.node(3), 'power-loss')
@@ -49,7 +50,7 @@ test('a replica that comes back catches up, joins the ISR and has the same bytes
   })
 })
 
-test('what a killed leader acknowledged is read from the next, which goes on behind it', async () => {
+test('acknowledged records survive a leader crash, and the next leader appends after them', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     for (let count = 0; count < 5; count++) await stage.produce(1, id)
@@ -61,7 +62,7 @@ test('what a killed leader acknowledged is read from the next, which goes on beh
   })
 })
 
-test('a leader that was cut off cuts its own records when it is back, and keeps none of them', async () => {
+test('a partitioned leader truncates its uncommitted records when it returns', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     await stage.produce(1, id)
@@ -83,7 +84,7 @@ test('a leader that was cut off cuts its own records when it is back, and keeps 
   })
 })
 
-test('a broker that is made the leader while its disk still writes commits those records without new ones', async () => {
+test('a broker that becomes leader with writes in flight commits them without a new produce', async () => {
   const settings = { 'auto.leader.rebalance.enable': 'false' }
   await onBrokers(
     3,
@@ -95,7 +96,7 @@ test('a broker that is made the leader while its disk still writes commits those
       stage.cluster.start(stage.node(1))
       await inSync(stage, 't', 3)
       const { disk } = stage.node(1).machine
-      disk.slowness = 20_000 // the write that begins now takes some 400 ms
+      disk.slowness = 20_000 // The next write takes about 400 ms.
       const sending = stage.produce(await stage.leaderOf('t'), id)
       await stage.until(() => stage.replica(1, 't')?.log.endOffset() === 2)
       disk.slowness = 1
@@ -109,7 +110,7 @@ test('a broker that is made the leader while its disk still writes commits those
   )
 })
 
-test('a controlled shutdown moves leadership first, and clients see no more than that', async () => {
+test('a controlled shutdown moves leadership before the broker stops', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     await stage.produce(1, id)
@@ -123,7 +124,7 @@ test('a controlled shutdown moves leadership first, and clients see no more than
   })
 })
 
-test('a deleted topic leaves the broker, and one of the same name starts empty', async () => {
+test('a deleted topic is removed from the broker, and a recreated one starts empty', async () => {
   await onBrokers(1, async (stage) => {
     const first = await stage.topic('t', [1])
     await stage.produce(1, first)
@@ -138,7 +139,7 @@ test('a deleted topic leaves the broker, and one of the same name starts empty',
   })
 })
 
-test('a failed write ends the leadership, and the records’ fate is told as unknown', async () => {
+test('a failed write ends leadership and reports an unknown outcome', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     await stage.produce(1, id)
@@ -151,12 +152,12 @@ test('a failed write ends the leadership, and the records’ fate is told as unk
   })
 })
 
-test('records of a topic that is not synced do not wait for the syncs of another', async () => {
+test('a flush=interval topic does not wait for the fsyncs of another topic', async () => {
   await onBrokers(3, async (stage) => {
     const synced = await stage.topic('synced', [1, 2, 3])
     const written = await stage.topic('written', [1, 2, 3], { flush: 'interval' })
     for (const id of [synced, written]) await stage.produce(1, id)
-    stage.cluster.slowDisks(500) // a write takes some 10 ms, a sync 100
+    stage.cluster.slowDisks(500) // A write takes about 10 ms, and an fsync 100 ms.
     const answered: string[] = []
     const syncing = stage.produce(1, synced).then(() => answered.push('synced'))
     await stage.sleep(5)
@@ -168,7 +169,7 @@ test('records of a topic that is not synced do not wait for the syncs of another
   })
 })
 
-test('followers hear how far a log is committed with the next records, or soon when none come', async () => {
+test('the high watermark reaches followers with the next records, or shortly after if none arrive', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
     await stage.sleep(100)
@@ -178,7 +179,7 @@ test('followers hear how far a log is committed with the next records, or soon w
       await stage.sleep(3)
     }
     const fetches = stage.served.slice(before).filter(({ api }) => api === 'replica-fetch')
-    expect(fetches).toHaveLength(200) // one a record and follower
+    expect(fetches).toHaveLength(200) // One per record and follower.
     await stage.sleep(25)
     for (const follower of [2, 3])
       expect(stage.replica(follower, 't')?.state.highWatermark()).toBe(100)
@@ -188,28 +189,34 @@ test('followers hear how far a log is committed with the next records, or soon w
 test.each([
   ['interval', 2],
   ['ack', 5],
-])('no timer is on the path of a record, flush=%s', async (flush, latencyMsMax) => {
-  await onBrokers(3, async (stage) => {
-    const id = await stage.topic('t', [1, 2, 3], { flush })
-    await stage.sleep(100)
-    for (let count = 0; count < 200; count++) {
-      const sentAtMs = stage.nowMs()
-      const reading = stage.fetch(1, id, { from: count, waitMs: 1000 })
-      await stage.produce(1, id)
-      expect(offsetsOf(await reading)).toEqual([count])
-      // Four hops of at most 0.3 ms and the slowest write that the simulated disk knows.
-      expect(stage.nowMs() - sentAtMs).toBeLessThan(latencyMsMax)
-      await stage.sleep((count * 0.37) % 16)
-    }
-  })
-})
+])(
+  'no timer delays a record on its way from producer to consumer, with flush=%s',
+  async (flush, latencyMsMax) => {
+    await onBrokers(3, async (stage) => {
+      const id = await stage.topic('t', [1, 2, 3], { flush })
+      await stage.sleep(100)
+      for (let count = 0; count < 200; count++) {
+        const sentAtMs = stage.nowMs()
+        const reading = stage.fetch(1, id, { from: count, waitMs: 1000 })
+        await stage.produce(1, id)
+        expect(offsetsOf(await reading)).toEqual([count])
+        // Four hops of at most 0.3 ms, plus the slowest write of the simulated disk.
+        expect(stage.nowMs() - sentAtMs).toBeLessThan(latencyMsMax)
+        await stage.sleep((count * 0.37) % 16)
+      }
+    })
+  },
+)
 
 const inSmall = (one: Endpoint): Endpoint => ({ ...one, listener: one.listener.toLowerCase() })
 
 test.each([
-  ['in another case', (one: Endpoint) => [inSmall(one)]],
-  ['exactly, after one in another case', (one: Endpoint) => [{ ...inSmall(one), port: 1 }, one]],
-])('a follower finds a leader that spells the listener between brokers %s', async (_name, told) => {
+  ['in a different case', (one: Endpoint) => [inSmall(one)]],
+  [
+    'exactly, after a listener that differs only in case',
+    (one: Endpoint) => [{ ...inSmall(one), port: 1 }, one],
+  ],
+])('a follower finds a leader that spells the inter-broker listener %s', async (_name, told) => {
   const between: Between = async (api, ask, request) => {
     const { endpoints = [] } = request as { readonly endpoints?: readonly Endpoint[] }
     if (api === 'register-broker')

@@ -1,9 +1,10 @@
+/** Tests retention and segment rolling on running brokers. */
 import { expect, test } from 'vitest'
 import { batchOf, offsetsOf, onBrokers } from './stage.ts'
 
 const settings = { 'log.retention.bytes': '0', 'log.retention.check.interval.ms': '200' }
 
-test('a leader deletes by retention below its high watermark, and followers take its start', async () => {
+test('the leader enforces retention, and followers adopt its log start offset', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -19,7 +20,7 @@ test('a leader deletes by retention below its high watermark, and followers take
   )
 })
 
-test('retention that is set on a topic counts from then on, without a restart', async () => {
+test('a change to a topic’s retention applies without a restart', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -38,7 +39,7 @@ test('retention that is set on a topic counts from then on, without a restart', 
   )
 })
 
-test('a log rolls by the age of its first record, so that retention takes the old and leaves the new', async () => {
+test('a segment rolls by the age of its first record, so retention deletes only the old records', async () => {
   const hourMs = 3_600_000
   const nowMs = Date.UTC(2026, 0, 1)
   const value = 'x'.repeat(70_000)
@@ -51,7 +52,7 @@ test('a log rolls by the age of its first record, so that retention takes the ol
         const id = await stage.topic('t', [1], configs)
         for (const hoursAgo of [5, 5, 5, 0, 0]) {
           await stage.produce(1, id, { bytes: batchOf([value], nowMs - hoursAgo * hourMs) })
-          await stage.sleep(200) // what waits in the journal is written together, and stays together
+          await stage.sleep(200) // Records that wait in the journal together would end up in the same segment.
         }
         await stage.sleep(4000)
         start = stage.replica(1, 't')?.log.startOffset()
@@ -64,7 +65,7 @@ test('a log rolls by the age of its first record, so that retention takes the ol
   expect(await startAfter(24 * hourMs)).toBe(0)
 })
 
-test('a log ends a segment in time though the clock was set back', async () => {
+test('a segment rolls on time even if the clock is set back', async () => {
   await onBrokers(1, async (stage) => {
     const { machine } = stage.node(1)
     const id = await stage.topic('t', [1], { 'segment.ms': '2000' })
@@ -80,7 +81,7 @@ test('a log ends a segment in time though the clock was set back', async () => {
   })
 })
 
-test('a topic that is deleted gives its space back on every replica', async () => {
+test('deleting a topic frees its disk space on every replica', async () => {
   await onBrokers(3, async (stage) => {
     const disks = [1, 2, 3].map((on) => stage.node(on).machine.disk)
     const segments = (): readonly number[] =>
@@ -89,7 +90,7 @@ test('a topic that is deleted gives its space back on every replica', async () =
     const before = segments()
     const values = Array.from({ length: 100 }, () => 'x'.repeat(2000))
     for (let count = 0; count < 10; count++) await stage.produce(1, id, { values })
-    await stage.sleep(1000) // all of it has its place
+    await stage.sleep(1000) // Wait for the checkpoint.
     expect(segments().every((count, at) => count > (before[at] ?? 0))).toBe(true)
     const used = disks.map((disk) => disk.usedBytes())
     expect(await stage.ask(1, 'delete-topics', { names: ['t'] })).toMatchObject({ ok: true })
@@ -99,7 +100,7 @@ test('a topic that is deleted gives its space back on every replica', async () =
   })
 })
 
-test('retention keeps young records that are being settled behind old ones', async () => {
+test('retention keeps recent records that are being checkpointed into an expired segment', async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -109,15 +110,15 @@ test('retention keeps young records that are being settled behind old ones', asy
       const id = await stage.topic('t', [1], { 'retention.ms': '2000' })
       const log = stage.replica(1, 't')?.log
       await stage.produce(1, id, { bytes: batchOf(['old'], brokerMs()) })
-      log?.settleSoon() // as a journal file that fills up does for every log in it
+      log?.settleSoon() // A full journal file does this for every log in it.
       await stage.sleep(1500)
       await stage.produce(1, id, { bytes: batchOf(['young'], brokerMs()) })
-      await stage.sleep(1000) // the old one is over its time; the young one, in the same segment, keeps it
+      await stage.sleep(1000) // The old record has expired, but the recent one in the same segment keeps it.
       expect(log?.startOffset()).toBe(0)
-      stage.cluster.slowDisks(20) // a sync takes some ms, and the check comes in them
+      stage.cluster.slowDisks(20) // An fsync takes a few ms, so a retention check runs during it.
       const value = 'x'.repeat(30_000)
       for (let count = 0; count < 3; count++)
-        await stage.produce(1, id, { bytes: batchOf([value], brokerMs()) }) // 90 KB: they settle
+        await stage.produce(1, id, { bytes: batchOf([value], brokerMs()) }) // 90 KB triggers a checkpoint.
       await stage.sleep(200)
       expect(log?.endOffset()).toBe(5)
       expect(log?.startOffset()).toBe(0)

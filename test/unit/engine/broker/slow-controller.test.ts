@@ -1,7 +1,8 @@
+/** Tests broker heartbeats over a slow network. */
 import { expect, test } from 'vitest'
 import { onCluster } from '../client/cluster.ts'
 
-test('brokers stay in service while each answer of the controller takes more than a second', async () => {
+test('brokers stay unfenced while each controller response takes more than a second', async () => {
   const patient = {
     'broker.session.timeout.ms': '9000',
     'controller.quorum.fetch.timeout.ms': '20000',

@@ -1,4 +1,4 @@
-/** A small cluster in the simulator, for tests that send single requests to brokers, without the SDK. */
+/** A fixture for tests that send individual requests to a small simulated cluster, without the SDK. */
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import {
@@ -30,7 +30,7 @@ import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 const host = openSimHost()
 const clientHello: Hello = { protocolMin: 1, protocolMax: 1, clientId: 'test', features: [] }
 
-/** Runs a test on a cluster of brokers that are all in service. */
+/** Runs a test once all brokers of a new cluster are unfenced. */
 export async function onBrokers(
   brokerCount: number,
   work: (stage: BrokerStage) => Promise<void>,
@@ -58,10 +58,9 @@ export async function onBrokers(
   if (violations.length > 0) throw new Error(violations.map(({ message }) => message).join('\n'))
 }
 
-/** A simulated cluster, and the answers of its brokers. */
 export class BrokerStage {
   readonly cluster: SimCluster
-  /** Every answer that a broker gave, to brokers too. */
+  /** Every request that a broker has served, including those from other brokers. */
   readonly served: readonly ServedRequest[]
   readonly #ports: Ports
   readonly #channels = new Map<string, Channel>()
@@ -80,7 +79,7 @@ export class BrokerStage {
     await sleep(this.#ports.clock, ms)
   }
 
-  /** Looks again every few milliseconds; the run's limit ends what never comes true. */
+  /** Polls a condition. The scheduler's time limit fails the test if it never holds. */
   async until(holds: () => boolean): Promise<void> {
     while (!holds()) await this.sleep(5)
   }
@@ -96,13 +95,13 @@ export class BrokerStage {
     )
   }
 
-  /** The partition as a broker hosts it. */
+  /** A broker's replica of a partition. */
   replica(id: number, topicName: string, partition = 0): HostedPartition | undefined {
     const hosted = [...(this.node(id).node?.parts().hosted() ?? [])]
     return hosted.find((one) => one.topicName === topicName && one.partition === partition)
   }
 
-  /** Asks one broker; a lost connection is a refusal of its own. */
+  /** Sends a request to one broker. A transport failure is returned as `BROKER_NOT_AVAILABLE`. */
   async ask<A extends ApiName>(
     id: number,
     api: A,
@@ -118,7 +117,7 @@ export class BrokerStage {
     }
   }
 
-  /** Makes a topic of one partition with these replicas and waits until all of them host it. */
+  /** Creates a topic with one partition on these replicas, and waits until all of them host it. */
   async topic(
     name: string,
     replicas: readonly number[],
@@ -135,7 +134,7 @@ export class BrokerStage {
     return topicId
   }
 
-  /** The newest state of the one partition of a topic, over all brokers: one that is cut off knows an old one. */
+  /** Returns the latest state of partition 0 across all brokers, because a partitioned broker has stale metadata. */
   async describe(name: string): Promise<PartitionDescription> {
     const running = this.cluster.nodes.filter((node) => this.isRunning(node))
     const asked = running.map(async ({ planned }) =>
@@ -152,7 +151,7 @@ export class BrokerStage {
     return present((await this.describe(name)).leader, `a leader of ${name}`)
   }
 
-  /** Sends one batch of values to a broker. */
+  /** Produces one batch to partition 0. */
   async produce(
     id: number,
     topicId: TopicId,
@@ -170,10 +169,10 @@ export class BrokerStage {
     }
     const outcome = await this.ask(id, 'produce', request, { timeoutMs: what.timeoutMs ?? 30_000 })
     if (!outcome.ok) return { error: { code: outcome.code } }
-    return present(outcome.value.partitions[0], 'an answer')
+    return present(outcome.value.partitions[0], 'a partition response')
   }
 
-  /** Fetches from one broker; undefined when no answer came. */
+  /** Fetches partition 0. Returns undefined if the request fails or the response omits the partition. */
   async fetch(
     id: number,
     topicId: TopicId,
@@ -222,7 +221,6 @@ export class BrokerStage {
   }
 }
 
-/** One batch with these values. */
 export function batchOf(values: readonly string[], timestampMs = 1): Uint8Array {
   return encodeBatch({
     records: values.map((value) => ({ value: utf8(value), timestampMs })),
@@ -231,7 +229,7 @@ export function batchOf(values: readonly string[], timestampMs = 1): Uint8Array 
   })
 }
 
-/** Base offsets of the batches that were fetched. */
+/** The base offsets of the fetched batches. */
 export function offsetsOf(fetched: PartitionFetched | undefined): readonly Offset[] {
   const offsets: Offset[] = []
   for (const slice of fetched?.records ?? []) {
@@ -255,7 +253,7 @@ function shapeOf(
   }
 }
 
-/** Changes a setting of a topic, or of a broker. */
+/** Changes a setting of a topic or a broker. */
 export async function alter(
   stage: BrokerStage,
   on: number,

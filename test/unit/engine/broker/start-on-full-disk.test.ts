@@ -1,4 +1,4 @@
-/** A broker whose disk another program has filled. */
+/** Tests a broker whose disk has been filled by another program. */
 import { expect, test } from 'vitest'
 import { type BrokerStage, offsetsOf, onBrokers } from './stage.ts'
 
@@ -9,7 +9,7 @@ function stateOf(stage: BrokerStage): string | undefined {
 }
 
 test.each(['kill', 'shutdown'])(
-  'after a %s it starts, serves reads, and frees the space of a deleted topic',
+  'after a %s, a broker starts on a full disk, serves reads and frees the space of a deleted topic',
   async (how) => {
     const play = async (stage: BrokerStage): Promise<void> => {
       const node = stage.node(1)

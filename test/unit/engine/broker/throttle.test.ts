@@ -1,4 +1,4 @@
-/** Copies between brokers that a throttle slows down, and the clients beside them. */
+/** Tests replication quotas and their effect on clients. */
 import { expect, test } from 'vitest'
 import { nodeId, partitionIndex } from '../../../../src/base/id.ts'
 import { type BrokerStage, alter, batchOf, onBrokers } from './stage.ts'
@@ -43,7 +43,7 @@ async function msUntilInSync(stage: BrokerStage, id: number): Promise<number> {
 }
 
 for (const end of ['leader', 'follower'])
-  test(`a move of 4 MB at 400 kB a second, limited at the ${end}, takes about 10 s, and clients go on`, async () => {
+  test(`a 4 MB reassignment throttled to 400 kB/s on the ${end} takes about 10 s and does not slow producers`, async () => {
     await onBrokers(4, async (stage) => {
       const topic = await stage.topic('t', [1, 2, 3])
       await fill(stage, topic, 40)
@@ -64,7 +64,7 @@ for (const end of ['leader', 'follower'])
     })
   })
 
-test('a rate that is far too small holds nobody in the ISR up, and lifting it ends the wait', async () => {
+test('a very low rate does not delay ISR members, and removing it ends the delay', async () => {
   await onBrokers(4, async (stage) => {
     const topic = await stage.topic('t', [1, 2, 3])
     await fill(stage, topic, 40)
@@ -83,7 +83,7 @@ test('a rate that is far too small holds nobody in the ISR up, and lifting it en
   })
 })
 
-test('a broker that comes back catches up at full speed, or slowly where the topic says so', async () => {
+test('a restarted broker catches up unthrottled, unless the topic lists the replica as throttled', async () => {
   await onBrokers(4, async (stage) => {
     const topic = await stage.topic('t', [1, 2, 3])
     await limit(stage, '', 400_000)
@@ -101,7 +101,7 @@ test('a broker that comes back catches up at full speed, or slowly where the top
   })
 })
 
-test('a broker that comes back says that it is ready when it is in sync again, and not before', async () => {
+test('a restarted broker reports ready only once it is back in the ISR', async () => {
   await onBrokers(3, async (stage) => {
     const topic = await stage.topic('t', [1, 2, 3])
     await limit(stage, '', 400_000)

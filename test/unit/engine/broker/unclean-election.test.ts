@@ -1,4 +1,4 @@
-/** Replicas that come back after an unclean election, with logs of another history than the new leader's. */
+/** Tests replicas that return after an unclean election with a log that has diverged from the new leader's. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex, type TopicId } from '../../../../src/base/id.ts'
 import { BatchWriter } from '../../../../src/core/record/batch-writer.ts'
@@ -10,7 +10,7 @@ async function led(stage: BrokerStage, by: number): Promise<void> {
   await stage.until(() => stage.replica(by, 't')?.state.leader() !== undefined)
 }
 
-/** A topic of brokers 1 and 2 with five records, when 2 has left and 1 goes on without it. */
+/** Creates a topic with five records on brokers 1 and 2, then kills broker 2 and waits for the ISR to shrink. */
 async function ledAlone(stage: BrokerStage): Promise<TopicId> {
   const id = await stage.topic('t', [1, 2], {
     'unclean.leader.election.enable': 'true',
@@ -23,13 +23,13 @@ async function ledAlone(stage: BrokerStage): Promise<TopicId> {
 }
 
 test.each([8, 10])(
-  'a replica whose log began at %i under another history has all that is committed before it is in sync',
+  'a diverged replica whose log starts at %i fetches all committed records before it joins the ISR',
   async (start) => {
     await onBrokers(3, async (stage) => {
       const id = await ledAlone(stage)
       for (let count = 0; count < 5; count++) await stage.produce(1, id)
       const all = { topicId: id, partition: partitionIndex(0), before: offset(start) }
-      await stage.ask(1, 'delete-records', { waitMsMax: 100, partitions: [all] }) // or retention
+      await stage.ask(1, 'delete-records', { waitMsMax: 100, partitions: [all] }) // Retention would have the same effect.
       expect(stage.replica(1, 't')?.log.startOffset()).toBe(start)
       stage.cluster.stop(stage.node(1), 'kill')
       stage.cluster.start(stage.node(2))
@@ -39,7 +39,7 @@ test.each([8, 10])(
       stage.cluster.start(stage.node(1))
       while ((await stage.describe('t')).isr.length !== 2) await stage.sleep(10)
       expect(stage.replica(2, 't')?.log.startOffset()).toBe(0)
-      stage.cluster.stop(stage.node(2), 'kill') // from here on all is clean
+      stage.cluster.stop(stage.node(2), 'kill') // All later elections are clean.
       await led(stage, 1)
       expect(offsetsOf(await stage.fetch(1, id, { from: 5 }))).toEqual([
         5, 6, 7, 8, 9, 10, 11, 12, 13, 14,
@@ -48,7 +48,7 @@ test.each([8, 10])(
   },
 )
 
-test('a follower of another history whose end is where the leader starts', async () => {
+test('a diverged follower catches up when its log ends at the leader’s log start offset', async () => {
   await onBrokers(3, async (stage) => {
     const id = await ledAlone(stage)
     for (let count = 0; count < 15; count++) await stage.produce(1, id)
@@ -74,7 +74,7 @@ test('a follower of another history whose end is where the leader starts', async
   })
 })
 
-test('an empty log that begins where the leader does forgets the producers of another history', async () => {
+test('an empty log with the leader’s start offset drops the producer state of a diverged history', async () => {
   await onBrokers(3, async (stage) => {
     const id = await ledAlone(stage)
     const writer = new BatchWriter(new Uint8Array(1000), 0, 1000)
@@ -99,7 +99,7 @@ test('an empty log that begins where the leader does forgets the producers of an
   })
 })
 
-/** Broker 1 has died when brokers 2 and 3 had both fetched the same part of a compacted log. */
+/** Kills broker 1 after brokers 2 and 3 have fetched the same part of a compacted log. */
 async function halfFetched(stage: BrokerStage): Promise<CompactedStage> {
   const id = await stage.topic('t', [1, 2, 3], {
     'cleanup.policy': 'compact',
@@ -140,7 +140,7 @@ interface CompactedStage {
 
 const slowFetches = { 'replica.fetch.response.max.bytes': '20000' }
 
-test('a follower that has to fetch a compacted log again does so before it is in sync', async () => {
+test('a follower that must refetch a compacted log does so before it joins the ISR', async () => {
   await onBrokers(
     5,
     async (stage) => {
@@ -156,7 +156,7 @@ test('a follower that has to fetch a compacted log again does so before it is in
   )
 })
 
-test('who led a compacted log after an unclean election keeps it when another leads', async () => {
+test('the winner of an unclean election keeps its compacted log when it becomes a follower', async () => {
   await onBrokers(
     5,
     async (stage) => {

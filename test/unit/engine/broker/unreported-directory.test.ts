@@ -1,6 +1,6 @@
 /**
- * The controller must know which directory holds a log. Otherwise a start without that directory creates an empty log in the
- * one that the controller names, and that log counts as complete.
+ * Tests that the controller always learns which directory holds a log. Otherwise a start without that directory would
+ * create an empty log in the assigned one, and that log would be considered complete.
  */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
@@ -48,7 +48,7 @@ async function loseDirectory(stage: BrokerStage): Promise<number> {
   return offsetsOf(await stage.fetch(await stage.leaderOf('t'), topicId)).length
 }
 
-test('a late heartbeat does not name a directory that the log has left again', async () => {
+test('a delayed heartbeat does not reassign a log to a directory that it has left', async () => {
   let first: Moves | undefined
   let isLate = false
   const change = (moves: Moves): Moves => {
@@ -77,7 +77,7 @@ test('a replica that returns to a broker does not use its old log in another dir
       const partitions = [{ ...place, replicas: ids.map((id) => nodeId(id)) }]
       await stage.ask(1, 'alter-reassignments', { partitions })
     }
-    // The first directory is the emptier one when the replica returns.
+    // Makes the first directory the emptier one by the time the replica returns.
     await stage.topic('deleted', [3])
     await stage.produce(2, await stage.topic('t', [2, 3], { 'min.insync.replicas': '2' }))
     expect(homeOf(stage)).toBe('/more')

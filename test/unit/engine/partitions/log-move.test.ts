@@ -1,3 +1,4 @@
+/** Tests a log directory move that races with changes to its partition. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { concatBytes } from '../../../../src/base/bytes.ts'
@@ -19,7 +20,7 @@ import {
 } from '../../../../src/sim/storage/storage-world.ts'
 import { settingsWith } from '../../../golden/controller/clerk.ts'
 
-/** Moves a log of one record from `/a` to `/b`; `meanwhile` runs once, when the record is copied. */
+/** Moves a log with one record from `/a` to `/b`. `meanwhile` runs once, after the record has been copied. */
 async function moveWith(
   policy: 'delete' | 'compact',
   meanwhile: (hosted: HostedPartition, directories: LogDirectories) => Promise<void>,
@@ -58,8 +59,8 @@ async function moveWith(
   })
 }
 
-// Seed 10828995502 of the scenario `cluster`.
-test('the log of a partition that leaves the broker while it is copied is not handed over', async () => {
+// Simulator seed 10828995502, scenario `cluster`.
+test('a move does not switch directories if the partition is dropped during the copy', async () => {
   await moveWith(
     'delete',
     async (hosted, directories) => {
@@ -72,7 +73,7 @@ test('the log of a partition that leaves the broker while it is copied is not ha
   )
 })
 
-test('the copy of a compacted log that is fetched anew keeps no record which the leader has dropped', async () => {
+test('when a compacted log is refetched, its future log keeps no record that the leader removed', async () => {
   const left = makeBatch({ base: 2, tag: 'after the value and its tombstone' })
   await moveWith(
     'compact',

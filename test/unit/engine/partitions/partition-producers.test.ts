@@ -1,3 +1,4 @@
+/** Tests rebuilding producer state from logs with corrupt ranges. */
 import { expect, test, vi } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset } from '../../../../src/base/id.ts'
@@ -45,7 +46,7 @@ function rot(world: StorageWorld, tag: string): void {
   world.machine.disk.flipBit(segmentPath(world), Buffer.from(bytes).indexOf(tag) - 40)
 }
 
-/** A log with an aborted transaction at offsets 0 and 1, a sound batch at 2 and a rotten one at 3. */
+/** Writes an aborted transaction at offsets 0 and 1, an intact batch at 2 and a corrupt batch at 3. */
 async function abortThenRot(log: PartitionLog, world: StorageWorld): Promise<void> {
   await write(log, 7, 'record')
   await write(log, 7, 'abort')
@@ -58,7 +59,7 @@ async function abortThenRot(log: PartitionLog, world: StorageWorld): Promise<voi
 
 const aborted = [{ producerId: 7, first: 0, last: 1 }]
 
-test('transactions before and behind a damaged range are read from the log', async () => {
+test('transactions before and after a corrupt range are replayed', async () => {
   await onLog(async (log, world) => {
     await write(log, 7, 'record')
     for (const tag of ['sound', 'rotten', 'sound']) {
@@ -71,14 +72,14 @@ test('transactions before and behind a damaged range are read from the log', asy
     const producers = new PartitionProducers(log, world.clock)
     await producers.load()
     expect(log.damagedFrom()).toBe(2)
-    // The range may hold a marker of producer 7, and then the abort at 4 is of another transaction.
+    // The range may hold a marker of producer 7, in which case the abort at 4 ends a different transaction.
     expect([0, 3].map((from) => producers.unsureFrom(offset(from)))).toEqual([0, undefined])
     expect(producers.openTransactions()).toMatchObject([{ producerId: 8, first: 5 }])
   })
 })
 
-// Seed 179828510852908 of the scenario `transactions`.
-test('damage that was cut off costs nothing before it, also while the table still has its row', async () => {
+// Simulator seed 179828510852908, scenario `transactions`.
+test('a truncated corrupt range does not affect earlier records, even while the segment table still lists it', async () => {
   await onLog(async (log, world) => {
     await abortThenRot(log, world)
     await log.truncateTo(offset(3))
@@ -88,13 +89,11 @@ test('damage that was cut off costs nothing before it, also while the table stil
     expect(producers.abortedIn(offset(0), offset(3))).toEqual(aborted)
     await world.pass(500)
     world.kill()
-    expect((await world.open()).report.uncleanLogs, 'logs that the next start distrusts').toEqual(
-      [],
-    )
+    expect((await world.open()).report.uncleanLogs, 'unclean logs at the next start').toEqual([])
   })
 })
 
-test('what cannot be read is a known range when the read fails, whenever the log is cut behind it', async () => {
+test('a failed read has registered its corrupt range, whenever a truncation races with it', async () => {
   for (let afterMs = 0; afterMs < 0.6; afterMs += 0.05)
     await onLog(async (log, world) => {
       await abortThenRot(log, world)
@@ -105,12 +104,12 @@ test('what cannot be read is a known range when the read fails, whenever the log
       const cut = world.pass(afterMs).then(async () => log.truncateTo(offset(4)))
       const reading = (async () => log.read({ from: offset(3), bytesMax: 1 }))()
       await expect(reading).rejects.toMatchObject({ code: 'corrupt' })
-      expect(log.damagedFrom(), `cut after ${afterMs} ms`).toBe(3)
+      expect(log.damagedFrom(), `truncated after ${afterMs} ms`).toBe(3)
       await cut
     })
 })
 
-test('a read that fails without a damaged range skips nothing: the producers stay unknown', async () => {
+test('a read that fails without a corrupt range skips nothing and leaves the state unloaded', async () => {
   await onLog(async (log, world) => {
     await write(log, 7, 'record')
     await write(log, 7, 'abort')
@@ -125,25 +124,28 @@ test('a read that fails without a damaged range skips nothing: the producers sta
 
 test.each([
   { what: 'kind', at: 69, bit: 0 },
-  { what: 'length of the key', at: 65, bit: 3 },
-])('a marker with a rotten $what is damage, and decides nothing', async ({ at, bit }) => {
-  await onLog(async (log, world) => {
-    await write(log, 7, 'record')
-    log.settleSoon()
-    await world.pass(500)
-    const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes
-    await write(log, 7, 'abort')
-    log.settleSoon()
-    await world.pass(500)
-    world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + at, bit)
-    const producers = new PartitionProducers(log, world.clock)
-    await producers.load()
-    expect(producers.unsureFrom(offset(0))).toBe(0)
-    expect(log.damagedFrom()).toBe(1)
-  })
-})
+  { what: 'key length', at: 65, bit: 3 },
+])(
+  'a marker with a corrupt $what is quarantined and does not end its transaction',
+  async ({ at, bit }) => {
+    await onLog(async (log, world) => {
+      await write(log, 7, 'record')
+      log.settleSoon()
+      await world.pass(500)
+      const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes
+      await write(log, 7, 'abort')
+      log.settleSoon()
+      await world.pass(500)
+      world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + at, bit)
+      const producers = new PartitionProducers(log, world.clock)
+      await producers.load()
+      expect(producers.unsureFrom(offset(0))).toBe(0)
+      expect(log.damagedFrom()).toBe(1)
+    })
+  },
+)
 
-test('a rotten record costs no marker that lies beside it', async () => {
+test('a corrupt record does not hide an adjacent marker', async () => {
   await onLog(async (log, world) => {
     await Promise.all([write(log, 7, 'record'), write(log, 7, 'abort')])
     log.settleSoon()
@@ -155,7 +157,7 @@ test('a rotten record costs no marker that lies beside it', async () => {
   })
 })
 
-test('a log that was cut and has grown to the same end gets a snapshot again', async () => {
+test('a log that was truncated and regrew to the same offset gets a new snapshot', async () => {
   await onLog(async (log, world) => {
     const producers = new PartitionProducers(log, world.clock)
     for (const id of [7, 8]) {
@@ -170,7 +172,7 @@ test('a log that was cut and has grown to the same end gets a snapshot again', a
   })
 })
 
-test('a state that skipped a range does not outlive the knowledge of that damage', async () => {
+test('a state that skipped a range is discarded once the range is no longer corrupt', async () => {
   await onLog(async (log, world) => {
     for (const step of ['record', 'abort', 'record'] as const) {
       await write(log, 7, step)
@@ -183,7 +185,7 @@ test('a state that skipped a range does not outlive the knowledge of that damage
       disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + 69, 0)
     }
     flip()
-    // The disk has no room for the quarantine.
+    // The disk has no space to persist the quarantine.
     disk.faults.inject({ on: 'write', code: 'no-space', afterCount: 0 })
     const producers = new PartitionProducers(log, world.clock)
     await producers.load()
@@ -218,7 +220,7 @@ async function withCorruptMarker(log: PartitionLog, world: StorageWorld) {
   return producers
 }
 
-test('a snapshot over a corrupt range keeps the producers, and which records have no known outcome', async () => {
+test('a snapshot over a corrupt range preserves the producers and the undecided records', async () => {
   await onLog(async (log, world) => {
     await withCorruptMarker(log, world)
     const restored = new PartitionProducers(log, world.clock)
@@ -231,7 +233,7 @@ test('a snapshot over a corrupt range keeps the producers, and which records hav
   })
 })
 
-test('once retention has deleted a corrupt marker, its transaction is in no snapshot', async () => {
+test('once retention deletes a corrupt marker, snapshots no longer contain its transaction', async () => {
   await onLog(async (log, world) => {
     const producers = await withCorruptMarker(log, world)
     await log.startAt(offset(2))

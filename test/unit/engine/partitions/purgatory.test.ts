@@ -1,3 +1,4 @@
+/** Tests the limits of the purgatory. */
 import { expect, test } from 'vitest'
 import { Purgatory } from '../../../../src/engine/partitions/purgatory.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
@@ -9,7 +10,7 @@ const clock: Clock = {
   after: () => ({ cancel: () => undefined }),
 }
 
-test('polls that one client parks take no places of the producers of others', () => {
+test('delayed fetches do not use up the capacity for delayed produces', () => {
   const purgatory = new Purgatory({
     clock,
     wheel: new TimerWheel({ clock, slotMs: 10 }),

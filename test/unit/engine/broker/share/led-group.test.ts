@@ -1,4 +1,4 @@
-/** The leader of a partition claims a share group's state, and hears of the answer late. */
+/** Tests a partition leader that receives the response to its share state claim late. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { shareStateTopic } from '../../../../../src/core/api/internal-topics.ts'
@@ -10,8 +10,8 @@ import { type BrokerStage, onBrokers } from '../stage.ts'
 const groupId = 'g'
 const partition = partitionIndex(0)
 
-// Seed 179823146026302 of the scenario queues.
-test('a claim that is answered after its partition has moved away brings no accepted record back', async () => {
+// Simulator seed 179823146026302, scenario `queues`.
+test('a claim that completes after its partition was reassigned does not redeliver accepted records', async () => {
   const line = { isSlow: false, holdsAnswer: false, isBack: new Bell() }
   const between: Between = async (api, ask) => {
     const outcome = await ask()
@@ -56,7 +56,7 @@ test('a claim that is answered after its partition has moved away brings no acce
     expect(stage.replica(1, 'jobs')).toBeUndefined()
     line.isBack.ring()
     await late
-    await fetch(1, [], otherId) // the former leader saves all states of the group that are due
+    await fetch(1, [], otherId) // Makes the former leader save all of the group's pending state.
     await stage.sleep(500)
     await stage.produce(2, topicId, { values: ['3'] })
     expect(await fetch(2)).toMatchObject([{ first: 3, last: 3 }])

@@ -1,4 +1,6 @@
-/** Share groups as Kafka's share consumers use them: the broker counts deliveries, and sets records aside. */
+/**
+ * Tests share groups as Kafka's share consumers use them, where the broker counts deliveries and dead-letters records.
+ */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
@@ -25,7 +27,10 @@ function word(type: Acknowledgement['type'], first: number, last = first): Wish 
   return { words: [{ type, first: offset(first), last: offset(last) }], recordCountMax: 0 }
 }
 
-/** Makes `jobs` with one batch, and group `g` with these settings. `got` has `FIRST-LAST/COUNT` for each range. */
+/**
+ * Creates the topic `jobs` with one batch, and the group `g` with these settings. In the results of the returned
+ * function, `got` lists each acquired range as `FIRST-LAST/COUNT`.
+ */
 async function prepare(
   cluster: TestCluster,
   client: Client,
@@ -57,7 +62,7 @@ async function prepare(
   }
 }
 
-test('an answer has more bytes than were asked for only when it has one batch', async () => {
+test('a response exceeds its byte limit only if it has a single batch', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const value = 'x'.repeat(1000)
@@ -69,7 +74,7 @@ test('an answer has more bytes than were asked for only when it has one batch', 
   expect((await fetch('ann', { bytesMax: 2500 })).got).toEqual(['2-3/1'])
 })
 
-test('a lock ends on time, the next member gets the record, and the first is told that it is too late', async () => {
+test('an expired lock passes the record to the next member, and the first member’s acknowledgement is too late', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const fetch = await prepare(cluster, client, {
@@ -85,7 +90,7 @@ test('a lock ends on time, the next member gets the record, and the first is tol
   expect((await fetch('bob', word('accept', 0))).lost).toEqual([])
 })
 
-test('a fetch that waits for a place is answered as soon as another member frees one', async () => {
+test('a fetch that waits at the in-flight limit completes as soon as another member acknowledges', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const config = { 'share.partition.max.record.locks': '2' }
@@ -99,7 +104,7 @@ test('a fetch that waits for a place is answered as soon as another member frees
   expect(cluster.nowMs() - sinceMs).toBeLessThan(100)
 })
 
-test('a member that gets a small part of a batch is sent that part alone', async () => {
+test('a member that acquires a small part of a batch receives only that part', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const values = Array.from({ length: 100 }, (_, index) => String(index).padEnd(100))
@@ -118,7 +123,7 @@ test('a member that gets a small part of a batch is sent that part alone', async
   ])
 })
 
-test('released records wait as the group says, and those that run out of deliveries or are rejected get dead letters', async () => {
+test('released records follow the group’s backoff, and exhausted or rejected records are dead-lettered', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const naming = { 'errors.deadletterqueue.topic.name': 'dlq' }
@@ -190,7 +195,7 @@ test('the admin API lists the dead-letter records of the broker, and retries tho
   expect(await admin.deadLetters.delete('dlq')).toBe(1)
 })
 
-test('letters that wait when their topic is unset are given up with a warning', async () => {
+test('pending dead-letter records are discarded with a warning when the topic is unset', async () => {
   const warnings: string[] = []
   const logger = warningsTo((...line) => warnings.push(JSON.stringify(line)))
   await using cluster = await startCluster(1, { logger })
@@ -210,7 +215,7 @@ test('letters that wait when their topic is unset are given up with a warning', 
   ])
 })
 
-test('records that were deleted while they were open are passed over, and are no lag', async () => {
+test('in-flight records that were deleted are skipped and do not count as lag', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const fetch = await prepare(cluster, client, { values: ['0', '1', '2', '3'] })
@@ -225,7 +230,7 @@ test('records that were deleted while they were open are passed over, and are no
   expect((await fetch('ann')).got).toEqual(['3-3/1'])
 })
 
-test('a record that has rotted on the disk is not handed out', async () => {
+test('a record that is corrupt on disk is not delivered', async () => {
   await using cluster = await startCluster(1, { settings: { 'log.tail.cache.bytes': 100_000 } })
   await using client = cluster.client()
   const values = Array.from({ length: 20 }, () => 'x'.repeat(100_000))
@@ -238,14 +243,14 @@ test('a record that has rotted on the disk is not handed out', async () => {
   await cluster.waitUntil(async () => (await fetch('ann')).error?.code === 'CORRUPT_MESSAGE')
 })
 
-test('a leader that was replaced and does not know it hands out nothing, and counts survive the change', async () => {
+test('a deposed leader delivers nothing, and delivery counts survive the leader change', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   const fetch = await prepare(cluster, client, { values: ['0', '1', '2'] })
   await cluster.waitForIsr('jobs', 3)
   const old = await cluster.leaderOf('jobs')
   expect((await fetch('ann', { recordCountMax: 1 })).got).toEqual(['0-0/1'])
-  // The claim of a later leader, as its request would reach the keeper.
+  // Simulates the claim of a later leader.
   const { id: topicId } = await client.admin.describeTopic('jobs')
   const keeper = nodeId(await cluster.leaderOf('__share_group_state'))
   const ends = { startOffset: offset(0), logStartOffset: offset(0), partitionCount: 1 }
@@ -278,7 +283,7 @@ test.each([
   ['share.auto.offset.reset', 'by_duration:P', 'a duration such as'],
   ['share.delivery.count.limit', '0', 'from 1 to 1000'],
   ['share.delivery.count.limt', '3', 'did you mean share.delivery.count.limit?'],
-])('%s=%s is refused for a group', async (key, value, message) => {
+])('%s=%s is rejected for a group', async (key, value, message) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await expect(

@@ -1,4 +1,4 @@
-/** The keeper of a share group's states, when the first try of a request arrives long after the second. */
+/** Tests the share coordinator when the first attempt of a request arrives long after its retry. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { offsetsTopic, shareStateTopic } from '../../../../../src/core/api/internal-topics.ts'
@@ -10,7 +10,7 @@ const groupId = 'g'
 const partition = partitionIndex(0)
 
 test.each(['its retry', 'a timeout'])(
-  'a reset that arrives after %s and a later reset skips no job',
+  'a delayed reset that arrives after %s and a later reset has no effect',
   async (after) => {
     const line: { isReset: boolean; late?: Parameters<Between>[1] } = { isReset: false }
     const between: Between = async (api, ask, request) => {
