@@ -45,9 +45,7 @@ async function readAll(stage: BrokerStage, id: number, topic: string): Promise<n
   return at
 }
 
-/**
- * Counts a topic's logs in both directories, including unserved ones. Extra topics provide access to the directories.
- */
+/** Counts a topic's logs in both directories, served or not. Extra topics provide access to the directories. */
 async function countCopies(stage: BrokerStage, id: number, topic: Topic): Promise<number> {
   const homes = new Set<LogDirectory>()
   for (let count = 0; homes.size < 2; count++) {
@@ -142,10 +140,7 @@ test('a follower keeps reporting its position when its move is cancelled at any 
   )
 })
 
-/**
- * Cuts the power at the given write of a move, and checks that one log with all acknowledged records remains. Returns
- * false if the move finished first.
- */
+/** Fails the power at the given write of a move and checks recovery. Returns false if the move finished first. */
 async function crashAt(write: number): Promise<boolean> {
   let hasCrashed = false
   await onBrokers(
