@@ -21,6 +21,8 @@ export interface Identity {
   readonly ok: true
   /** Undefined if the listener does not use SASL and the client has no certificate. */
   readonly principal: string | undefined
+  /** When the authentication expires. Absent or Infinity if it does not. */
+  readonly endsAtMs?: number
 }
 
 /**
@@ -77,7 +79,7 @@ export class ServerLogins {
     const session = this.#connections.get(connectionOf(peer))?.get(name)
     const isValid = session !== undefined && clock.nowMs() < session.endsAtMs
     if (isValid && session.principal !== undefined)
-      return { ok: true, principal: session.principal }
+      return { ok: true, principal: session.principal, endsAtMs: session.endsAtMs }
     // This also covers a client whose idle connection was closed: grpc-js reconnects silently, and the client sends its
     // old session ID.
     return sessionOver()
@@ -105,8 +107,13 @@ export class ServerLogins {
     }
     login.answer(proof.message).then(
       (outcome) => {
-        if (outcome.ok) this.#options.loggedIn(peer)
-        then(outcome.ok ? { ok: true, principal: outcome.value.principal } : outcome)
+        if (!outcome.ok) {
+          then(outcome)
+          return
+        }
+        this.#options.loggedIn(peer)
+        const endsAtMs = this.#expiryOf(outcome.value, proof.mechanism)
+        then({ ok: true, principal: outcome.value.principal, endsAtMs })
       },
       (cause: unknown) => {
         then(refuse('THROTTLED', `The credentials could not be verified: ${String(cause)}.`))
@@ -162,13 +169,15 @@ export class ServerLogins {
     const { principal } = outcome.value
     if (session.principal !== undefined && session.principal !== principal)
       return refuse('SASL_AUTHENTICATION_FAILED', 'A different user requires a separate session.')
-    const { clock } = this.#options
-    const loginMsMax = this.#options.loginMsMax(session.mechanism)
     session.login = undefined
     session.principal = principal
-    const lifetimeMs = loginMs(outcome.value, loginMsMax)
-    session.endsAtMs = lifetimeMs === 0 ? Infinity : clock.nowMs() + lifetimeMs
+    session.endsAtMs = this.#expiryOf(outcome.value, session.mechanism)
     return outcome
+  }
+
+  #expiryOf(step: LoginStep, mechanism: string): number {
+    const lifetimeMs = loginMs(step, this.#options.loginMsMax(mechanism))
+    return lifetimeMs === 0 ? Infinity : this.#options.clock.nowMs() + lifetimeMs
   }
 
   #refuseMechanism(mechanism: string): Refusal {

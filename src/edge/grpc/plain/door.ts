@@ -31,7 +31,7 @@ import { messageCodec } from '../proto.ts'
 import { itemCounterOf } from '../request-items.ts'
 import { timeoutOf } from '../unary.ts'
 import { breakOff } from '../window.ts'
-import { publish } from './publish.ts'
+import { publish, type PublishRefusal } from './publish.ts'
 import { subscribe } from './subscribe.ts'
 
 /** The dependencies of the API, in addition to those of its listener. */
@@ -79,8 +79,8 @@ export function openPlainDoor(
         return
       }
       const { request, release } = admitted.value
-      const loginMsMax = listen.loginMsMax?.('PLAIN') ?? 0
-      if (loginMsMax > 0) sink.endAfter(loginMsMax)
+      const { endsAtMs = Infinity } = identity
+      if (endsAtMs !== Infinity) sink.endAt(endsAtMs)
       const contextIn = (timeoutMs: number): RequestContext =>
         contextOf(service, peer, identity, { timeoutMs, signal: sink.signal })
       const end = (refusal: Refusal | undefined): void => {
@@ -185,9 +185,9 @@ class CallSink {
     })
   }
 
-  /** Ends the call when its authentication reaches the maximum session lifetime. */
-  endAfter(loginMsMax: number): void {
-    this.#loginTimer = this.#clock.after(loginMsMax, () => {
+  /** Ends the call when its authentication expires. */
+  endAt(endsAtMs: number): void {
+    this.#loginTimer = this.#clock.after(Math.max(0, endsAtMs - this.#clock.nowMs()), () => {
       const sentence =
         'The authentication of this call has expired: subscribe again from the next offset.'
       this.#over = refuse('SASL_AUTHENTICATION_FAILED', sentence)
@@ -226,9 +226,10 @@ function contextOf(
 }
 
 function refusalOut(
-  refusal: Refusal,
+  refusal: PublishRefusal,
 ): Pick<Written<wire.PublishAnswer> & Written<wire.SubscribeAnswer>, 'refusal'> {
-  return { refusal: errorOut(refusal) }
+  const error = errorOut(refusal)
+  return { refusal: refusal.isPartial === true ? { ...error, outcome: 'OUTCOME_UNKNOWN' } : error }
 }
 
 function decoderOf<T>(name: string): RequestDecoder<T> {

@@ -1,7 +1,7 @@
 /**
  * Implements Publish: groups the records into one batch per partition, and produces each batch to its partition leader.
  */
-import { type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { outcomeOf, type Refusal, refuse } from '../../../core/api/error-code.ts'
 import type { Acks } from '../../../core/api/produce.ts'
 import type { RequestContext } from '../../../core/api/request-context.ts'
 import { partitionOfKey } from '../../../core/client/murmur2.ts'
@@ -26,12 +26,18 @@ interface PartitionRecords {
   readonly indexes: number[]
 }
 
+/** The error of the first partition that failed. */
+export interface PublishRefusal extends Refusal {
+  /** Other partitions may have appended their records, so the outcome of the call is unknown whatever the code says. */
+  readonly isPartial?: true
+}
+
 /** Produces the records, and returns the partition and offset of each. */
 export async function publish(
   leaders: PartitionLeaders,
   request: wire.PublishRequest,
   context: RequestContext,
-): Promise<Outcome<Written<wire.PublishResponse>>> {
+): Promise<{ readonly ok: true; readonly value: Written<wire.PublishResponse> } | PublishRefusal> {
   if (request.records.length === 0) return refuse('INVALID_REQUEST', 'The request has no records.')
   const found = await leaders.topic(request.topic, context)
   if (!found.ok) return found
@@ -59,7 +65,13 @@ export async function publish(
     }),
   )
   const refusal = outcomes.find((outcome) => outcome !== undefined)
-  return refusal ?? { ok: true, value: { records: placed } }
+  if (refusal === undefined) return { ok: true, value: { records: placed } }
+  const isPartial = outcomes.some(
+    (other) => other !== refusal && (other === undefined || outcomeOf(other.code) === 'unknown'),
+  )
+  if (!isPartial) return refusal
+  const message = `${refusal.message} Records for other partitions may have been written.`
+  return { ...refusal, message, isPartial }
 }
 
 /**

@@ -19,7 +19,8 @@ import { SocketListeners } from '../../../../src/edge/listener/listeners.ts'
 import { messageCodec } from '../../../../src/edge/grpc/proto.ts'
 import type * as wire from '../../../../src/edge/grpc/messages.ts'
 import type { Written } from '../../../../src/edge/grpc/messages.ts'
-import { type Listener } from '../../../../src/engine/ports/transport.ts'
+import { type Logins } from '../../../../src/engine/ports/logins.ts'
+import { type Listener, type ListenOptions } from '../../../../src/engine/ports/transport.ts'
 import { type Answers, cluster, handlerOf, plainDoor, surroundings, topic } from './fixture.ts'
 
 test('a subscriber receives the key, value, headers and timestamp of a published record', async () => {
@@ -134,6 +135,32 @@ test('a subscription ends when the client cancels it or the listener closes', as
   expect(await held.done).toEqual([])
 })
 
+test.each([
+  [[0], 'OUTCOME_UNKNOWN'],
+  [[0, 1], 'OUTCOME_REFUSED'],
+])('if partitions %j of two reject a Publish, the outcome is %s', async (rejecting, outcome) => {
+  await using house = await open({ leaders: [1, 1], rejecting })
+  const records = ['a', 'b', 'c', 'd', 'e', 'f'].map((keyText) => ({ keyText }))
+  const { refusal } = await house.publish({ topic: 'flights', records })
+  expect(refusal).toMatchObject({ code: 'INVALID_RECORD', outcome })
+})
+
+test.each([
+  ['its token expires', { validMs: 20, mechanismMs: 0 }],
+  ['the OAUTHBEARER session lifetime ends', { validMs: 3_600_000, mechanismMs: 20 }],
+])('a Bearer subscription ends when %s', async (_when, { validMs, mechanismMs }) => {
+  const value = { bytes: new Uint8Array(0), principal: 'User:ann', validMs }
+  const logins: Logins = {
+    mechanisms: ['OAUTHBEARER'],
+    begin: () => ({ answer: async () => Promise.resolve({ ok: true, value }) }),
+  }
+  const loginMsMax = (mechanism: string): number => (mechanism === 'OAUTHBEARER' ? mechanismMs : 0)
+  await using house = await open({ leaders: [1], sasl: { logins, loginMsMax } })
+  const items = await house.subscribe({ topic: 'flights' })
+  expect(items.map(({ refusal }) => refusal?.code)).toEqual(['SASL_AUTHENTICATION_FAILED'])
+  expect(items[0]?.refusal?.message).toContain('has expired: subscribe again')
+})
+
 interface House extends AsyncDisposable {
   readonly listeners: readonly Listener[]
   readonly publish: (
@@ -153,7 +180,13 @@ interface House extends AsyncDisposable {
 }
 
 /** Starts two nodes and connects to node 1. `leaders` has the leader of each partition of the topic `flights`. */
-async function open(options: { readonly leaders: (number | undefined)[] }): Promise<House> {
+async function open(options: {
+  readonly leaders: (number | undefined)[]
+  /** Partitions that reject every batch. */
+  readonly rejecting?: readonly number[]
+  /** If set, subscriptions send a Bearer token. */
+  readonly sasl?: Pick<ListenOptions, 'logins' | 'loginMsMax'>
+}): Promise<House> {
   const leaders = [...options.leaders]
   const logs = leaders.map(() => ({ batches: [] as Uint8Array[], end: 0 }))
   const endpoints: Endpoint[] = []
@@ -170,6 +203,7 @@ async function open(options: { readonly leaders: (number | undefined)[] }): Prom
       nodeId: node,
       apis: ['produce', 'fetch', 'list-offsets', 'metadata'],
       handler: handlerOf(answersOf(node)),
+      ...options.sasl,
     })
   const answersOf = (node: NodeId): Answers => ({
     metadata: async ({ topics }) => {
@@ -212,11 +246,12 @@ async function open(options: { readonly leaders: (number | undefined)[] }): Prom
         value: {
           partitions: partitions.map(({ topicId, partition, records }) => {
             const log = logs[partition]
-            if (log === undefined || leaders[partition] !== node) {
+            const isRejected = options.rejecting?.includes(partition) === true
+            if (log === undefined || leaders[partition] !== node || isRejected) {
               return {
                 topicId,
                 partition,
-                error: refuse('NOT_LEADER_OR_FOLLOWER', ''),
+                error: refuse(isRejected ? 'INVALID_RECORD' : 'NOT_LEADER_OR_FOLLOWER', ''),
                 baseOffset: offset(0),
                 logStartOffset: offset(0),
               }
@@ -281,6 +316,8 @@ async function open(options: { readonly leaders: (number | undefined)[] }): Prom
     'grpc.use_local_subchannel_pool': 1,
   })
   const subscription: House['subscription'] = (request) => {
+    const metadata = new Metadata()
+    if (options.sasl !== undefined) metadata.set('authorization', 'Bearer token')
     const call = client.makeServerStreamRequest(
       '/sluice.v1.Log/Subscribe',
       (value: Written<wire.SubscribeRequest>) =>
@@ -290,6 +327,7 @@ async function open(options: { readonly leaders: (number | undefined)[] }): Prom
       (bytes: Buffer) =>
         messageCodec<object, wire.SubscribeAnswer>('log', 'SubscribeAnswer').deserialize(bytes),
       request,
+      metadata,
     )
     const items: wire.SubscribeAnswer[] = []
     call.on('data', (item: wire.SubscribeAnswer) => items.push(item))
