@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline/promises'
 import { Writable } from 'node:stream'
 import { decodeLoosely } from '../../base/encoding.ts'
+import { clientVariables } from '../config/client-variables.ts'
 import { CommandError } from '../operations/failure.ts'
 
 /** Prints a note on stderr. */
@@ -27,7 +28,7 @@ export function loginOf(
   if (typeof user !== 'string' || user === '') return undefined
   if (typeof passwordFile === 'string')
     return { username: user, password: passwordIn(passwordFile, note) }
-  const password = process.env['SLUICE_PASSWORD']
+  const password = process.env[clientVariables.password]
   if (password !== undefined) return { username: user, password }
   throw new CommandError(
     'USAGE',

@@ -4,6 +4,7 @@
  */
 import { CommanderError } from 'commander'
 import { commands as described } from './command-table.ts'
+import { clientVariables, optionVariables } from '../config/client-variables.ts'
 import { CommandError, describeFailure, exitStatus } from '../operations/failure.ts'
 import { withNameHere } from './kafka-options.ts'
 import { createProgram } from './program.ts'
@@ -20,17 +21,6 @@ const commands = {
 
 const program = createProgram().exitOverride()
 
-/** The environment variable of each global option that has one. */
-const environment = {
-  bootstrap: 'SLUICE_BOOTSTRAP',
-  tlsCa: 'SLUICE_TLS_CA',
-  tlsCert: 'SLUICE_TLS_CERT',
-  tlsKey: 'SLUICE_TLS_KEY',
-  user: 'SLUICE_USER',
-  passwordFile: 'SLUICE_PASSWORD_FILE',
-  tokenFile: 'SLUICE_TOKEN_FILE',
-} as const
-
 const words = process.argv.slice(2)
 await run(words[0] === 'help' ? [...words.slice(1), '--help'] : words)
 
@@ -46,7 +36,7 @@ async function run(argv: readonly string[]): Promise<void> {
     },
   })
   if (!isJson) program.showHelpAfterError('(sluice --help lists the commands)')
-  for (const [option, variable] of Object.entries(environment)) {
+  for (const [option, variable] of Object.entries(optionVariables)) {
     const value = process.env[variable]
     if (value !== undefined) program.setOptionValue(option, value)
   }
@@ -98,7 +88,7 @@ function fail(cause: unknown, isJson: boolean): void {
   process.exitCode = status
   if (isJson) printForPrograms({ code, message, isRetriable })
   else process.stderr.write(`sluice: ${visible(message)}\n`)
-  if (process.env['SLUICE_DEBUG'] !== undefined) process.stderr.write(`${stackOf(cause)}\n`)
+  if (process.env[clientVariables.debug] !== undefined) process.stderr.write(`${stackOf(cause)}\n`)
 }
 
 /** With --json, stderr gets at most one value, which has `error`, `warning` or both. */

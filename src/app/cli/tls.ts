@@ -1,6 +1,7 @@
 /** Turns the global options `--tls`, `--tls-ca`, `--tls-cert` and `--tls-key` into the TLS options of a client. */
 import { decodeLoosely } from '../../base/encoding.ts'
 import { type TlsOptions } from '../sdk/client-tls.ts'
+import { clientVariables } from '../config/client-variables.ts'
 import { CommandError } from '../operations/failure.ts'
 import { secretIn } from './credentials.ts'
 
@@ -23,7 +24,7 @@ export function tlsFilesOf(options: Readonly<Record<string, unknown>>): TlsFiles
 export function clientTls(files: TlsFiles | undefined): TlsOptions | undefined {
   if (files === undefined) return undefined
   const { ca, cert, key } = files
-  const passphrase = process.env['SLUICE_TLS_KEY_PASSWORD']
+  const passphrase = process.env[clientVariables.tlsKeyPassword]
   return {
     ...(ca !== undefined && { ca: pemIn(ca) }),
     ...(cert !== undefined && { cert: pemIn(cert) }),

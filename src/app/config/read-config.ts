@@ -14,6 +14,7 @@ import { type Settings } from '../../core/config/settings.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { decodeText } from '../../base/encoding.ts'
 import { remarksOnAdvertised } from './advertised.ts'
+import { clientVariables } from './client-variables.ts'
 import { likeKafka } from './like-kafka.ts'
 
 export interface ConfigInput {
@@ -32,11 +33,7 @@ export interface ReadConfig {
 }
 
 /** `SLUICE_` environment variables that are not node settings. */
-const reserved = [
-  ...['SLUICE_BOOTSTRAP', 'SLUICE_DEBUG'],
-  ...['SLUICE_TLS_CA', 'SLUICE_TLS_CERT', 'SLUICE_TLS_KEY'],
-  ...['SLUICE_USER', 'SLUICE_PASSWORD', 'SLUICE_PASSWORD_FILE'],
-]
+const reserved = Object.values(clientVariables)
 
 /** The size limit of a configuration file. A thousand lines take about a tenth of it. */
 const fileBytesMax = 256 * 1024

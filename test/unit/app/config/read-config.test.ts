@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { type ReadConfig, readConfig } from '../../../../src/app/config/read-config.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'sluice-config-'))
@@ -128,3 +128,14 @@ test.each([
   expect(remarks.filter((one) => /^broker\.rack .* four hex digits/.test(one))).toHaveLength(count)
   expect(remarks.join()).not.toContain('mark')
 })
+
+test.each(['SLUICE_TOKEN_FILE', 'SLUICE_TLS_KEY_PASSWORD'])(
+  'a node ignores the client variable %s',
+  async (name) => {
+    vi.stubEnv(name, 'value')
+    onTestFinished(() => {
+      vi.unstubAllEnvs()
+    })
+    expect((await readConfig({})).remarks.join('\n')).not.toContain(name)
+  },
+)
