@@ -34,7 +34,7 @@ export async function readWhole(
   const turns = new Turns(clock)
   let open = inputs
   while (open.length > 0) {
-    if (signal.aborted) throw cancelled('reading a changelog', 'refused')
+    if (signal.aborted) throw cancelled('loading a global table', 'refused')
     const failure = reading.fetcher.takeFailure()
     if (failure !== undefined) throw failure
     for (const { whole, input } of open) await takeAll(input, whole, turns)

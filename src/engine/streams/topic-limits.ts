@@ -24,7 +24,7 @@ export async function limitsOf(
   admin: Pick<Admin, 'describeConfig'>,
 ): Promise<TopicLimits> {
   const entries = await admin.describeConfig({ type: 'topic', name })
-  // With LogAppendTime, the broker overwrites the timestamp, so an old one is harmless.
+  // With LogAppendTime, the broker overwrites the timestamp, so neither timestamp limit applies.
   const hasOwnTimes = entries.some(({ value }) => value === 'LogAppendTime')
   const valueOf = (wanted: string): number => {
     const value = Number(entries.find(({ key }) => key === wanted)?.value)
@@ -32,7 +32,7 @@ export async function limitsOf(
   }
   return {
     recordBytesMax: valueOf('max.message.bytes'),
-    aheadMsMax: valueOf('message.timestamp.after.max.ms'),
+    aheadMsMax: hasOwnTimes ? Infinity : valueOf('message.timestamp.after.max.ms'),
     behindMsMax: hasOwnTimes ? Infinity : valueOf('message.timestamp.before.max.ms'),
   }
 }

@@ -7,7 +7,7 @@ import { copyOf } from '../../../base/copy-of.ts'
 import { type Serde, type Windowed } from '../../../base/serde.ts'
 import { type Operator } from '../operator.ts'
 import { type Change, type StreamRecord } from '../record.ts'
-import { textFromBytes, timeOfText, timeText } from '../stores/order-text.ts'
+import { bytesFromText, textFromBytes, timeOfText, timeText } from '../stores/order-text.ts'
 import { heldData } from '../stores/held-data.ts'
 import { OrderedRows } from '../stores/ordered-rows.ts'
 import { bytesOf, RowCache } from '../stores/row-cache.ts'
@@ -55,7 +55,7 @@ export class ChangeBuffer<K, V> {
   constructor(open: OpenRows, key: Serde<K>, value: Serde<V>) {
     this.#key = key
     this.#rows = new OrderedRows(open, recordSerde(key, changeSerde(value)))
-    const codec = { write: bytesOfText, read: textFromBytes }
+    const codec = { write: bytesFromText, read: textFromBytes }
     this.#places = new RowCache({ ...open, prefix: placePrefix, key, codec })
   }
 
@@ -105,10 +105,6 @@ export class ChangeBuffer<K, V> {
   readRow(): readonly [] {
     return []
   }
-}
-
-function bytesOfText(text: string): Uint8Array {
-  return Uint8Array.from(text, (character) => character.charCodeAt(0))
 }
 
 export function changeBuffer<K, V>(
