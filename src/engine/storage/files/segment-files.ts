@@ -86,7 +86,8 @@ export class SegmentFiles {
   readonly #lifecycle: Lifecycle
   readonly #open = new Map<number, SegmentHandle>()
   readonly #opening = new Map<number, OpeningFile>()
-  readonly #doomed = new Set<number>()
+  /** Removed files whose handles close on release. An entry lasts until its file is unlinked and has no handle. */
+  readonly #doomed = new Map<number, 'unlinking' | 'unlinked'>()
   readonly #names: Coalescer
   #isClosed = false
 
@@ -183,12 +184,14 @@ export class SegmentFiles {
   /** Unlinks files. Readers that already hold a handle can continue reading. */
   async remove(fileIds: readonly number[]): Promise<void> {
     for (const fileId of fileIds) {
-      this.#doomed.add(fileId)
+      this.#doomed.set(fileId, 'unlinking')
       for (const canWrite of [false, true]) {
         const handle = this.#open.get(slotOf(fileId, canWrite))
         if (handle?.referenceCount === 0) this.#drop(handle)
       }
       await this.#files.remove(this.pathOf(fileId))
+      this.#doomed.set(fileId, 'unlinked')
+      this.#pruneDoomed(fileId)
     }
     if (fileIds.length > 0) await this.#names.run()
   }
@@ -240,6 +243,7 @@ export class SegmentFiles {
       return handle
     } finally {
       this.#opening.delete(slot)
+      this.#pruneDoomed(fileId)
     }
   }
 
@@ -271,6 +275,14 @@ export class SegmentFiles {
     if (this.#lifecycle.isClosing) return // No task can start now, and `close` closes every handle.
     this.#open.delete(slotOf(handle.fileId, handle.canWrite))
     this.#lifecycle.spawn('close-segment', async () => handle.file.close())
+    this.#pruneDoomed(handle.fileId)
+  }
+
+  #pruneDoomed(fileId: number): void {
+    if (this.#doomed.get(fileId) !== 'unlinked') return
+    const slots = [slotOf(fileId, false), slotOf(fileId, true)]
+    if (slots.some((slot) => this.#open.has(slot) || this.#opening.has(slot))) return
+    this.#doomed.delete(fileId)
   }
 }
 
