@@ -62,7 +62,9 @@ export class Frames {
   #checked(prefix: Uint8Array): number {
     const length = new DataView(prefix.buffer, prefix.byteOffset).getInt32(0)
     const bytesMax = this.#bytesMax()
-    if (length >= frameBytesMin && length <= bytesMax) return length
+    if (length < frameBytesMin)
+      throw new MalformedBytesError(`a request has an invalid length of ${length} bytes`)
+    if (length <= bytesMax) return length
     throw new MalformedBytesError(`a request of ${length} bytes exceeds the limit of ${bytesMax}`)
   }
 }

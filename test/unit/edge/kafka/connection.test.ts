@@ -267,3 +267,13 @@ test('frames are decoded identically for any chunk size', () => {
     expect(frames.arrivingBytes).toBe(0)
   }
 })
+
+test.each([
+  ['00000000', 'invalid length of 0 bytes'],
+  ['ffffffff', 'invalid length of -1 bytes'],
+  ['00000065', '101 bytes exceeds the limit of 100'],
+])('the length prefix %s is rejected with its reason', (prefix, reason) => {
+  expect(() => {
+    new Frames(() => 100).push(Buffer.from(prefix, 'hex'), () => undefined)
+  }).toThrow(reason)
+})
