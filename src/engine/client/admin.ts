@@ -52,7 +52,7 @@ import { checkedNodeId, ReassignmentAdmin } from './reassignment-admin.ts'
 import { ScheduledAdmin, ScheduledCalls } from './scheduled-admin.ts'
 import { AclAdmin, UserAdmin } from './security-admin.ts'
 import { type NamedPlace, type NamedTopic, nameOf, placeOf } from './topic-handle.ts'
-import { awaitTopic } from './topic-lookup.ts'
+import { awaitTopic, retryUnknownTopic } from './topic-lookup.ts'
 import { TransactionAdmin } from './transaction-admin.ts'
 import { deadlineOf, leftMs, type Deadline } from './waiting.ts'
 import { SchemaAdmin } from './schemas/schema-admin.ts'
@@ -152,7 +152,9 @@ export class Admin {
     return this.#withTopic(given, async (name) => {
       const topic = await awaitTopic(this.#cluster, name, deadline)
       const [entries, ends] = await Promise.all([
-        this.describeConfig({ type: 'topic', name }, options).catch(noneWithoutRight),
+        retryUnknownTopic(this.#cluster.ports.clock, deadline, async () =>
+          this.describeConfig({ type: 'topic', name }, options),
+        ).catch(noneWithoutRight),
         this.#tryOffsets(name, { type: 'latest' }, deadline),
       ])
       const own = entries.filter((entry) => entry.source === 'topic')
