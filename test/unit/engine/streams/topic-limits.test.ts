@@ -9,7 +9,7 @@ test.each([
     'message.timestamp.type': type,
     'message.timestamp.after.max.ms': '1000',
     'message.timestamp.before.max.ms': '1000',
-  }).map(([key, value]) => ({ key, value, source: 'topic' as const }))
+  }).map(([key, value]) => ({ key, value, source: 'topic' as const, isReadOnly: false, doc: '' }))
   const limits = await limitsOf('out', { describeConfig: async () => Promise.resolve(entries) })
   expect(limits).toMatchObject({ aheadMsMax: limitMs, behindMsMax: limitMs })
 })
