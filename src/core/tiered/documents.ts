@@ -1,6 +1,7 @@
 /**
- * Writes and reads the JSON documents in a bucket: manifests, their pages, committed offsets, the note of a deletion, the inventory. They are JSON so that
- * people can read a backup without Sluice. Readers throw `MalformedBytesError`, also for a format that this build does not know.
+ * Encodes and decodes the JSON documents in a bucket: manifests, manifest pages, committed offsets, deletion markers
+ * and the inventory. They are JSON so that a backup can be read without Sluice. Decoders throw `MalformedBytesError`,
+ * also for an unknown format version.
  */
 import { MalformedBytesError, textOf, utf8 } from '../../base/bytes.ts'
 import * as kinds from '../api/shape.ts'
@@ -26,7 +27,7 @@ export function encodeManifest(manifest: Manifest): Uint8Array {
   return encode({ ...manifest, objects: unpaged(manifest) })
 }
 
-/** The manifest without the objects of its pages: `withPages` adds those. */
+/** Decodes a manifest without the objects listed in its pages. `withPages` adds those. */
 export function decodeManifest(bytes: Uint8Array): Manifest {
   const fields = decode(bytes)
   const epochs = listAt(fields, 'epochs').map((entry) => ({
@@ -58,7 +59,9 @@ export function decodeManifest(bytes: Uint8Array): Manifest {
   }
 }
 
-/** The whole manifest, from what `decodeManifest` gave and the objects of its pages. */
+/**
+ * Completes the result of `decodeManifest` with the objects of its pages, and checks that the objects are contiguous.
+ */
 export function withPages(manifest: Manifest, paged: readonly StoredObject[]): Manifest {
   const objects = [...paged, ...manifest.objects].filter(({ next }) => next > manifest.start)
   objects.forEach(({ name, base, next }, index) => {
@@ -102,7 +105,7 @@ export function encodeDeletion(atMs: number): Uint8Array {
   return encode({ atMs })
 }
 
-/** The time of day at which the topic was found deleted. */
+/** Returns the wall-clock time at which the topic's deletion was detected. */
 export function decodeDeletion(bytes: Uint8Array): number {
   return numberAt(decode(bytes), 'atMs')
 }
@@ -161,7 +164,10 @@ function storedObjectOf(fields: JsonObject): StoredObject {
   }
 }
 
-/** A name becomes the end of a key, and of a path where the store is a folder. */
+/**
+ * The name becomes the last part of a key, or of a file path if the store is a directory, so it must not escape its
+ * prefix.
+ */
 function nameIn(fields: JsonObject): string {
   const name = textAt(fields, 'name')
   if (/^\w[\w.-]*$/.test(name)) return name
@@ -196,7 +202,7 @@ function listAt(fields: JsonObject, key: string): readonly JsonObject[] {
   throw new MalformedBytesError(`its ${key} is not a list`)
 }
 
-/** An object or a list whose values are all strings. */
+/** Reads an object or array whose values are all strings. */
 function stringsAt(fields: JsonObject, key: string): Readonly<Record<string, string>> {
   const strings = objectOf(fields[key])
   return Object.fromEntries(Object.keys(strings).map((name) => [name, textAt(strings, name)]))

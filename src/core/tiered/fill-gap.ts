@@ -1,9 +1,10 @@
 /**
- * Makes the batches that a restore appends in place of offsets that a damaged backup has lost, for `engine/backup`.
+ * Builds the batches that a restore (`engine/backup`) appends in place of offsets lost from a corrupt backup.
  *
- * A lost offset may have been the marker of a transaction. Without it the producer's next marker would decide that transaction, too, and
- * aborted records would be read as committed. So each transaction that is open before a gap ends in the gap as it once did: the index of
- * every object names the aborted transactions that have records in it, and all others were committed.
+ * A lost offset may have held a transaction marker. Without it, the producer's next marker would also decide that
+ * transaction, and aborted records could be read as committed. So each transaction that is open before a gap is ended
+ * in the gap with its original outcome. Every object's index lists the aborted transactions with records in that
+ * object, and all others were committed.
  */
 import { concatBytes } from '../../base/bytes.ts'
 import { epoch, offset, type Offset } from '../../base/id.ts'
@@ -12,23 +13,27 @@ import { encodeGap } from '../record/producer-reset.ts'
 import { encodeMarker } from '../record/transaction-marker.ts'
 import { type AbortedRange, type OpenTransaction } from '../replica/transactions.ts'
 
-/** The last that is known of a partition before a gap. */
+/** The last known state of a partition before a gap. */
 export interface BeforeGap {
   readonly open: readonly OpenTransaction[]
-  /** From the indexes of the last object that had a sound block, and of those in which the open transactions begin. */
+  /**
+   * From the index of the last object with an intact block, and the indexes of the objects in which the open
+   * transactions begin.
+   */
   readonly aborted: readonly AbortedRange[]
-  /** The time for the markers. */
+  /** The timestamp for the markers. */
   readonly timestampMs: number
 }
 
-/** Batches after which a log ends at `to`. */
+/** Returns batches that advance a log's end offset from `from` to `to`. */
 export function fillGap(
   { from, to }: { readonly from: Offset; readonly to: Offset },
   { open, aborted, timestampMs }: BeforeGap,
 ): Uint8Array {
   const abortOf = ({ producerId, first }: OpenTransaction): AbortedRange | undefined =>
     aborted.find((one) => one.producerId === producerId && one.first <= first && first <= one.last)
-  // A gap may have fewer offsets than there are open transactions. The aborts that lay in it always fit, so they go first.
+  // A gap may have fewer offsets than there are open transactions. The abort markers that were originally in the gap
+  // always fit, so they go first.
   const ending = [
     ...open.filter((one) => (abortOf(one)?.last ?? to) < to),
     ...open.filter((one) => abortOf(one) === undefined),

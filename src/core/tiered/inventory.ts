@@ -1,6 +1,7 @@
 /**
- * The inventory says what a cluster had, so that a restore can name what the backup lacks. It holds names and counts only, never a secret.
- * `engine/tiered/inventory-backup.ts` writes it, and `engine/backup/not-restored.ts` reads it.
+ * The inventory records what a cluster contained, so that a restore can report what the backup lacks. It holds only
+ * names and counts, never a secret. `engine/tiered/inventory-backup.ts` writes it, and `engine/backup/not-restored.ts`
+ * reads it.
  */
 import {
   clusterResource,
@@ -20,7 +21,7 @@ export interface InventoryTopic {
 }
 
 export interface Inventory {
-  /** All topics, with or without tiered storage, by name. */
+  /** All topics, with or without tiered storage, sorted by name. */
   readonly topics: readonly InventoryTopic[]
   /** The configuration of a topic without overrides. */
   readonly topicDefaults: Readonly<Record<string, string>>
@@ -39,7 +40,7 @@ export function inventoryOf(image: MetadataImage, viewer: ConfigViewer): Invento
     id,
     isCompacted: isCompacted(topicConfig(image, viewer, name)),
   }))
-  // The built-in min.insync.replicas depends on the replication factor, so it is no default of the cluster.
+  // The built-in min.insync.replicas depends on the replication factor, so it is not a cluster default.
   const defaults = describeTopicConfig(image, viewer, { name: '', replicaCount: Infinity }).filter(
     ({ key, source }) => key !== 'min.insync.replicas' || source !== 'default',
   )

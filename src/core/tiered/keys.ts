@@ -1,18 +1,19 @@
 /**
- * Names everything in a bucket. Topics go by id, so a topic that is made anew or restored never meets the objects of another.
+ * Defines the key of every object in a bucket. Keys use topic IDs, so a recreated or restored topic never collides with
+ * another topic's objects.
  *
- *   CLUSTER/TOPIC/PARTITION/manifest.json             written conditionally again and again
+ *   CLUSTER/TOPIC/PARTITION/manifest.json             updated with conditional writes
  *   CLUSTER/TOPIC/PARTITION/OFFSET-EPOCH-UUID.KIND    written once, by the leader of that epoch
- *   CLUSTER/TOPIC/PARTITION/begin-anew                put there by an operator: the leader may do without records that the bucket lacks
- *   CLUSTER/TOPIC/groups/N.json                       positions of the groups in partition N of __consumer_offsets
- *   CLUSTER/TOPIC/deleted.json                        when the topic was found deleted
- *   CLUSTER/inventory.json                            what the cluster has, with or without a backup
+ *   CLUSTER/TOPIC/PARTITION/begin-anew created by an operator: the leader may discard records that the bucket lacks
+ *   CLUSTER/TOPIC/groups/N.json committed offsets of the groups in partition N of __consumer_offsets
+ *   CLUSTER/TOPIC/deleted.json                        when the topic's deletion was detected
+ *   CLUSTER/inventory.json                            what the cluster contains, backed up or not
  *   CLUSTER/share-groups/BROKER.json                  the share groups that a broker coordinates
- *   CLUSTER/schemas/TOPIC.jsonl                       the schema registry; TOPIC is the id of _schemas
+ *   CLUSTER/schemas/TOPIC.jsonl                       the schema registry; TOPIC is the ID of _schemas
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
 
-/** A topic in a bucket. */
+/** Identifies a topic in a bucket. */
 export interface TopicPlace {
   readonly clusterId: string
   readonly topicId: string
@@ -43,7 +44,10 @@ export function partitionPrefix(topic: TopicPlace, partition: number): string {
   return `${topicPrefix(topic)}${partition}/`
 }
 
-/** `records`: batches and their index. `page`: old entries of a manifest. `aside`: a whole manifest from before a loss. */
+/**
+ * A `records` object holds batches and their index, a `page` holds older manifest entries, and an `aside` holds a
+ * complete manifest from before a data loss.
+ */
 export function objectName(
   kind: 'records' | 'page' | 'aside',
   of: { readonly base: Offset; readonly leaderEpoch: Epoch; readonly uuid: string },
@@ -51,7 +55,7 @@ export function objectName(
   return `${String(of.base).padStart(16, '0')}-${of.leaderEpoch}-${of.uuid}.${kind}`
 }
 
-/** The epoch of the leader that wrote an object; undefined for a name that `objectName` did not make. */
+/** Returns the epoch of the leader that wrote an object, or undefined if the name was not produced by `objectName`. */
 export function writerEpoch(name: string): number | undefined {
   const [, epoch] = /^\d{16}-(\d+)-[\w-]{22}\.(?:records|page|aside)$/.exec(name) ?? []
   return epoch === undefined ? undefined : Number(epoch)

@@ -1,5 +1,6 @@
 /**
- * The manifest of a partition says what the bucket has of it. This file plans its changes; `engine/tiered/manifest-keeper.ts` writes them.
+ * A partition's manifest lists its remote data. This file plans changes to it, and `engine/tiered/manifest-keeper.ts`
+ * writes them.
  *
  *   start                                  end
  *     │ object │ object │ object │ object │                   in the bucket
@@ -7,40 +8,47 @@
  *               local start                     log end
  *
  * Invariants:
- * - Each object begins where the one before ends, the first at or below `start`, and each ends above `start`.
- * - The local start of no replica lies beyond the end, so every record from `start` on is in one of the two places.
- * - `leaderEpoch` never decreases, and `revision` grows with each write: no two versions have the same bytes.
+ * - Each object begins where the previous one ends. The first begins at or below `start`, and each ends above `start`.
+ * - No replica's local start offset is beyond the end, so every record from `start` on is in the bucket or on the
+ *   brokers.
+ * - `leaderEpoch` never decreases and `revision` increases with each write, so no two versions have the same bytes.
  */
 import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { EpochHistory, type EpochEntry } from '../record/epoch-history.ts'
 import { type RetainedSegment } from '../replica/segment-plan.ts'
 
-/** An object with the records from `base` up to `next`: `bytes` of batches, then `indexBytes` of index. */
+/** An object that holds the records from `base` up to `next`: `bytes` of batches, followed by `indexBytes` of index. */
 export interface StoredObject extends RetainedSegment {
   readonly name: string
   readonly indexBytes: number
 }
 
-/** An object that lists the objects below `next`, back to the page before, so that the manifest itself stays small. */
+/**
+ * An object that lists the record objects between the previous page and `next`, so that the manifest itself stays
+ * small.
+ */
 export interface ManifestPage {
   readonly name: string
   readonly next: Offset
 }
 
-/** A copy of the manifest from before a leader that lacked records cut it. While there is one, no object is removed. */
+/**
+ * A copy of the manifest from before a leader with missing records truncated it. No object is deleted while such a copy
+ * exists.
+ */
 export interface SetAside {
   readonly name: string
   readonly atMs: number
 }
 
-/** The facts from which a topic is made again. */
+/** The information that a restore needs to recreate a topic. */
 export interface TopicFacts {
   readonly name: string
   readonly partitionCount: number
   readonly replicationFactor: number
   readonly configs: Readonly<Record<string, string>>
-  /** Offset of the metadata log at which they were so: of two partitions, the one with the greater knows better. */
+  /** The metadata log offset at which these values were read. If two partitions disagree, the higher offset wins. */
   readonly asOf: number
 }
 
@@ -48,35 +56,35 @@ export interface Manifest {
   readonly leaderEpoch: Epoch
   readonly revision: number
   readonly topic: TopicFacts
-  /** First offset of the partition. */
+  /** The partition's log start offset. */
   readonly start: Offset
-  /** All objects, oldest first, those of the pages too. */
+  /** All objects, oldest first, including those listed in pages. */
   readonly objects: readonly StoredObject[]
   readonly pages: readonly ManifestPage[]
   readonly epochs: readonly EpochEntry[]
   readonly setAside: readonly SetAside[]
-  /** Time of day of the last upload; -1 before the first. */
+  /** Wall-clock time of the last upload, or -1 before the first. */
   readonly copiedAtMs: number
-  /** The topic's `storeGeneration` at the last write. Absent when an older release wrote last. */
+  /** The topic's `storeGeneration` at the last write. Absent if the last writer was an older release. */
   readonly generation?: number
 }
 
-/** The log of a leader that takes a manifest over. */
+/** The log state of a leader that takes ownership of a manifest. */
 export interface ClaimingLog {
   readonly leaderEpoch: Epoch
   readonly localStart: Offset
-  /** Where the log ended when this leader began. */
+  /** The log end offset at the start of this leader's epoch. */
   readonly epochStart: Offset
   readonly epochs: EpochHistory
   readonly topic: TopicFacts
 }
 
-/** The offset from which the next object goes on. */
+/** Returns the offset at which the next object must begin. */
 export function endOf({ start, objects }: Manifest): Offset {
   return objects.at(-1)?.next ?? start
 }
 
-/** Index of the first object that ends above `at`; the number of objects when none does. */
+/** Returns the index of the first object that ends above `at`, or the number of objects if there is none. */
 export function objectIndexAt({ objects }: Manifest, at: Offset): number {
   let [low, high] = [0, objects.length]
   while (low < high) {
@@ -88,8 +96,9 @@ export function objectIndexAt({ objects }: Manifest, at: Offset): number {
 }
 
 /**
- * The manifest as a leader takes it over. After an unclean election the leader's log may end below the manifest's end, or have other
- * records there: those objects leave the manifest, and `isLoss` says so.
+ * Plans the manifest that a new leader writes to take ownership. After an unclean election, the leader's log may end
+ * below the manifest's end or diverge from it. The affected objects are then removed from the manifest, and `isLoss` is
+ * true.
  */
 export function planClaim(
   found: Manifest | undefined,
@@ -109,7 +118,10 @@ export function planClaim(
   return { manifest, isLoss: found.objects.length > 0 && (hasGap || agreed !== found) }
 }
 
-/** Two logs that have the same epoch at an offset have the same records up to it (KIP-101). */
+/**
+ * Returns the part of the manifest that matches the leader's log. Two logs with the same epoch at an offset are
+ * identical up to that offset (KIP-101).
+ */
 function agreedPart(found: Manifest, { localStart, epochStart, epochs }: ClaimingLog): Manifest {
   const stored = new EpochHistory(found.epochs)
   const index = found.objects.findIndex(({ next }) => {
@@ -118,12 +130,13 @@ function agreedPart(found: Manifest, { localStart, epochStart, epochs }: Claimin
     return next > epochStart || epochs.epochAt(last) !== stored.epochAt(last)
   })
   const first = found.objects[index]
-  // A deletion in the manifest cannot have meant records of later epochs, whose leaders may never have reached the store.
+  // The manifest's start offset must not delete records of later epochs, whose leaders may never have reached the
+  // store.
   const later = epochs.entries().find(({ epoch }) => epoch > found.leaderEpoch)
   const start = offset(Math.min(found.start, later?.startOffset ?? epochStart))
   if (first === undefined) return start === found.start ? found : { ...found, start }
   const kept = found.objects.slice(0, index)
-  // The brokers no longer have the first records of this object, so it stays for their sake.
+  // The brokers no longer have the first records of this object, so it is kept up to the local start offset.
   if (first.base < localStart && start < localStart) kept.push({ ...first, next: localStart })
   return {
     ...found,
@@ -134,7 +147,7 @@ function agreedPart(found: Manifest, { localStart, epochStart, epochs }: Claimin
   }
 }
 
-/** The manifest with one more object at its end; the same manifest when the object does not go on there. */
+/** Appends an object to the manifest. Returns the same manifest if the object does not begin at its end. */
 export function withObject(
   manifest: Manifest,
   added: {
@@ -147,7 +160,7 @@ export function withObject(
   let { epochs } = manifest
   for (const entry of added.epochs) {
     if (epochs.at(-1)?.epoch === entry.epoch) continue
-    // After two unclean elections in a row, old objects may be of epochs that this log never had.
+    // After two consecutive unclean elections, old objects may have epochs that this log never had.
     const before = epochs.filter(
       ({ epoch, startOffset }) => epoch < entry.epoch && startOffset < entry.startOffset,
     )
@@ -157,7 +170,7 @@ export function withObject(
   return { ...manifest, objects, epochs, copiedAtMs: added.atMs }
 }
 
-/** The manifest without the records below `start`; the same manifest when it has none. */
+/** Removes the records below `start`. Returns the same manifest if there are none. */
 export function withStart(manifest: Manifest, start: Offset): Manifest {
   if (start <= manifest.start) return manifest
   const epochs = new EpochHistory(manifest.epochs)
@@ -172,9 +185,10 @@ export function withStart(manifest: Manifest, start: Offset): Manifest {
 }
 
 /**
- * The manifest in the topic's current generation; the same manifest when it is in it already. Disabling tiered storage deletes all records
- * below the local start without waiting for the store, so a manifest of an earlier generation may still list them. One without a generation
- * keeps its records: an older release may have added to it since the topic enabled tiered storage again.
+ * Moves the manifest to the topic's current generation, or returns it unchanged if it is already there. Disabling
+ * tiered storage deletes all records below the local start offset without waiting for the store, so a manifest of an
+ * earlier generation may still list them. A manifest without a generation keeps its records, because an older release
+ * may have appended to it since tiered storage was re-enabled.
  */
 export function withGeneration(
   manifest: Manifest,
@@ -185,19 +199,23 @@ export function withGeneration(
   return { ...withStart(manifest, localStart), generation }
 }
 
-/** Asserts what holds for every change after a claim, whatever manifest was read from the store. */
+/**
+ * Asserts the invariants of every change after a takeover. They hold regardless of the manifest that was read from the
+ * store.
+ */
 export function assertChange(before: Manifest, after: Manifest): void {
-  assert(after.leaderEpoch === before.leaderEpoch, 'only a claim changes the leader epoch')
+  assert(after.leaderEpoch === before.leaderEpoch, 'only a takeover changes the leader epoch')
   assert(after.start >= before.start, 'deleted records stay deleted')
   assert(
     endOf(after) >= endOf(before) || after.objects.length === 0,
-    'objects leave a manifest at its start, or all at once',
+    'objects are removed from the start of a manifest, or all at once',
   )
 }
 
 /**
- * The manifest of a topic that has left the bucket; the same manifest when it names nothing. It starts where the brokers' records do, not
- * where its objects ended: should the topic come back, the brokers delete what lies below the start.
+ * Empties the manifest of a topic that disabled tiered storage, or returns it unchanged if it references nothing. The
+ * result starts at the local start offset, not at the end of its objects, because brokers delete everything below the
+ * start if tiered storage is re-enabled.
  */
 export function emptied(manifest: Manifest, localStart: Offset): Manifest {
   if (manifest.objects.length + manifest.setAside.length === 0) return manifest
@@ -205,7 +223,7 @@ export function emptied(manifest: Manifest, localStart: Offset): Manifest {
   return { ...manifest, start, objects: [], pages: [], epochs: [], setAside: [] }
 }
 
-/** The manifest with these facts; the same manifest when only their offset differs. */
+/** Updates the topic spec. Returns the same manifest if only `asOf` differs. */
 export function withTopic(manifest: Manifest, topic: TopicFacts): Manifest {
   const textOf = (facts: TopicFacts): string =>
     JSON.stringify([
@@ -222,14 +240,14 @@ export function unpaged(manifest: Manifest): readonly StoredObject[] {
   return manifest.objects.slice(last === undefined ? 0 : objectIndexAt(manifest, last.next))
 }
 
-/** The names of all objects that the manifest needs. */
+/** Returns the names of all objects that the manifest references. */
 export function namesIn({ objects, pages, setAside }: Manifest): ReadonlySet<string> {
   return new Set([...objects, ...pages, ...setAside].map(({ name }) => name))
 }
 
 /**
- * The local segments with records that the bucket lacks. No byte counts twice for `retention.bytes` (KAFKA-20732): a segment that is
- * partly uploaded counts without the objects that reach into it.
+ * Returns the local segments with records that are not uploaded yet. No byte counts twice towards `retention.bytes`
+ * (KAFKA-20732), so the size of a partly uploaded segment excludes the objects that overlap it.
  */
 export function notUploaded(
   manifest: Manifest,

@@ -1,11 +1,13 @@
 /**
- * The index at the end of each object of records. With it alone the object can be searched, checked and shown to readers of committed
- * records, and a replica learns the producers whose records it never had.
+ * Encodes and decodes the index at the end of each record object. The index alone is enough to search the object,
+ * verify it and serve `read_committed` consumers. A replica also learns from it the state of producers whose records it
+ * never had.
  *
- *   object: block | block | … | index            a block is whole batches, as they were in the log
- *   index: format u8 | blocks | epochs | aborted | producers | CRC32C of all this u32; a list has its count before it, a varint
- *   block: next offset i64 | bytes i32 | greatest timestamp i64 | CRC32C u32      epoch: epoch i32 | first offset i64
- *   aborted: producer i64 | first i64 | marker i64                                producers: bytes of `producer-snapshot.ts`
+ *   object: block | block | … | index            a block holds complete batches, as they were in the log
+ *   index: format u8 | blocks | epochs | aborted | producers | CRC32C of all this u32; each list is prefixed by a
+ *   varint count
+ *   block: next offset i64 | bytes i32 | max timestamp i64 | CRC32C u32           epoch: epoch i32 | first offset i64
+ *   aborted: producer i64 | first i64 | marker i64 producers: bytes of `producer-snapshot.ts`
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { crc32c } from '../../base/crc32c.ts'
@@ -22,9 +24,9 @@ import { type EpochEntry } from '../record/epoch-history.ts'
 import { type RetainedSegment } from '../replica/segment-plan.ts'
 import { type AbortedRange } from '../replica/transactions.ts'
 
-/** The part of an object that is read and checked at once. */
+/** The unit in which an object is read and checksummed. */
 export interface Block extends RetainedSegment {
-  /** Where it lies in the object. */
+  /** The byte position in the object. */
   readonly position: number
   readonly crc: number
 }
@@ -34,14 +36,17 @@ export interface ObjectIndex {
   readonly epochs: readonly EpochEntry[]
   /** Aborted transactions with records in the object. Their markers may lie beyond it. */
   readonly aborted: readonly AbortedRange[]
-  /** The producers at the end of the last block. */
+  /** The producer state snapshot at the end of the last block. */
   readonly producers: Uint8Array
 }
 
 const format = 1
 const crcBytes = 4
 
-/** The blocks and epochs of runs of whole batches that follow each other from `base` on. */
+/**
+ * Describes the blocks and epochs of contiguous runs of complete batches that start at `base`. Each run becomes one
+ * block.
+ */
 export function describeBlocks(
   base: Offset,
   runs: readonly Uint8Array[],
@@ -58,7 +63,7 @@ export function describeBlocks(
       greatestMs = Math.max(greatestMs, maxTimestampMs(run, at))
       next = nextOffset(run, at)
     })
-    // A producer may claim any time, and the index has room for whole numbers up to 2^53.
+    // A producer can set any timestamp, but the index only stores integers up to 2^53.
     const claimedMs = Math.min(greatestMs, Number.MAX_SAFE_INTEGER)
     blocks.push({ ...place, next, bytes: run.length, maxTimestampMs: claimedMs, crc: crc32c(run) })
   }
@@ -77,7 +82,7 @@ export function encodeIndex({ blocks, epochs, aborted, producers }: ObjectIndex)
   return new ByteWriter(body.length + crcBytes).bytes(body).uint32(crc32c(body)).finish()
 }
 
-/** The index of the object that begins at `base`. Throws `MalformedBytesError`. */
+/** Decodes the index of the object that begins at `base`. Throws `MalformedBytesError`. */
 export function decodeIndex(bytes: Uint8Array, base: Offset): ObjectIndex {
   const body = bytes.subarray(0, -crcBytes)
   if (body.length === 0 || crc32c(body) !== uint32At(bytes, body.length))
@@ -105,7 +110,9 @@ export function decodeIndex(bytes: Uint8Array, base: Offset): ObjectIndex {
   return { blocks, epochs, aborted, producers: reader.bytes(reader.count(1)) }
 }
 
-/** The bytes of a block, if they are those that were uploaded; else throws `MalformedBytesError`. */
+/**
+ * Returns the bytes of a block if their length and checksum match the index. Otherwise throws `MalformedBytesError`.
+ */
 export function checkedBlock(bytes: Uint8Array, block: Block): Uint8Array {
   if (bytes.length === block.bytes && crc32c(bytes) === block.crc) return bytes
   throw new MalformedBytesError(`offsets ${block.base} to ${block.next - 1} have a wrong checksum`)

@@ -1,4 +1,4 @@
-/** Says what a topic's settings ask of the object store, with Kafka's meanings (KIP-405, KIP-950). */
+/** Derives a topic's tiered storage policy from its configuration, with Kafka's semantics (KIP-405, KIP-950). */
 import { isInternalTopic } from '../api/internal-topics.ts'
 import {
   clusterResource,
@@ -11,7 +11,7 @@ import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
 import { knowsExtensions } from '../metadata/features.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 
-/** How long and how much is kept; -1: no bound. */
+/** Retention by time and by size. -1 means unlimited. */
 export interface Kept {
   readonly retentionMs: number
   readonly retentionBytes: number
@@ -19,37 +19,37 @@ export interface Kept {
 
 export interface TierPolicy {
   /**
-   * `copying`: records are uploaded, and read from the bucket. `keeping`: they are only read. `emptying`: the topic has left the bucket,
-   * and what is there goes.
+   * In `copying` mode, records are uploaded to and read from the bucket. In `keeping` mode they are only read. In
+   * `emptying` mode the topic has disabled tiered storage, and its remote data is being deleted.
    */
   readonly mode: 'copying' | 'keeping' | 'emptying'
-  /** On brokers. */
+  /** Retention on brokers. */
   readonly local: Kept
-  /** On brokers and in the bucket together; without bounds when `cleanup.policy` is empty. */
+  /** Retention on brokers and in the bucket combined. Unlimited if `cleanup.policy` is empty. */
   readonly total: Kept
 }
 
-/** Stands for: the same as the total retention. */
+/** The value of `local.retention.*` that means "same as the total retention". */
 const asTotal = -2
 
-/** Whether a topic's own settings ask for the object store. It may not get it: see `tierPolicy`. */
+/** Whether the topic sets `remote.storage.enable`. The topic may still be ineligible: see `tierPolicy`. */
 export function asksForStore(image: MetadataImage, topicName: string): boolean {
   return image.configs.get(topicResource(topicName))?.['remote.storage.enable'] === 'true'
 }
 
-/** Whether this is the serving broker with the lowest ID, which does the work that belongs to no partition. */
+/** Whether this is the unfenced broker with the lowest ID, which does the cluster-wide work. */
 export function isLowestBroker(image: MetadataImage, nodeId: number): boolean {
   const serving = [...image.brokers.entries()].filter(([, { isFenced }]) => !isFenced)
   return Math.min(...serving.map(([id]) => id)) === nodeId
 }
 
-/** Grows each time a topic enables tiered storage again after disabling it; 0 before the first time. */
+/** Increases each time a topic re-enables tiered storage after disabling it. It starts at 0. */
 export function storeGeneration(image: MetadataImage, topicId: string): number {
   const generation = Number(image.configs.get(clusterResource)?.[generationPrefix + topicId])
   return Number.isSafeInteger(generation) ? generation : 0
 }
 
-/** Whether the cluster remembers that a topic has turned the store off. */
+/** Whether the cluster metadata records that the topic disabled tiered storage. */
 function hasLeftStore(image: MetadataImage, topicName: string): boolean {
   const id = image.topicIds.get(topicName)
   return (
@@ -57,7 +57,7 @@ function hasLeftStore(image: MetadataImage, topicName: string): boolean {
   )
 }
 
-/** Undefined for a topic that has nothing to do with the object store. */
+/** Returns undefined for a topic that does not use the object store. */
 export function tierPolicy(
   image: MetadataImage,
   viewer: ConfigViewer,

@@ -1,6 +1,7 @@
 /**
- * Reads a bucket as a backup, without a cluster: which topics it has, their batches, the positions of their groups, and schemas. It writes nothing. A
- * request that fails is tried a few times; then the call rejects with `ObjectStoreFault`. An object that is damaged costs only itself.
+ * Reads a bucket as a backup, without a cluster: its topics, their batches, committed offsets and schemas. It never
+ * writes. A failed request is retried a few times before the call rejects with `ObjectStoreFault`. A corrupt object
+ * loses only its own contents.
  */
 import { isUuid, offset, type Offset } from '../../base/id.ts'
 import { ProducerState } from '../../core/replica/producer-state.ts'
@@ -41,27 +42,27 @@ import { cutRun, greater, indexOfBatch, lesser } from '../storage/log/run.ts'
 import { type Bucket } from '../tiered/bucket.ts'
 import { type StoredManifest, StoredPartition } from '../tiered/stored-partition.ts'
 
-/** One topic in a bucket. */
+/** The backup of one topic. */
 export interface TopicBackup extends TopicPlace {
   readonly facts: TopicFacts
-  /** By partition; one whose leader never reached the store has none. */
+  /** Keyed by partition. A partition whose leader never reached the store has no manifest. */
   readonly manifests: ReadonlyMap<number, Manifest>
-  /** Absent unless its cluster has deleted it. */
+  /** Absent unless the topic was deleted in its cluster. */
   readonly deletedAtMs?: number
-  /** The partitions whose manifests are damaged, or gone from beside their objects. */
+  /** The partitions whose manifest is corrupt, or missing although their objects exist. */
   readonly damaged: readonly Damage[]
 }
 
-/** Something that a backup has lost. */
+/** Data that is corrupt or missing in a backup. */
 export interface Damage {
-  /** Absent: the positions of some groups. */
+  /** Absent if the loss concerns the committed offsets of some groups. */
   readonly partition?: number
-  /** Absent: all records of the partition. */
+  /** Absent if all records of the partition are lost. */
   readonly offsets?: { readonly from: Offset; readonly to: Offset }
   readonly reason: string
 }
 
-/** A run of whole batches. With `damage` they only stand in for offsets that are lost. */
+/** A run of complete batches. If `damage` is set, they are only placeholders for lost offsets. */
 export interface BackupRun {
   readonly bytes: Uint8Array
   readonly damage?: Damage
@@ -76,14 +77,14 @@ type Piece =
   | { readonly type: 'lost'; readonly next: Offset; readonly reason: string }
 
 export interface FoundBackups {
-  /** By name, then by cluster and id. */
+  /** Sorted by name, then by cluster and ID. */
   readonly topics: readonly TopicBackup[]
   readonly unreadable: readonly UnreadableTopic[]
 }
 
-/** A topic none of whose manifests can be read. */
+/** A topic that has no readable manifest. */
 export interface UnreadableTopic extends TopicPlace {
-  /** From the inventory; absent when that does not list the topic. */
+  /** Taken from the inventory. Absent if the inventory does not list the topic. */
   readonly name?: string
   readonly reason: string
 }
@@ -102,7 +103,7 @@ export class Backups {
     this.#clock = clock
   }
 
-  /** All topics of all clusters. One that is damaged does not hide the others. */
+  /** Lists all topics of all clusters. A corrupt topic does not hide the others. */
   async list(): Promise<FoundBackups> {
     const places: TopicPlace[] = []
     for (const clusterId of await this.#idsBelow(''))
@@ -124,7 +125,10 @@ export class Backups {
     return { topics: topics.toSorted(byName), unreadable }
   }
 
-  /** The topic as it was before leaders that lacked records cut its manifests; of several such copies the longest counts. */
+  /**
+   * Returns the topic as it was before leaders with missing records truncated its manifests. If a partition has several
+   * preserved manifests, the longest is used.
+   */
   async setAside(backup: TopicBackup): Promise<TopicBackup> {
     const manifests = new Map(backup.manifests)
     for (const [partition, { setAside }] of backup.manifests) {
@@ -139,12 +143,12 @@ export class Backups {
     return { ...backup, manifests }
   }
 
-  /** Runs of whole batches of one partition, from the one that holds `from` to the end. */
+  /** Yields runs of complete batches of one partition, from the batch that contains `from` to the end. */
   async *batches(backup: TopicBackup, partition: number, from: Offset): AsyncGenerator<BackupRun> {
     const manifest = backup.manifests.get(partition)
     if (manifest === undefined) return
     const stored = this.#partition(backup, partition)
-    // The walk begins an object early, to learn which transactions are open at `from` and how they end.
+    // Start one object early, to learn which transactions are open at `from` and how they end.
     const first = Math.max(0, objectIndexAt(manifest, from) - 1)
     const objects = manifest.objects.slice(first)
     const producers = await this.#producersAfter(stored, manifest.objects[first - 1])
@@ -158,7 +162,7 @@ export class Backups {
       const bytes = piece.type === 'lost' ? fillGap({ from: at, to: next }, before) : piece.bytes
       if (piece.type === 'sound') known = piece
       producers.replayRun(bytes, 0)
-      // Both make it forget the transactions that have ended.
+      // Both calls make the producer state drop completed transactions.
       producers.transactions.lastStableOffset(next)
       producers.transactions.startMoved(next)
       const cut = cutRun(bytes, from, { upTo: next, bytesMax: Infinity, atLeastOne: true })
@@ -175,7 +179,7 @@ export class Backups {
   }> {
     const prefix = topicPrefix(backup) + groupsFolder
     const names = await this.#persistently(async () => this.#bucket.list(prefix))
-    // A folder that somebody has looked into or copied may have other files, too.
+    // A directory that was browsed or copied may also contain unrelated files.
     const own = names.filter((name) => /^\d+\.json$/.test(name))
     const found = await mapBounded(togetherMax, own, async (name) =>
       this.#orDamage(async () => this.#bucket.get(prefix + name, decodePositions)),
@@ -193,7 +197,10 @@ export class Backups {
     return producers.transactions.open().length > 0
   }
 
-  /** Undefined when an older release wrote the backup, or the inventory cannot be read: records are restored without it. */
+  /**
+   * Returns undefined if an older release wrote the backup or the inventory is unreadable. Records can be restored
+   * without it.
+   */
   async inventory(clusterId: string): Promise<Inventory | undefined> {
     const reading =
       this.#inventories.get(clusterId) ??
@@ -220,7 +227,10 @@ export class Backups {
     return [...new Set(found.flatMap((one) => one?.value ?? []))].toSorted()
   }
 
-  /** The ids that `_schemas` has had in a cluster: one, unless the topic or the cluster was made anew. */
+  /**
+   * Returns the topic IDs that `_schemas` has had in a cluster. There is only one unless the topic or the cluster was
+   * recreated.
+   */
   async registryIds(clusterId: string): Promise<readonly string[]> {
     const names = await this.#persistently(async () => this.#bucket.list(schemasPrefix(clusterId)))
     return names.map((name) => name.replace(/\.jsonl$/, '')).filter(isUuid)
@@ -258,8 +268,8 @@ export class Backups {
   }
 
   /**
-   * The aborted ranges of the objects in which these transactions begin. Later objects may lack them: a replica that began at the local
-   * start knows nothing of the records before it.
+   * Returns the aborted ranges of the objects in which these transactions begin. Later objects may omit them, because a
+   * replica that started at the local start offset knows nothing about earlier records.
    */
   async #abortsOf(
     stored: StoredPartition,
@@ -283,7 +293,10 @@ export class Backups {
     return found instanceof ProducerState ? found : new ProducerState(offset(0), true)
   }
 
-  /** Undefined when the topic has nothing in the store, or is leaving it. Rejects when all its manifests are damaged or gone. */
+  /**
+   * Returns undefined if the topic has no remote data or its data is being deleted. Rejects if all its manifests are
+   * corrupt or missing.
+   */
   async #topic(place: TopicPlace): Promise<TopicBackup | undefined> {
     const prefix = topicPrefix(place)
     const names = await this.#persistently(async () => this.#bucket.list(prefix))
@@ -305,7 +318,7 @@ export class Backups {
       return []
     })
     const manifests = new Map(loaded.flat())
-    // A cluster that removes a deleted topic takes the manifests first.
+    // When a cluster purges a deleted topic, it deletes the manifests first.
     if (manifests.size === 0 && goneCount === damaged.length && names.includes(deletedName))
       return undefined
     if (manifests.size === 0 && damaged[0] !== undefined)
@@ -316,7 +329,7 @@ export class Backups {
     const deletion = names.includes(deletedName)
       ? await this.#orDamage(async () => this.#bucket.get(prefix + deletedName, decodeDeletion))
       : undefined
-    // A damaged note still says that the topic was deleted, which was after its last upload.
+    // A corrupt deletion marker still proves that the topic was deleted, at some time after its last upload.
     const copiedAtMs = [...manifests.values()].reduce((ms, one) => Math.max(ms, one.copiedAtMs), 0)
     const deletedAtMs = typeof deletion === 'string' ? copiedAtMs : deletion?.value
     return {
@@ -328,7 +341,7 @@ export class Backups {
     }
   }
 
-  /** A leader writes its manifest before any object, so objects without a manifest show that the store has lost it. */
+  /** A leader writes its manifest before any object, so objects without a manifest mean that the store lost it. */
   async #manifestOf(
     stored: StoredPartition,
   ): Promise<StoredManifest | { readonly lack: string } | undefined> {
@@ -337,7 +350,7 @@ export class Backups {
     const names = await this.#bucket.list(stored.prefix)
     if (names.every((name) => writerEpoch(name) === undefined)) return undefined
     const lack = `${this.#bucket.url} has objects in ${stored.prefix}, and no ${manifestName}`
-    // The first leader may have written both since the first look.
+    // The first leader may have written both since the first read.
     return (await stored.load()) ?? { lack }
   }
 
@@ -350,7 +363,7 @@ export class Backups {
     return new StoredPartition(this.#bucket, partitionPrefix(place, partition))
   }
 
-  /** The result of `work`, or the sentence that names the damaged object which it met. */
+  /** Returns the result of `work`, or an error message that names the corrupt object if it hits one. */
   async #orDamage<T extends object | undefined>(work: () => Promise<T>): Promise<T | string> {
     try {
       return await this.#persistently(work)

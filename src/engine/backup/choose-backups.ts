@@ -1,16 +1,17 @@
-/** Decides which backups a restore takes for the names that it is given. It never guesses between topics of one name. */
+/** Resolves the topic names given to a restore to backups. It never guesses between topics with the same name. */
 import { restoreKey } from '../../core/config/remote-settings.ts'
 import { type FoundBackups, type TopicBackup, type UnreadableTopic } from './backups.ts'
 
-/** `ambiguous`: the user has to name a topic by its ID. */
+/** `ambiguous` means that the user must specify the topic by ID. */
 export interface NoChoice {
   readonly why: 'unavailable' | 'ambiguous'
   readonly message: string
 }
 
 /**
- * One backup for each name or ID; without names, for all topics that were not deleted. The target's own topics (`liveIds`) count only when
- * nothing else has their name, since a restored topic is soon in the store itself.
+ * Chooses one backup for each name or ID, or for every undeleted topic if no names are given. The target cluster's own
+ * topics (`liveIds`) are chosen only if no other backup has their name, because a restored topic soon appears in the
+ * store itself.
  */
 export function chooseBackups(
   { topics, unreadable }: FoundBackups,

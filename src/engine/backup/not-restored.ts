@@ -1,6 +1,6 @@
 /**
- * Lists what a restore has not brought back, by comparing the backup and its inventory with the target cluster. What cannot be checked is
- * listed too, with the kind `unchecked`, so an empty list is never a guess.
+ * Lists what a restore did not bring back, by comparing the backup and its inventory with the target cluster. Anything
+ * that cannot be checked is listed with the kind `unchecked`, so an empty list is never a guess.
  */
 import { isInternalTopic, scheduledTopic } from '../../core/api/internal-topics.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
@@ -41,7 +41,7 @@ interface Sides {
   readonly backups: Backups
 }
 
-/** A topic's backup, and what became of it. */
+/** A topic's backup and the result of restoring it. */
 export interface RestoredBackup {
   readonly backup: TopicBackup
   readonly restored: RestoredTopic
@@ -49,7 +49,7 @@ export interface RestoredBackup {
 
 const countedNames = { users: 'Users', acls: 'ACLs', quotas: 'Quotas', mirrors: 'Mirrors' }
 
-/** One entry that names all of `names` after `lead`; none when there are no names. */
+/** Returns one entry that lists `names` after `prefix`, or no entry if there are no names. */
 function listing(
   kind: NotRestored['kind'],
   lead: string,
@@ -60,7 +60,7 @@ function listing(
   return names.length === 0 ? [] : [{ kind, names, message }]
 }
 
-/** A check that fails is reported as such: the restore itself has succeeded, and cannot be run again. */
+/** Reports a failed check instead of throwing, because the restore itself has succeeded and cannot be run again. */
 async function orUnchecked(
   what: string,
   check: () => Promise<readonly NotRestored[]>,
@@ -73,7 +73,7 @@ async function orUnchecked(
   }
 }
 
-/** How a restored topic differs from the original. */
+/** Lists how a restored topic differs from the original. */
 export async function topicDifferences(
   sides: Sides,
   done: RestoredBackup,
@@ -145,7 +145,7 @@ interface RestoredSource {
   readonly hasSchemas: boolean
 }
 
-/** What a source cluster had beside the restored topics, and the target lacks. */
+/** Lists what the source cluster had, apart from the restored topics, that the target lacks. */
 export async function clusterDifferences(
   sides: Sides,
   source: RestoredSource,

@@ -1,6 +1,7 @@
 /**
- * Brings the schema registry of a backup into a cluster, before the topics whose records have its ids. Only the cluster writes `_schemas`
- * while the registry is on, so the steps are: turn it off, write the records that it lacks, turn it on. Each step may be repeated.
+ * Restores a backup's schema registry, before the topics whose records refer to its schema IDs. While the registry is
+ * enabled, only the cluster may write to `_schemas`. So the restore disables the registry, writes the missing records
+ * and enables it again. Each step is idempotent.
  */
 import { offset } from '../../base/id.ts'
 import { schemasTopic } from '../../core/api/schemas.ts'
@@ -19,21 +20,22 @@ import { type Backups } from './backups.ts'
 type Client = Pick<ClusterClient, 'admin' | 'connection' | 'producer' | 'consumer'>
 
 export interface RestoredSchemas {
-  /** The versions that the cluster lacked. */
+  /** The number of schema versions that were added. */
   readonly versionCount: number
   /** See `SchemaRegistryDescription`. */
   readonly findings: readonly string[]
 }
 
-/** A schema of 1,000,000 bytes is longer as a text in JSON. */
+/** A schema of 1,000,000 bytes grows when it is escaped as a JSON string. */
 const recordBytesMax = 8 * 1024 * 1024
 const conflictsShownMax = 3
 const tryCountMax = 20
 const pauseMs = 250
 
 /**
- * Undefined when the store has no schemas of that cluster, or the registry here has them all. Rejects with `SluiceError` or `ObjectStoreFault`;
- * with `SCHEMA_OPERATION_NOT_PERMITTED`, and without a change, when an id or a version means something else here.
+ * Returns undefined if the store has no schemas of that cluster, or the target registry already has them all. Rejects
+ * with `SluiceError` or `ObjectStoreFault`. If an ID or version has a different meaning in the target, rejects with
+ * `SCHEMA_OPERATION_NOT_PERMITTED` and changes nothing.
  */
 export async function restoreSchemas(
   client: Client,
@@ -61,12 +63,12 @@ async function restoreCopy(
   }: { readonly copy: RegistryCopy; readonly life: string; readonly hasTopic: boolean },
 ): Promise<RestoredSchemas | undefined> {
   const { schemas } = client.admin
-  // The takeover makes `_schemas` with as many replicas as the registry needs.
+  // The takeover creates `_schemas` with the replication factor that the registry needs.
   if (!hasTopic) await schemas.takeOver()
   const here = await readRegistry(client)
   const { records } = checked(planRestore(here, copy, life))
   const wasOn = await isOn(client)
-  // A restore that was ended while the registry was off has left its life in the log.
+  // A restore that was interrupted while the registry was disabled left its incarnation in the log.
   const isResumed = !wasOn && here.lastId().life === life
   if (records.length === 0 && !isResumed) return undefined
   if (!wasOn && !isResumed)
@@ -76,7 +78,7 @@ async function restoreCopy(
   await schemas.undoTakeOver()
   let plan: RestorePlan
   try {
-    // Read again: a schema may have been registered until the registry was off.
+    // Read again, because a schema may have been registered before the registry was disabled.
     plan = checked(planRestore(await readRegistry(client), copy, life))
     await write(client, plan.records)
   } finally {
@@ -108,7 +110,7 @@ async function isOn({ admin }: Client): Promise<boolean> {
   }
 }
 
-/** Reads the log itself, since another registry may be the one that writes it. */
+/** Reads the `_schemas` log directly, because another registry may be its writer. */
 async function readRegistry(client: Client): Promise<Registry> {
   const registry = new Registry()
   const consumer = client.consumer({ from: 'earliest' })
@@ -134,12 +136,13 @@ async function write(client: Client, records: readonly RegistryRecord[]): Promis
   for (let count = 1; ; count++) {
     const producer = client.producer()
     try {
-      // The last id goes alone: no version may be there without it.
+      // The record with the last assigned ID is written first, so that no version exists without it.
       for (const part of [keyed.slice(0, 1), keyed.slice(1)])
         await Promise.all(part.map(async (record) => producer.send(schemasTopic, record)))
       return
     } catch (cause) {
-      // The leader may hear a moment after this client that the registry is off, or that records may be longer.
+      // The leader may learn slightly later than this client that the registry is disabled, or that the size limit was
+      // raised.
       const isEarly =
         cause instanceof SluiceError &&
         ['INVALID_TOPIC_EXCEPTION', 'MESSAGE_TOO_LARGE'].includes(cause.code)

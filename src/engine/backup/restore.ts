@@ -1,10 +1,12 @@
 /**
- * Restores one topic of a backup into a cluster, as a client of both. The topic's own setting `remote.restore.from` says how far that has come,
- * and keeps producers out meanwhile. So a restore that was ended anywhere goes on when it is run again:
+ * Restores one topic from a backup into a cluster, as a client of both. The topic config `remote.restore.from` records
+ * the progress and blocks producers, so an interrupted restore resumes when it is run again:
  *
- *   no topic ──create──▶ CLUSTER/TOPIC ──copy all──▶ CLUSTER/TOPIC/copied ──end each partition, commit positions──▶ no setting
+ *   no topic ──create──▶ CLUSTER/TOPIC ──copy all──▶ CLUSTER/TOPIC/copied ──finalize partitions, commit offsets──▶
+ *   config removed
  *
- * Ending a partition takes offsets. So nothing is copied after the second step, though the backup of a living cluster may have grown by then.
+ * Finalizing a partition uses up offsets. So nothing is copied after the second step, even if the backup of a live
+ * cluster has grown since.
  */
 import { offset, partitionIndex, type Offset, type TopicId } from '../../base/id.ts'
 import { type ConfigEntry } from '../../core/api/cluster-admin.ts'
@@ -27,32 +29,32 @@ import { sleep } from '../runtime/sleep.ts'
 import { type Backups, type Damage, type TopicBackup } from './backups.ts'
 
 export interface RestoreOptions {
-  /** Default: the name that it had. */
+  /** Defaults to the original name. */
   readonly name?: string
-  /** Default: as it was, or the number of machines if they are fewer. */
+  /** Defaults to the original replication factor, capped at the number of hosts. */
   readonly replicationFactor?: number
-  /** Laid over the settings that it had. */
+  /** Overrides applied on top of the original configuration. */
   readonly config?: Readonly<Record<string, string>>
-  /** How long one step may be tried. */
+  /** How long one step may take, including retries. */
   readonly timeoutMs: number
   /** Called with the topic's effective configuration before any record is copied. */
   readonly onConfigured?: (config: readonly ConfigEntry[]) => void
-  /** Called with the bytes of each run of batches that the cluster has taken. */
+  /** Called with the size in bytes of each run of batches that the cluster has accepted. */
   readonly onCopied?: (bytes: number) => void
-  /** Lets the restore go on without what the backup has lost, and is told of each loss before it is passed by. */
+  /** If set, the restore skips corrupt or missing data. It is called for each loss before that loss is skipped. */
   readonly onSkipped?: (damage: Damage) => void
 }
 
 export interface RestoredTopic {
   readonly name: string
-  /** The offsets that came from the backup. */
+  /** The offset range restored in each partition. */
   readonly partitions: readonly { readonly start: Offset; readonly end: Offset }[]
   readonly groups: readonly string[]
-  /** Groups whose positions the cluster did not take, each with the reason. */
+  /** Groups whose committed offsets the cluster rejected, each with the reason. */
   readonly groupsLeftOut: readonly { readonly group: string; readonly reason: string }[]
-  /** Settings of the backup that the topic does not get, since they name brokers of the old cluster. */
+  /** Configs in the backup that were not applied, because they refer to brokers of the source cluster. */
   readonly settingsLeftOut: readonly string[]
-  /** The losses of the backup that this run has passed by. */
+  /** The losses that this run skipped. */
   readonly skipped: readonly Damage[]
 }
 
@@ -65,12 +67,13 @@ export interface RestoringClient {
 const partitionsTogetherMax = 4
 const attemptMsMax = 10_000
 const unknownPauseMs = 100
-/** Settings that name brokers of the old cluster. */
+/** Configs that refer to brokers of the source cluster. */
 const leftBehind = /\.throttled\.replicas$/
 
 /**
- * Rejects with `SluiceError` or `ObjectStoreFault`; with `TOPIC_ALREADY_EXISTS` when a topic of the name is not this restore's. Without
- * `onSkipped` it copies each partition up to its first damage, and rejects with the code `damaged`: the object may yet be put back.
+ * Rejects with `SluiceError` or `ObjectStoreFault`. The code is `TOPIC_ALREADY_EXISTS` if a topic with this name exists
+ * and does not belong to this restore. Without `onSkipped`, it copies each partition up to its first loss and rejects
+ * with the code `damaged`, because the object may still be recoverable.
  */
 export async function restoreTopic(
   client: RestoringClient,
@@ -87,7 +90,7 @@ export async function restoreTopic(
   }
 }
 
-/** Such as `offsets 10 to 19 of partition 2: REASON`. */
+/** Formats a loss, for example `offsets 10 to 19 of partition 2: REASON`. */
 export function describeDamage({ partition, offsets, reason }: Damage): string {
   if (partition === undefined) return `the committed offsets of some groups: ${reason}`
   const which =
@@ -118,7 +121,7 @@ class Restore {
     const { admin, backups, backup, name } = this.#parts
     const resource = { type: 'topic', name } as const
     const copied = `${this.#source}/copied`
-    // Read first: later ones may lie beyond what is copied.
+    // Read the committed offsets first, because later commits may point beyond the copied records.
     const { positions, damaged } = await backups.positions(backup)
     await this.#create()
     const config = await this.#onceKnown(async () => admin.describeConfig(resource))
@@ -155,7 +158,7 @@ class Restore {
     return { name, partitions, ...groups, settingsLeftOut, skipped }
   }
 
-  /** Notes a damage; true when the restore goes on beyond it. */
+  /** Records a loss. Returns true if the restore skips it and continues. */
   #skips(damage: Damage): boolean {
     const { onSkipped } = this.#parts.options
     this.#damages.push(damage)
@@ -178,8 +181,9 @@ class Restore {
   }
 
   /**
-   * Applies `options.config`, which may have changed since the run that created the topic. A topic that inherited a longer retention than
-   * this cluster's default gets it as an override: otherwise the cluster would delete what was just restored.
+   * Applies `options.config`, which may have changed since the run that created the topic. If the topic inherited a
+   * longer retention than this cluster's default, that retention becomes an override. Otherwise the cluster would
+   * delete what was just restored.
    */
   async #configure(config: readonly ConfigEntry[]): Promise<void> {
     const { admin, backups, backup, name, options } = this.#parts
@@ -200,7 +204,7 @@ class Restore {
     options.onConfigured?.(config.map((one) => ({ ...one, value: changes[one.key] ?? one.value })))
   }
 
-  /** A broker that has not yet replayed the creation of the topic denies that it exists. */
+  /** A broker that has not yet replayed the topic's creation reports it as unknown. */
   async #onceKnown<T>(describe: () => Promise<T>): Promise<T> {
     const { clock } = this.#parts.cluster.ports
     const { atMs } = this.#deadline()
@@ -225,7 +229,7 @@ class Restore {
       reached = await this.#send(partition, { reached, records: [bytes] })
       options.onCopied?.(bytes.length)
     }
-    // All its records were deleted, and new ones must not get their offsets.
+    // All records of the partition were deleted, and new records must not reuse their offsets.
     if (reached < start) await this.#send(partition, { reached, records: [encodeGap(start)] })
   }
 
@@ -240,7 +244,7 @@ class Restore {
     return { start, end: offset(Math.min(manifest === undefined ? 0 : endOf(manifest), logEnd)) }
   }
 
-  /** Gives the end of the partition's log. Each request may be repeated. */
+  /** Returns the partition's log end offset. The request is idempotent. */
   async #send(
     partition: number,
     request: Omit<RestoreRecordsRequest, 'topicId' | 'partition'>,
@@ -263,7 +267,10 @@ class Restore {
     return answers.get(inquiry)?.endOffset ?? request.reached
   }
 
-  /** A position beyond the backup's end is of records that are lost: left so, the group would pass by as many new ones. */
+  /**
+   * Caps each committed offset at the end of the backup. The records beyond it are lost, and an uncapped offset would
+   * make the group skip as many new records.
+   */
   async #commitAll(
     topicId: TopicId,
     positions: readonly StoredPosition[],
@@ -276,7 +283,7 @@ class Restore {
         const { partition, committed, metadata = '', isFromStart } = position
         const range = ranges[partition]
         if (position.group !== group || range === undefined || committed < 0) return []
-        // The leader epoch of a commit is not restored: the restored batches have this cluster's epochs.
+        // The leader epoch of a commit is not restored, because the restored batches have this cluster's epochs.
         const at = offset(isFromStart === true ? range.start : Math.min(committed, range.end))
         return [{ topicId, partition: partitionIndex(partition), offset: at, metadata }]
       })
@@ -288,7 +295,7 @@ class Restore {
       )
       const error = outcome.ok ? outcome.value.partitions.find((one) => one.error)?.error : outcome
       if (error === undefined) groups.push(group)
-      // A caller that is no member may commit only while the group has none.
+      // A non-member may commit only while the group is empty.
       else if (error.code === 'UNKNOWN_MEMBER_ID')
         groupsLeftOut.push({ group, reason: 'it has members' })
       else
@@ -303,7 +310,10 @@ class Restore {
   }
 }
 
-/** An unknown outcome is worth another try here, and so is a full disk, on which uploads make room. */
+/**
+ * Makes two more errors retriable: an unknown outcome, because the request is idempotent, and a full disk, because
+ * uploads free space.
+ */
 function passing<T>(outcome: Outcome<T>): Outcome<T> {
   if (outcome.ok || isRetriable(outcome.code)) return outcome
   const passes = outcome.code === 'UNKNOWN_OUTCOME' || outcome.code === 'STORAGE_FULL'

@@ -1,6 +1,7 @@
 /**
- * The object store as the rest of this folder uses it: no call outlasts its time-out or the end of its owner, whatever the store does, and
- * bytes that cannot be decoded are a fault that names their key. Every method rejects with `ObjectStoreFault`; none repeats a request that failed.
+ * Wraps the `ObjectStore` port for tiered storage and backups. No call outlasts its timeout or its owner, whatever the
+ * store does, and undecodable bytes become a fault that names their key. Every method rejects with `ObjectStoreFault`,
+ * and none retries a failed request.
  */
 import { equalBytes, MalformedBytesError, utf8 } from '../../base/bytes.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -10,14 +11,17 @@ export interface BucketOptions {
   readonly store: ObjectStore
   readonly clock: Clock
   readonly timeoutMs: number
-  /** Ends all calls. */
+  /** Cancels all calls. */
   readonly signal: AbortSignal
 }
 
-/** Turns bytes into a value, or throws `MalformedBytesError`. */
+/** Decodes bytes, or throws `MalformedBytesError`. */
 type Decode<T> = (bytes: Uint8Array) => T
 
-/** A bit may flip on the way. The object itself counts as damaged when the same wrong bytes come so often. */
+/**
+ * A bit may flip in transit. The object itself counts as corrupt only after this many reads return the same invalid
+ * bytes.
+ */
 const sameReadCountMin = 3
 
 export class Bucket {
@@ -35,7 +39,7 @@ export class Bucket {
     })
   }
 
-  /** A small object and its version; undefined when there is none. */
+  /** Reads a small object and its version. Returns undefined if it does not exist. */
   async get<T>(
     key: string,
     decode: Decode<T>,
@@ -44,7 +48,7 @@ export class Bucket {
     return found && { value: this.sound(key, () => decode(found.bytes)), version: found.version }
   }
 
-  /** An object that a manifest names, or a range of it. */
+  /** Reads an object that a manifest references, or a range of it. */
   async read<T>(key: string, decode: Decode<T>, range?: ByteRange): Promise<T> {
     let before: Uint8Array | undefined
     for (let count = 1; ; count++) {
@@ -80,7 +84,7 @@ export class Bucket {
     return this.#call(`listing /${prefix}`, async (signal) => this.#store.list(prefix, signal))
   }
 
-  /** The result of `decode`, which works on what was read under `key`. */
+  /** Runs `decode` on data that was read from `key`, and turns a `MalformedBytesError` into a `damaged` fault. */
   sound<T>(key: string, decode: () => T): T {
     try {
       return decode()
@@ -94,8 +98,8 @@ export class Bucket {
   }
 
   /**
-   * Tries whether the store keeps conditional writes, on a key of its own below `prefix`. Rejects with the code `unfit` when it does not:
-   * there a deposed leader could write over the manifest of the next.
+   * Tests whether the store enforces conditional writes, using a unique key under `prefix`. Rejects with the code
+   * `unfit` if it does not, because a deposed leader could then overwrite its successor's manifest.
    */
   async checkConditions(prefix: string, uuid: string): Promise<void> {
     const key = `${prefix}${uuid}`
@@ -109,7 +113,7 @@ export class Bucket {
     const second =
       first === undefined || isReplaced ? undefined : await this.swap(key, utf8('3'), first)
     const isStale = second !== undefined && (await this.swap(key, utf8('4'), first)) !== undefined
-    // Also the keys of earlier tries, which ended half-way.
+    // This also removes the keys of earlier probes that were interrupted.
     for (const name of await this.list(prefix)) await this.remove(`${prefix}${name}`)
     if (isReplaced && first !== undefined) throw unfit('overwrote an object that had to be absent')
     if (isStale) throw unfit('overwrote an object that had changed')

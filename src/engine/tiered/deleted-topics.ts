@@ -1,9 +1,9 @@
 /**
- * Removes the objects of deleted topics, `remote.log.keep.after.delete.ms` after the deletion. Such a topic has no leaders any more, so the
- * serving broker with the least id does it; that two do it at once is harmless.
+ * Deletes the objects of a deleted topic, `remote.log.keep.after.delete.ms` after the deletion. Such a topic has no
+ * leaders, so the serving broker with the lowest ID does this. It is harmless if two brokers do it at once.
  *
- * Invariant: only topics go that the metadata names as deleted, never those that it does not know. A cluster that was made anew on the same
- * bucket, even with the same id, leaves the backups of the old one alone.
+ * Invariant: only topics that the metadata marks as deleted are purged, never unknown ones. So a cluster recreated on
+ * the same bucket, even with the same ID, leaves the old cluster's backups intact.
  */
 import { Ages } from '../../base/ages.ts'
 import { isUuid, topicId as topicIdOf } from '../../base/id.ts'
@@ -21,10 +21,10 @@ export class DeletedTopics {
   readonly #parts: TierParts
   readonly #forget: (key: string) => Promise<void>
   readonly #ages = new Ages()
-  /** By topic id, as the bucket has them. */
+  /** The times in the bucket's deletion markers, by topic ID. */
   readonly #deletedAtMs = new Map<string, number>()
 
-  /** `forget` asks the controller to take a config of the cluster away. */
+  /** `removeConfig` requests that the controller remove a cluster config. */
   constructor(parts: TierParts, forget: (key: string) => Promise<void>) {
     this.#parts = parts
     this.#forget = forget
@@ -39,7 +39,7 @@ export class DeletedTopics {
     for (const [key, topic] of Object.entries(image.configs.get(clusterResource) ?? {})) {
       const topicId = key.slice(deletedTopicPrefix.length)
       if (!key.startsWith(deletedTopicPrefix) || !isUuid(topicId)) continue
-      // A topic that has turned the store off has such a config, too; its leaders empty it.
+      // A topic that disabled tiered storage also has such a config, but its leaders delete its objects.
       if (image.topics.has(topicIdOf(topicId))) continue
       const prefix = topicPrefix({ clusterId, topicId })
       const atMs = this.#deletedAtMs.get(topicId) ?? (await this.#noted(prefix))
@@ -53,7 +53,10 @@ export class DeletedTopics {
     this.#ages.sweep()
   }
 
-  /** The time in the topic's note of deletion, which is written if there is none; undefined when another broker was quicker. */
+  /**
+   * Returns the time in the topic's deletion marker, and writes the marker if there is none. Returns undefined if
+   * another broker wrote it first.
+   */
   async #noted(prefix: string): Promise<number | undefined> {
     const { bucket, ports } = this.#parts
     const found = await bucket.get(prefix + deletedName, decodeDeletion)
@@ -63,7 +66,7 @@ export class DeletedTopics {
     return version === undefined ? undefined : atMs
   }
 
-  /** Manifests go first, so that none names an object that is gone; the note goes last. */
+  /** Manifests are deleted first, so that none references a missing object. The deletion marker is deleted last. */
   async #removeAll(prefix: string): Promise<void> {
     const { bucket } = this.#parts
     const folders = (await bucket.list(prefix)).filter((name) => name.endsWith('/'))

@@ -1,6 +1,7 @@
 /**
- * Uploads the positions that groups have in topics that use the object store, for `sluice backup restore`. They lie with their topic, since
- * coordinators forget them when it is deleted. Each coordinator writes one object for each topic and each of its partitions.
+ * Uploads the committed offsets of groups on tiered topics, for `sluice backup restore`. They are stored with their
+ * topic, because coordinators drop them when the topic is deleted. A coordinator writes one object per topic and
+ * `__consumer_offsets` partition.
  */
 import { equalBytes } from '../../base/bytes.ts'
 import { type PartitionIndex, type TopicId } from '../../base/id.ts'
@@ -9,19 +10,19 @@ import { groupsFolder, topicPrefix } from '../../core/tiered/keys.ts'
 import { asksForStore } from '../../core/tiered/policy.ts'
 import { type TierParts } from './tier-parts.ts'
 
-/** By partition of `__consumer_offsets`, for those that this broker coordinates and that have answered. */
+/** Keyed by `__consumer_offsets` partition. Includes the partitions that this broker coordinates and that responded. */
 export type PositionsBySeat = ReadonlyMap<
   PartitionIndex,
   readonly (StoredPosition & { readonly topicId: TopicId })[]
 >
 
-/** Unchanged positions are written again after so many turns, in case the late write of a deposed coordinator came after them. */
+/** Unchanged offsets are rewritten after this many runs, in case a deposed coordinator's late write replaced them. */
 const refreshTurnCount = 12
 
 export class GroupBackup {
   readonly #parts: TierParts
   readonly #positions: () => Promise<PositionsBySeat>
-  /** The bytes that were written last, by partition of `__consumer_offsets` and topic. */
+  /** The bytes last written, by `__consumer_offsets` partition and topic. */
   readonly #written = new Map<PartitionIndex, Map<TopicId, Uint8Array>>()
   #turnCount = 0
 
@@ -59,7 +60,9 @@ export class GroupBackup {
     }
   }
 
-  /** Asked after the positions were: those that a deletion of the topic took are not written as gone. */
+  /**
+   * Checked after the offsets were read, so that offsets dropped by a topic deletion are not erased from the backup.
+   */
   #isBackedUp(topicId: TopicId): boolean {
     const image = this.#parts.image()
     const name = image.topics.get(topicId)?.name

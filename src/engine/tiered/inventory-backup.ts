@@ -1,6 +1,7 @@
 /**
- * Uploads the cluster's inventory (`core/tiered/inventory.ts`) and the names of its share groups, once a topic uses the object store. The
- * serving broker with the lowest ID writes the inventory, and each broker writes the share groups that it coordinates.
+ * Uploads the cluster's inventory (`core/tiered/inventory.ts`) and the names of its share groups, once any topic uses
+ * tiered storage. The serving broker with the lowest ID writes the inventory, and each broker writes the share groups
+ * that it coordinates.
  */
 import { equalBytes } from '../../base/bytes.ts'
 import { shareStateTopic } from '../../core/api/internal-topics.ts'
@@ -12,10 +13,14 @@ import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { isStoreRequired } from '../../core/config/effective-config.ts'
 import { type TierParts } from './tier-parts.ts'
 
-/** The share groups that this broker coordinates; undefined while a coordinator cannot say. */
+/**
+ * Lists the share groups that this broker coordinates. Resolves to undefined while a coordinator shard is unavailable.
+ */
 export type ShareGroupIds = () => Promise<readonly string[] | undefined>
 
-/** Unchanged documents are written again after this time, in case a late write of another broker or process replaced them. */
+/**
+ * Unchanged documents are rewritten after this time, in case a late write from another broker or process replaced them.
+ */
 const refreshMs = 3_600_000
 
 export class InventoryBackup {

@@ -1,10 +1,12 @@
 /**
- * Keeps a replica's copy of its partition's manifest, and changes the manifest while the replica leads, one change at a time.
+ * Caches a partition's manifest for one replica, and updates the manifest while that replica leads, one change at a
+ * time.
  *
  * Invariants:
- * - The first write of a leader is its claim: the manifest as it found it, with its own epoch. From then on no write of an earlier leader
- *   can succeed, since each names the version before it.
- * - A write that was not answered may still arrive. So the leader claims anew before it does anything else, and that write fails, too.
+ * - A leader's first write is a fencing write: the manifest as it found it, with its own epoch. After that no earlier
+ *   leader's write can succeed, because each write is conditional on the previous version.
+ * - A write without a response may still arrive. So the leader repeats the fencing write before anything else, which
+ *   makes the lost write fail too.
  */
 import { assert } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
@@ -28,7 +30,7 @@ import { Gate } from '../runtime/gate.ts'
 import { type StoredManifest, type StoredPartition } from './stored-partition.ts'
 import { type TierParts } from './tier-parts.ts'
 
-/** This broker does not lead the partition any more. */
+/** Thrown when this broker no longer leads the partition. */
 export class DeposedError extends Error {
   override readonly name = 'DeposedError'
 }
@@ -38,11 +40,11 @@ export class ManifestKeeper {
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition
   readonly #changes = new Gate({ widthMax: 1, queueCountMax: Infinity })
-  /** `leader`: the one that has read or written it; absent when a follower has read it. */
+  /** `leader` is the leader that read or wrote the manifest. It is absent if the replica read it as a follower. */
   #copy: { readonly manifest: Manifest; readonly leader?: Leader } | undefined
-  /** The last write, while no other was tried since. */
+  /** The last successful write, provided that no other write was attempted since. */
   #written: (StoredManifest & { readonly leader: Leader }) | undefined
-  /** The state of the replica when its topic enabled tiered storage; kept until the replica has seen a manifest. */
+  /** The replica's state when its topic enabled tiered storage. Kept until the replica has seen a manifest. */
   #enabledAt: { readonly leader: Leader | undefined; readonly localStart: Offset } | undefined
   #generation = 0
 
@@ -52,36 +54,42 @@ export class ManifestKeeper {
     this.#stored = stored
   }
 
-  /** The topic has just begun to use the store, so no bucket has the records below the local start. */
+  /**
+   * Records that the topic has just enabled tiered storage, so no bucket has the records below the local start offset.
+   */
   turnedOn(): void {
     const { state, log } = this.#hosted
     this.#enabledAt = { leader: state.leader(), localStart: log.startOffset() }
   }
 
-  /** Takes the topic's `storeGeneration` from the newest image. */
+  /** Sets the topic's `storeGeneration` from the latest metadata image. */
   setGeneration(generation: number): void {
     this.#generation = generation
   }
 
-  /** Makes the next change read and claim the manifest again, which shows whether the store still has it. */
+  /**
+   * Makes the next change reread the manifest and repeat the fencing write, which shows whether the store still has it.
+   */
   verify(): void {
     this.#written = undefined
   }
 
-  /** The newest manifest that this replica has seen, unless it is of an earlier generation; others may have changed it since. */
+  /**
+   * Returns the latest manifest that this replica has seen, unless it is from an earlier generation. It may be stale.
+   */
   copy(): Manifest | undefined {
     const manifest = this.#copy?.manifest
     return (manifest?.generation ?? Infinity) < this.#generation ? undefined : manifest
   }
 
-  /** The manifest, if this replica leads and has seen it since it does. */
+  /** Returns the manifest if this replica leads and has seen the manifest since it became leader. */
   current(): Manifest | undefined {
     const leader = this.#hosted.state.leader()
     if (leader === undefined || this.#copy?.leader !== leader) return undefined
     return this.#inGeneration(this.#copy.manifest)
   }
 
-  /** Reads the manifest without a claim; undefined when there is none. */
+  /** Reads the manifest without taking ownership. Returns undefined if there is none. */
   async look(): Promise<Manifest | undefined> {
     return this.#changes.run(async () => {
       const manifest = (await this.#parts.errands.run(async () => this.#stored.load()))?.manifest
@@ -92,8 +100,9 @@ export class ManifestKeeper {
   }
 
   /**
-   * Claims the manifest if that is due, and writes what `plan` makes of it, unless that is the same object. Gives the manifest that the bucket
-   * has then. Rejects with `ObjectStoreFault` or `DeposedError`, or with what `onTurn` throws before anything is done.
+   * Takes ownership of the manifest if necessary, then writes the result of `plan` unless it is the same object.
+   * Returns the manifest that the bucket then holds. Rejects with `ObjectStoreFault` or `DeposedError`, or with
+   * whatever `onStart` throws before anything is done.
    */
   async change(
     leader: Leader,
@@ -111,13 +120,13 @@ export class ManifestKeeper {
     })
   }
 
-  /** A fresh name for an object that this leader writes. */
+  /** Returns a unique name for an object that this leader writes. */
   nameFor(leader: Leader, kind: Parameters<typeof objectName>[0], base: Offset): string {
     const { leaderEpoch } = leader.registration()
     return objectName(kind, { base, leaderEpoch, uuid: this.#parts.ports.entropy.uuid() })
   }
 
-  /** The topic as the newest image has it. Throws `DeposedError` when it is deleted. */
+  /** Returns the topic's spec from the latest metadata image. Throws `DeposedError` if the topic was deleted. */
   topicFacts(leader: Leader): TopicFacts {
     const image = this.#parts.image()
     const topic = image.topics.get(this.#hosted.topicId)
@@ -136,13 +145,19 @@ export class ManifestKeeper {
     if (this.#hosted.state.leader() !== leader || !this.#parts.isServing()) throw new DeposedError()
   }
 
-  /** Only for a manifest that the current leader has read: under a follower's copy, local retention may have moved the local start. */
+  /**
+   * Use this only on a manifest that the current leader has read. Since a follower cached its copy, local retention may
+   * have advanced the local start offset.
+   */
   #inGeneration(manifest: Manifest): Manifest {
     const localStart = this.#hosted.log.startOffset()
     return withGeneration(manifest, { generation: this.#generation, localStart })
   }
 
-  /** Whether the local start is still where it was when tiered storage was enabled. If not, another leader has uploaded what lies below it. */
+  /**
+   * Whether the local start offset is still where it was when tiered storage was enabled. If not, another leader has
+   * uploaded the records below it.
+   */
   #isNewToStore(leader: Leader): boolean {
     const at = this.#enabledAt
     if (at === undefined) return false
@@ -153,7 +168,8 @@ export class ManifestKeeper {
     this.assertLeads(leader)
     const { log } = this.#hosted
     const written = this.#written
-    // The local start lies beyond the manifest when retention has moved it while the topic did not use the store.
+    // The local start offset can be beyond the manifest's end if retention advanced it while tiered storage was
+    // disabled.
     if (written?.leader === leader && endOf(written.manifest) >= log.startOffset()) return written
     const found = await this.#parts.errands.run(async () => this.#stored.load())
     await this.#refuseIfLost(leader, found && this.#inGeneration(found.manifest))
@@ -172,8 +188,8 @@ export class ManifestKeeper {
       topic: this.topicFacts(leader),
     })
     const manifest = this.#inGeneration(claim.manifest)
-    assert(endOf(manifest) >= log.startOffset(), 'a claimed manifest reaches the local start')
-    // Readers need not wait for the write: a store that is full, or takes no writes, still has their records.
+    assert(endOf(manifest) >= log.startOffset(), 'after a takeover, the manifest reaches the local start offset')
+    // Readers need not wait for the write, because a full or read-only store can still serve their records.
     this.#copy = { manifest, leader }
     await this.#parts.checked()
     const aside =
@@ -183,8 +199,9 @@ export class ManifestKeeper {
   }
 
   /**
-   * Records leave the brokers only when a manifest names them, so a bucket that does not reach the local start is the wrong one, or has lost
-   * something. A claim would begin at the local start: readers would pass the older records by, and the sweeper would remove them.
+   * Records leave the brokers only after a manifest lists them. So a bucket that does not reach the local start offset
+   * is the wrong bucket or has lost data. Taking ownership would restart the manifest at the local start offset:
+   * consumers would skip the older records, and the sweeper would delete them.
    */
   async #refuseIfLost(leader: Leader, found: Manifest | undefined): Promise<void> {
     const { bucket, errands, image, ports } = this.#parts
@@ -197,7 +214,7 @@ export class ManifestKeeper {
     const names = await errands.run(async () => bucket.list(prefix))
     if (names.includes(beginAnewName)) {
       this.assertLeads(leader)
-      // Removed before the claim, so that it cannot stay and allow a later loss.
+      // Remove the marker before the fencing write, so that it cannot linger and permit a later loss.
       await errands.run(async () => bucket.remove(prefix + beginAnewName))
       const reason = `The records of ${topicName}-${partition} below offset ${localStart} are discarded, as requested by ${prefix}${beginAnewName}.`
       ports.telemetry.log('warn', 'old-records-given-up', { topic: topicName, partition, reason })
@@ -214,7 +231,10 @@ export class ManifestKeeper {
     )
   }
 
-  /** The bucket may be all that is left of these records, so they can be restored for as long as those of a deleted topic. */
+  /**
+   * The bucket may hold the only copy of these records, so they stay restorable for as long as a deleted topic's
+   * records do.
+   */
   async #setAside(leader: Leader, found: Manifest): Promise<Manifest['setAside'][number]> {
     const { bucket, ports, errands } = this.#parts
     const name = this.nameFor(leader, 'aside', found.start)
@@ -233,11 +253,11 @@ export class ManifestKeeper {
   ): Promise<StoredManifest> {
     assert(
       manifest.leaderEpoch === leader.registration().leaderEpoch,
-      'a leader writes only a manifest that it has claimed',
+      'a leader writes only a manifest that it owns',
     )
     const written = await this.#parts.errands.run(async () => {
       this.assertLeads(leader)
-      this.#written = undefined // the outcome may stay unknown
+      this.#written = undefined // the outcome of the write may remain unknown
       return this.#stored.write(manifest, version, (base) => this.nameFor(leader, 'page', base))
     })
     this.#written = { ...written, leader }
@@ -247,7 +267,10 @@ export class ManifestKeeper {
   }
 }
 
-/** A manifest may end below the local start when its topic had left the store, or when an unclean election has cut it. */
+/**
+ * A manifest may end below the local start offset if its topic had disabled tiered storage, or if an unclean election
+ * truncated it.
+ */
 function explainsGap({ topic, setAside }: Manifest): boolean {
   return topic.configs['remote.storage.enable'] !== 'true' || setAside.length > 0
 }

@@ -1,6 +1,7 @@
 /**
- * Stands in for the object store on a broker that lacks `remote.log.storage.url` although the cluster uses a store. The records below the
- * local start of a tiered topic are then unavailable, not deleted: readers get a retriable error, and nothing is deleted from the log.
+ * Replaces tiered storage on a broker that lacks `remote.log.storage.url` although the cluster uses an object store. A
+ * tiered topic's records below the local start offset are then unavailable, not deleted: readers get a retriable error,
+ * and nothing is deleted from the log.
  */
 import { offset } from '../../base/id.ts'
 import { type ConfigViewer, isStoreRequired } from '../../core/config/effective-config.ts'
@@ -19,7 +20,7 @@ export class MissingStore {
     this.#viewer = viewer
   }
 
-  /** Undefined when all records of the replica are in its log. */
+  /** Returns undefined if all records of the replica are in its local log. */
   of(hosted: HostedPartition): OldRecords | undefined {
     const image = this.#image()
     if (!isStoreRequired(image)) return undefined

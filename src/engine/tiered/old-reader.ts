@@ -1,6 +1,6 @@
 /**
- * Reads the records of a partition that only the object store has. A read never waits: it gives the batches that are in the cache, and has those
- * loaded that follow, so that a later read finds them.
+ * Reads a partition's remote data. A read never waits: it returns the batches that are cached, and starts loading the
+ * following ones for a later read.
  */
 import { type Offset } from '../../base/id.ts'
 import { type AbortedRange } from '../../core/replica/transactions.ts'
@@ -12,22 +12,22 @@ import { cutRun, lesser } from '../storage/log/run.ts'
 import { type StoredPartition } from './stored-partition.ts'
 import { type TierParts } from './tier-parts.ts'
 
-/** One read, while it goes from block to block. */
+/** The state of one read as it advances from block to block. */
 interface Walk {
   readonly query: OldQuery
   readonly slices: Uint8Array[]
-  /** By the offset of their marker: a transaction may reach over several objects. */
+  /** Keyed by marker offset, because a transaction may span several objects. */
   readonly aborted: Map<Offset, AbortedRange>
   nextOffset: Offset
   bytes: number
   fault?: ObjectStoreFault
-  /** Present once the answer is complete: what was asked of the cache since then. */
+  /** Set once the result is complete. Counts what was requested from the cache since then. */
   ahead?: { count: number; bytes: number }
 }
 
 const aheadCountMax = 16
 const aheadBytesMax = 16 * 1024 * 1024
-/** The cost of an entry of the cache beside its bytes. Without it a million tiny objects would count as nothing. */
+/** The overhead charged for each cache entry. Without it, a million tiny objects would count as almost nothing. */
 const entryBytes = 4096
 
 export class OldReader {
@@ -35,14 +35,14 @@ export class OldReader {
   readonly #stored: StoredPartition
   readonly #arrived: () => void
 
-  /** `arrived` is called when a read may give more than before. */
+  /** `onLoaded` is called when a read may return more than before. */
   constructor(parts: TierParts, stored: StoredPartition, arrived: () => void) {
     this.#parts = parts
     this.#stored = stored
     this.#arrived = arrived
   }
 
-  /** Nothing is loaded that begins at `localStart` or later. */
+  /** Never loads an object or block that begins at or after `localStart`. */
   read(manifest: Manifest, localStart: Offset, query: OldQuery): OldRead {
     const walk: Walk = { query, slices: [], aborted: new Map(), nextOffset: query.from, bytes: 0 }
     for (let at = objectIndexAt(manifest, query.from); !isFarEnough(walk); at++) {

@@ -1,9 +1,9 @@
 /**
- * One replica of a topic that uses the object store, as the handlers of requests see it. Its log has the records from the local start on
- * (`log.startOffset()`), and the bucket those from the first offset on (`firstOffset()`).
+ * Tiered storage for one replica, as the request handlers see it. The local log holds the records from the local start
+ * offset (`log.startOffset()`), and the bucket holds those from the log start offset (`firstOffset()`).
  *
- * Invariant: a leader that has not seen the manifest yet never takes the local start for the first offset. Readers would be told that their
- * records are gone, and pass them by.
+ * Invariant: a leader that has not seen the manifest yet never reports the local start offset as the log start offset.
+ * Consumers would be told that their records were deleted, and skip them.
  */
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { EpochHistory, type EpochEnd } from '../../core/record/epoch-history.ts'
@@ -25,13 +25,13 @@ import { type TierParts } from './tier-parts.ts'
 import { TierUpkeep } from './tier-upkeep.ts'
 import { type SearchedManifest, WholeTimes } from './whole-times.ts'
 
-/** Why the last turn failed, and since when turns do, by the monotonic clock. */
+/** Why the last maintenance run failed, and since when runs have been failing (monotonic clock). */
 export interface TierProblem {
   readonly message: string
   readonly sinceMs: number
 }
 
-/** Later requests on a Kafka client's connection wait behind such a request. */
+/** Limits how long a request waits for the store, because later requests on a Kafka connection queue behind it. */
 const clientWaitMsMax = 10_000
 const clientWaitShare = 0.9
 const readProblemMemoryMs = 60_000
@@ -48,12 +48,14 @@ export class PartitionTier implements OldRecords {
   #policy: TierPolicy | undefined
   #isInTurn = false
   #dueAtMs = 0
-  /** The leader during the last turn; undefined as a follower. */
+  /** The leader during the last maintenance run. Undefined on a follower. */
   #leader: Leader | undefined
   #problem: TierProblem | undefined
-  /** Whether a reader was told of the problem since it was last met. */
+  /** Whether the problem was reported to a reader since it last occurred. */
   #isProblemTold = false
-  /** The last read that failed. Turns do not notice a missing object, or an outage while there is nothing to upload. */
+  /**
+   * The last failed read. Maintenance does not notice a missing object, or an outage while there is nothing to upload.
+   */
   #readProblem: (TierProblem & { readonly from: Offset; readonly untilMs: number }) | undefined
 
   constructor(parts: TierParts, hosted: HostedPartition) {
@@ -76,24 +78,24 @@ export class PartitionTier implements OldRecords {
     )
   }
 
-  /** Takes the policy and the generation of the newest image. */
+  /** Sets the policy and the generation from the latest metadata image. */
   follow(policy: TierPolicy | undefined, generation: number): void {
     this.#keeper.setGeneration(generation)
     if (policy?.mode !== this.#policy?.mode) this.#dueAtMs = 0
     this.#policy = policy
   }
 
-  /** See `ManifestKeeper.turnedOn`. */
+  /** See `ManifestStore.onEnabled`. */
   turnedOn(): void {
     this.#keeper.turnedOn()
   }
 
-  /** See `ManifestKeeper.verify`. */
+  /** See `ManifestStore.verify`. */
   verify(): void {
     this.#keeper.verify()
   }
 
-  /** True while records below the local start are read from the bucket. */
+  /** True while records below the local start offset are read from the bucket. */
   isInUse(): boolean {
     return this.#policy !== undefined && this.#policy.mode !== 'emptying'
   }
@@ -104,7 +106,7 @@ export class PartitionTier implements OldRecords {
     return lesser(this.#keeper.copy()?.start ?? offset(0), this.#hosted.log.startOffset())
   }
 
-  /** While the store is away, the copy from the time as a follower has to do. */
+  /** While the store is unavailable, the manifest that this replica cached as a follower is used. */
   whyFirstIsUnknown(): string | undefined {
     if (this.#keeper.current() !== undefined || this.#hosted.log.startOffset() === 0)
       return undefined
@@ -171,7 +173,7 @@ export class PartitionTier implements OldRecords {
     return this.#problem ?? (isRecent ? this.#readProblem : undefined)
   }
 
-  /** Bytes in the bucket, and bytes that wait to go there; undefined unless this replica leads. */
+  /** Returns the bytes in the bucket and the bytes waiting for upload, or undefined unless this replica leads. */
   sizes(): { readonly storedBytes: number; readonly waitingBytes: number } | undefined {
     const { state, log } = this.#hosted
     if (state.leader() === undefined || !this.isInUse()) return undefined
@@ -180,7 +182,7 @@ export class PartitionTier implements OldRecords {
     return { storedBytes: bytesOf(manifest?.objects ?? []), waitingBytes: bytesOf(waiting) }
   }
 
-  /** Begins a turn of the background work if one is due. A new leader's is due at once. */
+  /** Starts a background maintenance run if one is due. After a leader change, one is due immediately. */
   turnIfDue(): void {
     const { background, ports, isServing } = this.#parts
     const leader = this.#hosted.state.leader()
@@ -196,7 +198,7 @@ export class PartitionTier implements OldRecords {
     })
   }
 
-  /** Does turns while more is due at once; gives the pause until the next. */
+  /** Repeats maintenance while more work is immediately due. Returns the delay until the next run. */
   async #turns(leader: Leader | undefined, signal: AbortSignal): Promise<number> {
     const { viewer, storage } = this.#parts
     try {
@@ -209,7 +211,7 @@ export class PartitionTier implements OldRecords {
       return viewer.settings['remote.log.manager.task.interval.ms']
     } catch (cause) {
       if (cause instanceof StorageFault) {
-        // `not-found`: records were deleted, or the log was cut, while they were read.
+        // `not-found` means that records were deleted, or the log was truncated, during the read.
         if (cause.code !== 'not-found') storage.readFailed(this.#hosted, cause)
         if (cause.code === 'corrupt') this.#failed(cause.message)
       } else if (cause instanceof ObjectStoreFault) this.#failed(cause.message)
@@ -220,8 +222,9 @@ export class PartitionTier implements OldRecords {
   }
 
   /**
-   * The outcome of work that a client waits for, or a fault shortly before its deadline, so that it hears the reason. The work calls
-   * `assertInTime` when its turn has come: else the requests of clients that ask again would pile up before a store that hangs.
+   * Runs work that a client is waiting for, and rejects shortly before the client's deadline so that the client learns
+   * the reason. The work must call `assertInTime` when it leaves its queue. Otherwise client retries would pile up in
+   * front of a hanging store.
    */
   async #before<T>(
     deadlineAtMs: number,
@@ -246,7 +249,7 @@ export class PartitionTier implements OldRecords {
     })
   }
 
-  /** Remembers a failed read until that offset is read, or no reader has failed for a while. */
+  /** Remembers a failed read until that offset is read successfully, or until no read has failed for a while. */
   #noted({ from }: OldQuery, read: OldRead): OldRead {
     const known = this.#readProblem
     if (read.fault !== undefined) {

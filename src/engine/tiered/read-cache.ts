@@ -1,27 +1,31 @@
 /**
- * Holds what was read from the object store, within a number of bytes. Nobody waits here: `take` gives what is there and begins to load what is
- * not, and the caller is told when to ask again.
+ * A size-limited cache of data read from the object store. It never blocks: `get` returns what is cached, starts
+ * loading what is not, and notifies the caller when to try again.
  *
  * Invariants:
- * - Entries, those being loaded too, have at most `bytesMax` bytes together, or there is only one.
- * - An entry that its reader has not finished is not pushed out for `graceMs`. Else many readers would push out each other's, and none get on.
+ * - All entries, including those being loaded, total at most `bytesMax` bytes, unless there is only one.
+ * - An entry that its reader has not finished is not evicted for `graceMs`. Otherwise many readers would evict each
+ *   other's entries and none would make progress.
  */
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 
-/** Something to be read. */
+/** Describes an entry and how to load it. */
 export interface Wanted<T> {
   readonly key: string
   readonly bytes: number
-  /** No reader needs it yet: it is loaded only while half of the cache is left for what readers wait for. */
+  /**
+   * True if no reader needs the entry yet. It is then loaded only if half of the cache remains available for entries
+   * that readers are waiting for.
+   */
   readonly isAhead: boolean
   readonly load: () => Promise<T>
-  /** Called when a load has ended, well or not. */
+  /** Called when a load finishes, successfully or not. */
   readonly arrived: () => void
 }
 
-/** `fault` is given once for each load that failed, so that readers do not ask in a circle. */
+/** `fault` is returned once per failed load, so that readers do not retry in a tight loop. */
 export interface Taken<T> {
   readonly value?: T
   readonly fault?: ObjectStoreFault
@@ -46,7 +50,7 @@ export class ReadCache<T> {
   readonly #ports: Pick<Ports, 'clock' | 'telemetry'>
   readonly #background: Lifecycle
   readonly #bytesMax: number
-  /** The one that was asked for longest ago comes first. */
+  /** Ordered from least to most recently used. */
   readonly #entries = new Map<string, CacheEntry<T>>()
   #bytes = 0
 
@@ -59,7 +63,7 @@ export class ReadCache<T> {
     this.#bytesMax = bytesMax
   }
 
-  /** Bytes of all entries. */
+  /** The total size of all entries. */
   bytes(): number {
     return this.#bytes
   }
@@ -88,13 +92,13 @@ export class ReadCache<T> {
     return {}
   }
 
-  /** Its reader has come to the end of an entry, which may go from now on. */
+  /** Marks an entry as fully read, so that it may be evicted. */
   finished(key: string): void {
     const entry = this.#entries.get(key)
     if (entry !== undefined) entry.keptUntilMs = this.#ports.clock.nowMs()
   }
 
-  /** Gives back the memory of entries that nobody has read for a minute. */
+  /** Evicts the entries that have not been read for a minute. */
   forgetIdle(): void {
     this.#pushOut(0, this.#ports.clock.nowMs() - idleMsMax)
   }
@@ -110,7 +114,7 @@ export class ReadCache<T> {
     return hasRoom
   }
 
-  /** Removes entries whose grace ended by `atMs`, until `bytesLeft` are left. */
+  /** Evicts entries whose grace period ended by `atMs`, until at most `bytesLeft` bytes remain. */
   #pushOut(bytesLeft: number, atMs: number): void {
     for (const [key, entry] of this.#entries) {
       if (this.#bytes <= bytesLeft) return

@@ -1,20 +1,23 @@
 /**
- * Uploads the schema registry for `sluice backup restore`: records are unreadable without the schemas of their ids, and `_schemas` is
- * compacted, so it has no objects of its own. Its leader writes one document whenever the registry has changed.
+ * Uploads the schema registry for `sluice backup restore`. Records are unreadable without their schemas, and `_schemas`
+ * is compacted, so it is not tiered. Its leader writes a single document whenever the registry has changed.
  *
- * Invariant: the write is conditional, and no leader replaces the copy of a later one.
+ * Invariant: the write is conditional, and a leader never overwrites the document of a later leader.
  */
 import { decodeCopy, encodeCopy, type LedCopy } from '../../core/schema/registry/copy.ts'
 import { schemasPrefix } from '../../core/tiered/keys.ts'
 import { type TierParts } from './tier-parts.ts'
 
-/** Undefined when this broker leads no registry, the registry never had a schema, or it still has the revision `known`. */
+/**
+ * Resolves to undefined if this broker does not lead the registry, the registry never had a schema, or its revision is
+ * still `known`.
+ */
 export type ChangedSchemas = (known: string | undefined) => Promise<LedCopy | undefined>
 
 export class SchemaBackup {
   readonly #parts: TierParts
   readonly #changed: ChangedSchemas
-  /** The revision that needs no upload. */
+  /** The latest revision that needs no upload. */
   #revision: string | undefined
 
   constructor(parts: TierParts, changed: ChangedSchemas) {

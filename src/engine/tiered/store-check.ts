@@ -1,4 +1,7 @@
-/** Finds out whether a node's object store keeps conditional writes: at its start, and if the store does not answer then, before the first write. */
+/**
+ * Verifies that a node's object store enforces conditional writes. The check runs at startup or, if the store is
+ * unreachable then, before the first write.
+ */
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type ObjectStore, ObjectStoreFault } from '../ports/object-store.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -10,7 +13,7 @@ interface CheckingNode {
   readonly nodeId: NodeId
 }
 
-/** A start waits so long for each answer. A broker has to come back while its store is away. */
+/** The timeout of each request at startup. A broker must be able to start while its store is unavailable. */
 const startTimeoutMs = 3000
 
 export class StoreCheck {
@@ -23,7 +26,7 @@ export class StoreCheck {
     this.#node = node
   }
 
-  /** Rejects with an `ObjectStoreFault` of the code `unfit`. Any other fault is logged, and the node starts. */
+  /** Rejects with an `ObjectStoreFault` whose code is `unfit`. Any other fault is logged, and the node starts. */
   static async atStart(store: ObjectStore, node: CheckingNode): Promise<StoreCheck> {
     const check = new StoreCheck(store, node)
     const { clock, telemetry } = node.ports
@@ -37,7 +40,9 @@ export class StoreCheck {
     return check
   }
 
-  /** Resolves once the store has passed; rejects with `ObjectStoreFault`, and the next call tries again. */
+  /**
+   * Resolves once the store has passed the check. Otherwise rejects with `ObjectStoreFault`, and the next call retries.
+   */
   async passed(bucket: Bucket): Promise<void> {
     const { ports, clusterId, nodeId } = this.#node
     this.#checking ??= bucket

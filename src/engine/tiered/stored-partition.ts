@@ -1,6 +1,7 @@
 /**
- * Reads and writes what a bucket has of one partition: its manifest with the pages, and the indexes and blocks of its objects. It keeps
- * nothing but pages, which never change. Brokers and backups use it; every method rejects with `ObjectStoreFault`.
+ * Reads and writes one partition's data in a bucket: its manifest and pages, and the indexes and blocks of its objects.
+ * It caches only pages, which are immutable. Brokers and backups both use it, and every method rejects with
+ * `ObjectStoreFault`.
  */
 import { type Offset } from '../../base/id.ts'
 import { decodeProducers } from '../../core/replica/producer-snapshot.ts'
@@ -24,13 +25,16 @@ import { ObjectStoreFault } from '../ports/object-store.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { type Bucket } from './bucket.ts'
 
-/** A manifest as the bucket has it. */
+/** A manifest with its version in the bucket. */
 export interface StoredManifest {
   readonly manifest: Manifest
   readonly version: string
 }
 
-/** A manifest with twice so many objects of its own gives the older half to a page, so a write is 40 kB at most, and 80 bytes a page. */
+/**
+ * When a manifest lists twice this many objects inline, the older half moves to a page. So a write is at most 40 kB,
+ * plus 80 bytes per page.
+ */
 const pageObjectCount = 128
 const pagesTogetherMax = 8
 
@@ -44,7 +48,7 @@ export class StoredPartition {
     this.prefix = prefix
   }
 
-  /** The manifest, or one that was set aside under `name`; undefined when there is none. */
+  /** Loads the manifest, or the preserved manifest called `name`. Returns undefined if it does not exist. */
   async load(name = manifestName): Promise<StoredManifest | undefined> {
     const { bucket, prefix } = this
     const found = await bucket.get(prefix + name, decodeManifest)
@@ -59,7 +63,10 @@ export class StoredPartition {
     return { manifest, version: found.version }
   }
 
-  /** Writes the next revision, if the bucket still has `version`. `pageName` names a page that begins at an offset. */
+  /**
+   * Writes the next revision if the bucket still has `version`. `pageName` returns the name for a page that begins at
+   * an offset.
+   */
   async write(
     wanted: Manifest,
     version: string | undefined,
@@ -91,7 +98,10 @@ export class StoredPartition {
     return this.bucket.read(this.prefix + name, (read) => checkedBlock(read, block), range)
   }
 
-  /** The producers at the end of an object; undefined when the manifest has only the first part of it. */
+  /**
+   * Returns the producer state at the end of an object, or undefined if the manifest references only a prefix of the
+   * object.
+   */
   async producers(object: StoredObject, nowMs: number): Promise<ProducerState | undefined> {
     const { blocks, producers } = await this.index(object)
     if (blocks.at(-1)?.next !== object.next) return undefined

@@ -1,8 +1,10 @@
 /**
- * Removes the objects of a partition that its manifest does not name: those that retention took out of it, and those of uploads whose leader
- * died or was deposed. An object goes `file.delete.delay.ms` after it was first found unnamed, since a reader may have an older manifest.
+ * Deletes a partition's unreferenced objects: those that retention removed from the manifest, and those uploaded by a
+ * leader that crashed or was deposed. An object is deleted `file.delete.delay.ms` after it was first found
+ * unreferenced, because a reader may still hold an older manifest.
  *
- * Invariant: a leader removes only objects of its own epoch and earlier ones. Those of a later leader are in a manifest that it has not seen.
+ * Invariant: a leader deletes only objects of its own epoch or earlier. A later leader's objects are in a manifest that
+ * it has not seen.
  */
 import { assert } from '../../base/assert.ts'
 import { writerEpoch } from '../../core/tiered/keys.ts'
@@ -11,15 +13,18 @@ import { type TierParts } from './tier-parts.ts'
 
 type SweeperParts = Pick<TierParts, 'bucket' | 'errands' | 'ports'>
 
-/** Lists cost money: after a claim or a failure they come at turns 1, 2, 4, …, and at last once in so many turns. */
+/**
+ * List requests cost money. After a takeover or a failure, their interval doubles from one maintenance run up to this
+ * many.
+ */
 const listGapTurnsMax = 4096
-/** Uploads go on after so many removals. */
+/** Uploads resume after this many deletions. */
 const removalsPerTurnMax = 64
 
 export class Sweeper {
   readonly #parts: SweeperParts
   readonly #prefix: string
-  /** When each was first found unnamed, by the monotonic clock, oldest first. */
+  /** When each object was first found unreferenced (monotonic clock), oldest first. */
   readonly #unnamed = new Map<string, number>()
   #gapTurns = 1
   #turnsLeft = 0
@@ -29,20 +34,20 @@ export class Sweeper {
     this.#prefix = prefix
   }
 
-  /** Objects may have been left behind, or may still arrive: looks for them soon. */
+  /** Schedules a listing soon, because objects may have been orphaned or may still arrive. */
   suspect(): void {
     this.#gapTurns = 1
     this.#turnsLeft = 0
   }
 
-  /** Notes the objects that a change took out of the manifest. */
+  /** Records the objects that a change removed from the manifest. */
   changed(before: Manifest, after: Manifest): void {
     if (after !== before) this.#note([...namesIn(before)], after)
   }
 
   /**
-   * Does one turn's work, while no upload of this partition is under way. `claimed` gives the manifest as the bucket has it for sure. True
-   * when more is due at once.
+   * Sweeps once. No upload of this partition may be in flight. `ownedManifest` must return the manifest that the bucket
+   * is confirmed to hold. Returns true if more work is immediately due.
    */
   async sweep(claimed: () => Promise<Manifest>, delayMs: number): Promise<boolean> {
     const { bucket, errands, ports } = this.#parts
@@ -59,7 +64,7 @@ export class Sweeper {
     if (manifest.setAside.length > 0) return false
     const named = namesIn(manifest)
     for (const [name] of due.slice(0, removalsPerTurnMax)) {
-      assert((writerEpoch(name) ?? Infinity) <= manifest.leaderEpoch, 'no later leader wrote it')
+      assert((writerEpoch(name) ?? Infinity) <= manifest.leaderEpoch, 'the sweeper deletes no object of a later leader epoch')
       if (!named.has(name)) await errands.run(async () => bucket.remove(prefix + name))
       this.#unnamed.delete(name)
     }

@@ -1,4 +1,4 @@
-/** The parts of a broker that this folder uses, and those that all its partitions share. */
+/** The broker components that tiered storage depends on, and the resources that all tiered partitions share. */
 import { type ClusterId } from '../../base/id.ts'
 import { type ConfigViewer } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
@@ -12,7 +12,7 @@ import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type Bucket } from './bucket.ts'
 import { type ReadCache } from './read-cache.ts'
 
-/** The parts that a broker gives to `Tiers`. */
+/** The dependencies that a broker passes to `RemoteLogManager`. */
 export interface TierSurroundings {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   readonly time: SteadyTime
@@ -22,20 +22,20 @@ export interface TierSurroundings {
   readonly storage: Pick<StorageFailures, 'readFailed'>
   readonly image: () => MetadataImage
   readonly hosted: () => Iterable<HostedPartition>
-  /** False while this broker is fenced: others lead its partitions then. */
+  /** False while this broker is fenced, in which case other brokers lead its partitions. */
   readonly isServing: () => boolean
-  /** Tells followers and waiting requests that something of a partition has changed. */
+  /** Notifies followers and delayed requests that a partition has changed. */
   readonly moved: (hosted: HostedPartition) => void
 }
 
-/** Runs a transfer of so many bytes when it is its turn, by the number of transfers and the bytes a second. */
+/** Runs a transfer of `bytes` bytes once the concurrency limit and the bandwidth limit allow it. */
 export type Transfer = <T>(bytes: number, work: () => Promise<T>) => Promise<T>
 
 export interface TierParts extends TierSurroundings {
   readonly bucket: Bucket
-  /** Resolves once the store is known to keep conditional writes. */
+  /** Resolves once the store is known to enforce conditional writes. */
   readonly checked: () => Promise<void>
-  /** For requests that move few bytes, so that they never wait behind uploads. */
+  /** A separate concurrency limit for small requests, so that they never wait behind uploads. */
   readonly errands: Gate
   readonly upload: Transfer
   readonly download: Transfer

@@ -1,8 +1,10 @@
 /**
- * Does the background work for one replica of a topic that uses the object store, one turn at a time. A leader claims the manifest, applies
- * retention to it, uploads, moves the local start, and sweeps. A follower keeps its copy of the manifest. Both learn the producers that they lack.
+ * The background maintenance of one tiered replica, one run at a time. A leader takes ownership of the manifest,
+ * applies retention, advances the local start offset, uploads and sweeps. A follower refreshes its cached manifest.
+ * Both load any producer state that they lack.
  *
- * Invariant: the local start moves only up to the end of a manifest that the store has acknowledged to this leader.
+ * Invariant: the local start offset advances only up to the end of a manifest that the store has acknowledged to this
+ * leader.
  */
 import { type AgeOf, Ages } from '../../base/ages.ts'
 import { assert } from '../../base/assert.ts'
@@ -45,18 +47,18 @@ export class TierUpkeep {
   readonly sweeper: Sweeper
   readonly #parts: TierUpkeepParts
   readonly #uploader: Uploader
-  /** The ages of local segments and of the last upload; asked about in each turn. */
+  /** The ages of local segments and of the last upload, queried in every run. */
   readonly #localAges = new Ages()
-  /** The ages of objects; asked about each `log.retention.check.interval.ms`. */
+  /** The ages of remote objects, queried every `log.retention.check.interval.ms`. */
   readonly #totalAges = new Ages()
   #retentionAtMs = 0
-  /** The leader that has found nothing to empty. */
+  /** The leader that found no manifest to empty. */
   #foundNothing: Leader | undefined
-  /** The local start for which this follower has read the manifest. */
+  /** The local start offset for which this follower last read the manifest. */
   #lookedAt = -1
-  /** How often the log had been cut when this follower began to read the manifest last. */
+  /** The log's truncation count when this follower last began to read the manifest. */
   #lookedCutCount = 0
-  /** The object whose index was found damaged last. */
+  /** The last object whose index was found to be corrupt. */
   #damagedName: string | undefined
 
   constructor(parts: TierUpkeepParts) {
@@ -67,7 +69,10 @@ export class TierUpkeep {
     )
   }
 
-  /** One turn of a leader; true when the next is due at once. Rejects with `ObjectStoreFault`, `StorageFault` or `DeposedError`. */
+  /**
+   * Performs one run as the leader. Returns true if the next run is immediately due. Rejects with `ObjectStoreFault`,
+   * `StorageFault` or `DeposedError`.
+   */
   async lead(leader: Leader, policy: TierPolicy): Promise<boolean> {
     const { keeper, partition, time } = this.#parts
     if (policy.mode === 'emptying') return this.#empty(leader)
@@ -79,7 +84,7 @@ export class TierUpkeep {
     if (!wasKnown) this.#parts.arrived()
     await this.#learnProducers(manifest)
     const ageOf = this.#localAges.at(time.now())
-    // First, so that a full disk gets room even if the store takes no more.
+    // Do this before the upload, so that a full disk gets free space even if the store accepts no more data.
     await this.#moveLocalStart(leader, manifest, { policy, ageOf })
     const end = endOf(manifest)
     if (policy.mode === 'copying' && this.#isUploadDue(manifest, ageOf))
@@ -87,14 +92,14 @@ export class TierUpkeep {
     this.#localAges.sweep()
     const hasUploaded = endOf(manifest) > end
     const hasMore = await this.#sweep(leader).catch((cause: unknown) => {
-      // A store that refuses removals must not slow uploads down. The turn after the last upload tells of the fault.
+      // A store that rejects deletes must not slow down uploads. The run after the last upload reports the fault.
       if (hasUploaded && cause instanceof ObjectStoreFault) return true
       throw cause
     })
     return (hasMore || hasUploaded) && !partition.isDropped()
   }
 
-  /** One turn of a follower. Rejects as `lead` does. */
+  /** Performs one run as a follower. Rejects like `runAsLeader`. */
   async follow(): Promise<void> {
     const { keeper, partition } = this.#parts
     const localStart = partition.log.startOffset()
@@ -102,7 +107,8 @@ export class TierUpkeep {
     // A log that has all its records needs nothing from the store.
     const isBehind = localStart > (copy === undefined ? 0 : endOf(copy))
     const cutCount = partition.producers.cutCount()
-    // A copy from before a cut may list a history that an unclean election has lost, with its producers.
+    // A manifest cached before a truncation may list objects, and so producers, of a history that an unclean election
+    // has discarded.
     const isDoubted = cutCount !== this.#lookedCutCount && partition.producers.mayLackSome()
     if (isDoubted || (isBehind && this.#lookedAt !== localStart)) {
       await keeper.look()
@@ -134,7 +140,9 @@ export class TierUpkeep {
     return after
   }
 
-  /** The manifest without what `retention.ms` and `retention.bytes` let go, and without what was set aside long enough. */
+  /**
+   * Applies `retention.ms` and `retention.bytes` to the manifest, and drops the preserved manifests that have expired.
+   */
   #retained(manifest: Manifest, leader: Leader, { total }: TierPolicy): Manifest {
     const { partition: hosted, ports, time, viewer, image } = this.#parts
     const nowMs = ports.clock.nowMs()
@@ -164,7 +172,7 @@ export class TierUpkeep {
     const waiting = notUploaded(manifest, hosted.log.segments())
     const [first, second] = waiting
     const isSealed = first !== undefined && second !== undefined && first.next <= stable
-    // Behind an open transaction much may wait of which little can go.
+    // Behind an open transaction, many bytes may be waiting although few of them can be uploaded.
     const ready = stable < hosted.state.highWatermark() && !isSealed ? [] : waiting
     return (
       isSealed ||
@@ -204,7 +212,8 @@ export class TierUpkeep {
     const from = hosted.log.startOffset()
     const highWatermark = lesser(leader.highWatermark(), endOf(manifest))
     const planned = planRetention(hosted.log.segments(), { ...policy.local, highWatermark, ageOf })
-    // Until the metadata says so, a later leader without a store would take the local start for the first offset.
+    // Until the metadata marks the store as required, a later leader without a store would treat the local start offset
+    // as the log start offset.
     const retained = isStoreRequired(image()) ? planned : undefined
     const to = greater(retained ?? from, lesser(manifest.start, highWatermark))
     assert(to <= greater(from, endOf(manifest)), 'only uploaded records leave the brokers')
@@ -220,7 +229,10 @@ export class TierUpkeep {
     return this.sweeper.sweep(claimed, partition.config()['file.delete.delay.ms'])
   }
 
-  /** A replica that began at the local start has seen no record of the producers that wrote only before it. */
+  /**
+   * Loads producer state from the store. A replica that started at the local start offset has seen nothing of producers
+   * that wrote only before it.
+   */
   async #learnProducers({ objects, epochs }: Manifest): Promise<void> {
     const { partition, errands } = this.#parts
     const { log, producers } = partition
@@ -237,7 +249,10 @@ export class TierUpkeep {
     if (earlier !== undefined && isOfThisLog) await producers.learnFrom(earlier)
   }
 
-  /** The producers of a damaged object count as forgotten. Else one lost object would stop all uploads of its partition, and fill the disk. */
+  /**
+   * The producers of a corrupt object are treated as expired. Otherwise one lost object would stop all uploads of its
+   * partition and fill the disk.
+   */
   async #producersAfter(object: StoredObject): Promise<ProducerState | undefined> {
     const { partition: hosted, stored, ports } = this.#parts
     if (object.name === this.#damagedName) return undefined

@@ -1,6 +1,7 @@
 /**
- * The object store of one broker: finds the tier of each replica whose topic uses it, runs their background work, and says how the store
- * does. A broker without `remote.log.storage.url` has `missing-store.ts` instead.
+ * Manages tiered storage on one broker, like Kafka's `RemoteLogManager` (KIP-405). It keeps a `TieredPartition` for
+ * each tiered replica, schedules the background work and reports the store's health. A broker without
+ * `remote.log.storage.url` uses `missing-store.ts` instead.
  */
 import { dynamicSetting, isStoreRequired } from '../../core/config/effective-config.ts'
 import { type ObjectStoreState } from '../../core/api/log-directories.ts'
@@ -22,12 +23,12 @@ import { type ChangedSchemas, SchemaBackup } from './schema-backup.ts'
 import { type StoreCheck } from './store-check.ts'
 import { type TierParts, type TierSurroundings, type Transfer } from './tier-parts.ts'
 
-/** The sources for work that concerns the whole broker, not one partition. */
+/** The inputs of the tasks that concern the entire broker instead of one partition. */
 export interface TierChores {
   readonly positions: () => Promise<PositionsBySeat>
   readonly schemas: ChangedSchemas
   readonly shareGroups: ShareGroupIds
-  /** Asks the controller to set a config of the cluster, or without a value, to unset it. It may fail silently. */
+  /** Requests that the controller set a cluster config, or remove it if there is no value. It may fail silently. */
   readonly alterCluster: (key: string, value?: string) => Promise<void>
 }
 
@@ -35,9 +36,12 @@ interface KnownReplica {
   image: MetadataImage | undefined
   config: unknown
   tier: PartitionTier | undefined
-  /** Whether the topic did without the store at the last look. Only a broker that serves can tell: one that starts replays old settings. */
+  /**
+   * Whether tiered storage was off for the topic at the last check. Only a serving broker can know this, because a
+   * starting one replays old configs.
+   */
   wasOff: boolean
-  /** Bytes of its log at the last look, and how fast it has grown in the last minutes. */
+  /** The log's size at the last sample, and its growth rate over the last few minutes. */
   growth: { readonly atMs: number; readonly bytes: number; readonly perSecond: number } | undefined
 }
 
@@ -50,15 +54,15 @@ const tellEveryMs = 60_000
 const verifyAfterMs = 5000
 const growthLookMs = 5000
 const growthMemoryMs = 300_000
-/** The part of the cache that is for indexes. */
+/** The fraction of the cache that is reserved for indexes. */
 const indexShare = 1 / 16
 
 export class Tiers {
   readonly #parts: TierParts
   readonly #known = new WeakMap<HostedPartition, KnownReplica>()
-  /** The problems of work that concerns the whole broker, by the work's name. */
+  /** The current problems of the broker-wide tasks, by task name. */
   readonly #problems = new Map<string, TierProblem>()
-  /** When the present failure was last logged. */
+  /** When the current failure was last logged. */
   #toldAtMs = -Infinity
   #verifiedAtMs = -Infinity
 
@@ -83,7 +87,7 @@ export class Tiers {
     }
   }
 
-  /** The tier of a replica; undefined when all its records are in its log. */
+  /** Returns a replica's `TieredPartition`, or undefined if all its records are in the local log. */
   of(hosted: HostedPartition): PartitionTier | undefined {
     const { tier } = this.#knownOf(hosted)
     return tier?.isInUse() === true ? tier : undefined
@@ -107,13 +111,13 @@ export class Tiers {
     this.#repeat('store-check', checked, everyTask)
     this.#repeat('store-required', requireStore, everyTask)
     this.#repeat('group-backup', async () => groups.turn(), uploadMs)
-    // As often as records may go: their schemas must not be an upload interval behind them.
+    // Run as often as records may be uploaded, so that their schemas do not lag an upload interval behind them.
     this.#repeat('schema-backup', async () => registry.turn(), everyTask)
     this.#repeat('inventory-backup', async () => inventory.turn(), everyTask)
     this.#repeat('deleted-topics', async () => deleted.turn(), everyTask)
   }
 
-  /** How the store does for the logs in one directory. */
+  /** Returns the state of the object store for the logs in one directory. */
   stateOf(path: string): ObjectStoreState {
     const { hosted, bucket, ports, blocks, indexes } = this.#parts
     const here = [...hosted()].filter(({ log }) => log.home().path === path)
@@ -155,7 +159,8 @@ export class Tiers {
     if (known.image === image && known.config === config) return known
     known.image = image
     known.config = config
-    // The settings of a deleted topic are gone before its replicas are, or are those of the next topic of its name.
+    // A deleted topic's configs are removed before its replicas are, or already belong to a new topic with the same
+    // name.
     if (!image.topics.has(hosted.topicId)) return known
     const policy = tierPolicy(image, this.#parts.viewer, { name: hosted.topicName, config })
     if (policy !== undefined) known.tier ??= new PartitionTier(this.#parts, hosted)
@@ -164,7 +169,7 @@ export class Tiers {
     return known
   }
 
-  /** Tells the tier when its topic has begun to use the store. */
+  /** Notifies the `TieredPartition` when its topic has enabled tiered storage. */
   #noteUse(known: KnownReplica): void {
     if (known.tier?.isInUse() === true) {
       if (known.wasOff) known.tier.turnedOn()
@@ -190,7 +195,10 @@ export class Tiers {
     }
   }
 
-  /** Repeats work for the whole broker while it serves. `everyMs` is asked often, since it may change. */
+  /**
+   * Repeats a broker-wide task while the broker is serving. `everyMs` is called at each poll, because the interval may
+   * change.
+   */
   #repeat(name: string, work: () => Promise<void>, everyMs: () => number): void {
     const { background, ports, isServing, viewer } = this.#parts
     const { clock } = ports
@@ -226,7 +234,10 @@ export class Tiers {
     return oldest
   }
 
-  /** An idle partition sends no requests. Once per lasting problem all check their manifests, so that every affected topic is reported. */
+  /**
+   * An idle partition sends no requests. So once per persistent problem, all partitions verify their manifests, and
+   * every affected topic is reported.
+   */
   #verifyAll(problem: TierProblem | undefined): void {
     if (problem === undefined || problem.sinceMs <= this.#verifiedAtMs) return
     const nowMs = this.#parts.ports.clock.nowMs()
@@ -235,7 +246,9 @@ export class Tiers {
     for (const each of this.#parts.hosted()) this.#known.get(each)?.tier?.verify()
   }
 
-  /** One line a minute while the store fails and one when it works again, however many partitions there are. */
+  /**
+   * Logs once a minute while the store is failing and once when it recovers, regardless of the number of partitions.
+   */
   #tellChange(problem: TierProblem | undefined): void {
     const { telemetry, clock } = this.#parts.ports
     if (problem === undefined) {
@@ -248,7 +261,7 @@ export class Tiers {
   }
 }
 
-/** The queue has no bound of its own: a partition has one upload at a time, and the cache bounds reads. */
+/** The queue needs no limit: a partition has one upload at a time, and the cache limits reads. */
 function transfers(
   { ports, image, viewer, background }: TierSurroundings,
   way: 'copy' | 'fetch',
@@ -266,7 +279,7 @@ function transfers(
     })
 }
 
-/** Follows how fast a log grows. A look at which it has shrunk tells nothing. */
+/** Updates a log's estimated growth rate. A sample in which the log has shrunk is ignored. */
 function measureGrowth(known: KnownReplica, { log }: HostedPartition, nowMs: number): void {
   const before = known.growth
   if (before !== undefined && nowMs - before.atMs < growthLookMs) return

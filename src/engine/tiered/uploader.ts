@@ -1,8 +1,9 @@
 /**
- * Makes the next object of a partition from its log, and uploads it. The object is of no use to anybody until the manifest names it.
+ * Builds a partition's next object from its log and uploads it. The object is invisible to readers until the manifest
+ * references it.
  *
- * Invariant: only records below the last stable offset go into an object. They are committed, and each of their transactions is decided, so
- * the object never has to be written again.
+ * Invariant: an object holds only records below the last stable offset. They are committed and their transactions are
+ * decided, so the object never has to be rewritten.
  */
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
@@ -24,10 +25,10 @@ export interface Uploaded {
   readonly epochs: readonly EpochEntry[]
 }
 
-/** Reads the producers at the end of an object; undefined when the object does not tell. */
+/** Reads the producer state at the end of an object. Resolves to undefined if the object does not provide it. */
 type ReadProducers = (object: StoredObject) => Promise<ProducerState | undefined>
 
-/** A request costs about as much processor time as a megabyte in it does. */
+/** Blocks are large because one request costs about as much CPU time as a megabyte of its payload. */
 const blockBytesMax = 4 * 1024 * 1024
 const blockCountMin = 4
 
@@ -36,7 +37,7 @@ export class Uploader {
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition
   readonly #readProducers: ReadProducers
-  /** The producers at the end of the object that was uploaded last, so that they need not be read back. */
+  /** The producer state at the end of the last uploaded object, kept so that it need not be read back. */
   #last: { readonly name: string; readonly producers: ProducerState } | undefined
 
   constructor(
@@ -52,8 +53,8 @@ export class Uploader {
   }
 
   /**
-   * Uploads the records that follow on the manifest under `name`; undefined when there are none. Rejects with `ObjectStoreFault`, or with
-   * `StorageFault` when the log cannot be read.
+   * Uploads the records that follow the manifest's end as the object `name`. Returns undefined if there are none.
+   * Rejects with `ObjectStoreFault`, or with `StorageFault` if the log cannot be read.
    */
   async upload(manifest: Manifest, name: string): Promise<Uploaded | undefined> {
     const { image, viewer, ports } = this.#parts
@@ -78,7 +79,7 @@ export class Uploader {
       producers: encodeProducers(producers, nowMs),
     })
     await this.#stored.bucket.put(this.#stored.prefix + name, [...runs, index])
-    // Only after an answer: a store that has not answered in time may still be reading them.
+    // Release the buffers only after a response, because a request that timed out may still be reading them.
     for (const run of runs) letGo(run)
     this.#last = { name, producers }
     const maxTimestampMs = Math.max(...blocks.map((block) => block.maxTimestampMs))
@@ -111,11 +112,11 @@ export class Uploader {
       if (run.length === 0) break
       producers.replayRun(run, ports.clock.nowMs())
       from = producers.endOffset()
-      // Asked so that it forgets the transactions that have ended.
+      // Called for its side effect of dropping completed transactions.
       producers.transactions.lastStableOffset(from)
       runs.push(run)
       bytes += run.length
-      // Records that are in memory come without a wait, and producers must get their turn.
+      // Records in memory are read without waiting, so yield to let produce requests run.
       await sleep(ports.clock, 0)
     }
     return runs
@@ -124,7 +125,7 @@ export class Uploader {
   async #readBlock(base: Offset, upTo: Offset, blockBytes: number): Promise<Uint8Array> {
     const slices: Uint8Array[] = []
     for (let from = base, left = blockBytes; from < upTo && left > blockBytes / 8;) {
-      // A record that has rotted on this disk must not become the only copy.
+      // Verify the checksums, so that a record corrupted on this disk does not become the only copy.
       const read = await this.#hosted.log.read({ from, upTo, bytesMax: left, provesBodies: true })
       if (read.nextOffset <= from) break
       for (const slice of read.slices) slices.push(slice)

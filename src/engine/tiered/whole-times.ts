@@ -1,9 +1,10 @@
 /**
- * Finds batches by time in all of a partition: in its objects below the local start, then in its log. Objects and blocks whose greatest
- * timestamp cannot match are passed by without a read. `TimeLookup` opens the batches.
+ * Finds batches by timestamp in an entire partition: first in its objects below the local start offset, then in its
+ * local log. Objects and blocks whose maximum timestamp cannot match are skipped without a read. `TimeLookup` searches
+ * inside the batches.
  *
- * Invariant: the local start may move while a search waits, and the log then passes by records that only the store has. So such a search is
- * made again.
+ * Invariant: the local start offset may advance while a search waits, and the log then skips records that only the
+ * store has. Such a search is repeated.
  */
 import { type Offset } from '../../base/id.ts'
 import { maxTimestampMs, nextOffset } from '../../core/record/batch-header.ts'
@@ -22,7 +23,7 @@ export interface WholeTimesParts {
   readonly log: TimedLog
   readonly stored: StoredPartition
   readonly download: Transfer
-  /** Throws `ObjectStoreFault` while it is not known. */
+  /** Throws `ObjectStoreFault` while the manifest is unknown. */
   readonly manifest: () => SearchedManifest
 }
 
@@ -58,10 +59,13 @@ export class WholeTimes implements TimedLog {
   async greatestTimestampMs(query: GreatestQuery): Promise<number> {
     const { log, manifest } = this.#parts
     const localMs = await log.greatestTimestampMs(query)
-    // Asked afterwards: the objects then cover all that the log may have dropped meanwhile.
+    // Read the bounds afterwards, so that the objects cover everything that the log deleted in the meantime.
     const span = { from: this.startOffset(), upTo: lesser(log.startOffset(), query.upTo) }
     let bestMs = localMs
-    /** Whether only a look inside tells what a part adds; else its timestamp is taken. */
+    /**
+     * Whether an object or block must be read to find its contribution. If not, its maximum timestamp is applied
+     * directly.
+     */
     const isUnclear = (part: RetainedSegment): boolean => {
       if (part.maxTimestampMs <= bestMs || !reachesInto(part, span)) return false
       const isWhole = part.base >= span.from && part.next <= span.upTo

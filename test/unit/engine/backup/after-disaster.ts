@@ -1,8 +1,8 @@
-/** Two simulated clusters in a row that share nothing but a bucket. */
+/** A disaster recovery fixture: two consecutive simulated clusters that share only a bucket. */
 import { expect } from 'vitest'
 import { onTiers, type TieredStage } from '../tiered/tiered-stage.ts'
 
-/** Runs `write` on one cluster, and `read` on an empty one that has nothing of it but the bucket. */
+/** Runs `write` on one cluster, then `read` on an empty cluster that has only the first one's bucket. */
 export async function afterDisaster(
   write: (stage: TieredStage) => Promise<void>,
   read: (stage: TieredStage) => Promise<void>,
@@ -16,7 +16,7 @@ export async function afterDisaster(
   await onTiers(nodeCount, async (stage) => {
     for (const [key, bytes] of objects) stage.store.objects.set(key, bytes)
     await read(stage)
-    // The restored topic is written under a prefix of its own.
+    // The restored topic is uploaded under its own prefix, so the backup must be unchanged.
     expect([...objects].filter(([key, bytes]) => stage.store.objects.get(key) !== bytes)).toEqual(
       [],
     )

@@ -1,4 +1,4 @@
-/** The schema registry goes into the bucket, and comes back with its ids. */
+/** Tests that the schema registry is backed up to the bucket and restored with its schema IDs. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
@@ -13,10 +13,12 @@ const clusterId = 'old'
 const key = `${clusterId}/schemas/${'A'.repeat(21)}Q.jsonl`
 
 function uploaded(stage: TieredStage): Uint8Array {
-  return present(stage.store.objects.get(stage.keys('.jsonl')[0] ?? ''), 'the copy')
+  return present(stage.store.objects.get(stage.keys('.jsonl')[0] ?? ''), 'the schema backup')
 }
 
-/** The copy of a registry with the ids 1 and 2 in `a`, 3 deleted softly, 4 permanently, and 5 with a reference. */
+/**
+ * Backs up a registry with IDs 1 and 2 in subject `a`, 3 soft-deleted, 4 permanently deleted, and 5 with a reference.
+ */
 async function makeCopy(): Promise<Uint8Array> {
   let copy: Uint8Array = new Uint8Array()
   await onTiers(1, async (stage) => {
@@ -49,7 +51,7 @@ async function restore(stage: TieredStage, bytes = copy): ReturnType<typeof rest
   return restoreSchemas(stage.client, { backups, clusterId })
 }
 
-test('a new cluster gets all schemas and settings, and gives no id that the old one may have given', async () => {
+test("a new cluster gets all schemas and settings, and assigns no ID that the old cluster may have used", async () => {
   await onTiers(3, async (stage) => {
     const { schemas } = stage.admin
     expect(await restore(stage)).toEqual({ versionCount: 4, findings: [] })
@@ -71,7 +73,7 @@ test('a new cluster gets all schemas and settings, and gives no id that the old 
   })
 })
 
-test('a registry that has an id for another schema, or that is not the clusterâ€™s, is left as it is', async () => {
+test("a registry with a conflicting ID, or one that the cluster does not own, is left unchanged", async () => {
   await onTiers(1, async (stage) => {
     const { schemas } = stage.admin
     await stage.admin.createTopic('_schemas', { partitions: 1 })
@@ -84,7 +86,7 @@ test('a registry that has an id for another schema, or that is not the clusterâ€
   })
 })
 
-test('a registry with other ids keeps its schemas and settings, and a restore that was ended goes on', async () => {
+test("an interrupted restore resumes, and a registry with other IDs keeps its schemas and settings", async () => {
   await onTiers(1, async (stage) => {
     const { schemas } = stage.admin
     const life = `restored from ${key.replace(/\/schemas(.*)\.jsonl/, '$1')}`
@@ -108,13 +110,13 @@ test('a registry with other ids keeps its schemas and settings, and a restore th
   })
 })
 
-test('a copy that lacks its end is refused', async () => {
+test("a truncated schema backup is rejected", async () => {
   await onTiers(1, async (stage) => {
     await expect(restore(stage, copy.subarray(0, -9))).rejects.toThrow('not a complete copy')
   })
 })
 
-test('the largest schema comes back', async () => {
+test("a schema of the maximum size is restored", async () => {
   const text = JSON.stringify({ type: 'enum', name: 'E', symbols: ['A'], doc: '"'.repeat(490_000) })
   let large = copy
   await onTiers(1, async (stage) => {
@@ -129,7 +131,7 @@ test('the largest schema comes back', async () => {
   })
 })
 
-test('the copy follows the registry through a failing store and a new leader, and that of a later leader stays', async () => {
+test("the schema backup stays current through store faults and a failover, and never overwrites that of a later leader", async () => {
   await onTiers(
     3,
     async (stage) => {

@@ -1,4 +1,4 @@
-/** Topics come back from a bucket, into the cluster that deleted them and into an empty one. */
+/** Tests restoring topics from a bucket, both into the cluster that deleted them and into an empty cluster. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -19,7 +19,7 @@ async function restore(
   return restoreTopic(stage.client, await stage.found(), { timeoutMs: 30_000, ...options })
 }
 
-test('an empty cluster gets offsets, settings and positions; those beyond the backup are cut, and no new record counts as a repeated one', async () => {
+test("an empty cluster gets records, configs and committed offsets capped at the backup’s end, and treats no new record as a duplicate", async () => {
   await afterDisaster(
     async (stage) => {
       await stage.create([1], {
@@ -55,7 +55,7 @@ test('an empty cluster gets offsets, settings and positions; those beyond the ba
       expect(await stage.admin.describeConfig({ type: 'topic', name: 't' })).toContainEqual(
         expect.objectContaining({ key: 'max.message.bytes', value: '5000' }),
       )
-      // This producer has the id and the sequences that the old cluster's first one had.
+      // This producer has the same ID and sequence numbers as the old cluster's first producer.
       await stage.send(100, 103)
       expect(await stage.values()).toEqual([...numbers(4, 30), ...numbers(100, 103)])
       expect(await stage.offsetOf({ type: 'earliest' })).toBe(4)
@@ -64,7 +64,7 @@ test('an empty cluster gets offsets, settings and positions; those beyond the ba
   )
 })
 
-test('aborted records stay hidden, and a transaction whose end the backup lacks is aborted', async () => {
+test("aborted records stay hidden, and a transaction that is incomplete in the backup is aborted", async () => {
   await afterDisaster(
     async (stage) => {
       await stage.create([1])
@@ -99,7 +99,7 @@ test('aborted records stay hidden, and a transaction whose end the backup lacks 
   )
 })
 
-test('a restore that was ended keeps producers out, and goes on when it is run again, through faults of store and leader', async () => {
+test("an interrupted restore blocks producers, and resumes despite store faults and a failover", async () => {
   await afterDisaster(
     async (stage) => {
       await stage.create([1])
@@ -130,7 +130,7 @@ test('a restore that was ended keeps producers out, and goes on when it is run a
   )
 })
 
-test('a deleted topic comes back with the positions that its groups had, and an empty one with its offsets', async () => {
+test("a deleted topic is restored with its committed offsets, and an empty topic with its start offset", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 10)
@@ -149,7 +149,7 @@ test('a deleted topic comes back with the positions that its groups had, and an 
     const { topics } = await deleted.backups.list()
     const backup = present(
       topics.find(({ deletedAtMs }) => deletedAtMs === undefined),
-      'the new copy',
+      'the backup of the restored topic',
     )
     await restoreTopic(stage.client, { ...deleted, backup }, { timeoutMs: 30_000, name: 'empty' })
     expect(await stage.offsetOf({ type: 'earliest' }, 'empty')).toBe(11)
@@ -157,7 +157,7 @@ test('a deleted topic comes back with the positions that its groups had, and an 
   })
 })
 
-test('what was set aside after an unclean election can be restored', async () => {
+test("a manifest preserved after an unclean election can be restored", async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2], {
       'unclean.leader.election.enable': 'true',
@@ -177,7 +177,10 @@ test('what was set aside after an unclean election can be restored', async () =>
   })
 })
 
-/** Damages the object that holds an offset of `t`; gives its offsets, and a function that puts it back. */
+/**
+ * Corrupts or deletes the object that holds an offset of `t`. Returns the object's offset range and a function that
+ * undoes the change.
+ */
 function damage(
   stage: TieredStage,
   at: number,
@@ -196,7 +199,7 @@ function damage(
   return { from: base, to: next, undo: () => objects.set(key, sound) }
 }
 
-test('a restore stops at a damaged object, and goes on when that is put back, or without exactly the offsets that it names', async () => {
+test("a restore stops at a corrupt object, and resumes once it is repaired or skips exactly the reported offsets", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     for (let end = 4; end <= 24; end += 4) {
@@ -223,7 +226,7 @@ test('a restore stops at a damaged object, and goes on when that is put back, or
     await stopsAt(8)
     const told: Damage[] = []
     const skipping = { ...options, onSkipped: (one: Damage) => told.push(one) }
-    // A store that only fails has lost nothing.
+    // A failing store has lost no data, so nothing may be skipped.
     stage.store.faults = ({ operation }) => (operation === 'read' ? 'refused' : undefined)
     await expect(restoreTopic(stage.client, from, skipping)).rejects.toMatchObject({
       code: 'failed',
@@ -232,7 +235,7 @@ test('a restore stops at a damaged object, and goes on when that is put back, or
     const { skipped, partitions } = await restoreTopic(stage.client, from, skipping)
     expect(skipped).toEqual(told)
     expect(skipped.map(({ offsets }) => offsets?.from)).toEqual(lost.map((one) => one.from))
-    // The flipped bit costs one block, not its object.
+    // The flipped bit loses one block, not the entire object.
     expect(skipped[1]?.offsets?.to).toBeLessThan(16)
     expect(partitions).toEqual([{ start: 0, end: 24 }])
     const named = skipped.flatMap(({ offsets }) => numbers(offsets?.from ?? 0, offsets?.to ?? 0))
@@ -247,12 +250,12 @@ test.each([
   ['aborted', []],
   ['committed', ['first']],
 ])(
-  'a transaction that was %s stays so when the object with its marker is lost',
+  "a transaction that was %s keeps its outcome when the object with its marker is lost",
   async (how, values) => {
     await onTiers(
       1,
       async (stage) => {
-        // Each batch of 1100 bytes ends its object.
+        // Each batch of 1100 bytes fills an object.
         await stage.create([1], { 'remote.log.copy.disable': 'true' })
         const producer = stage.client.producer({ transactionalId: 'till' })
         for (const value of ['first', 'later'])
@@ -265,7 +268,7 @@ test.each([
         await stage.alter({ 'remote.log.copy.disable': 'false' })
         await stage.leftBrokers([1], 4)
         const from = await stage.found()
-        // The block has the first marker and the next record; the second marker says the opposite.
+        // The block holds the first marker and the next record. The second marker has the opposite outcome.
         expect(damage(stage, 1, (bytes) => bytes.with(30, (bytes[30] ?? 0) ^ 1)).from).toBe(1)
         const options = { name: 'again', timeoutMs: 30_000 }
         await expect(restoreTopic(stage.client, from, options)).rejects.toThrow('offsets 1 to 2 ')
@@ -277,7 +280,7 @@ test.each([
   },
 )
 
-test('an aborted transaction stays so without its marker, though a replica that never had its records uploaded the rest', async () => {
+test("a transaction with a lost marker stays aborted, even if a replica that never had its records uploaded the later objects", async () => {
   await onTiers(
     2,
     async (stage) => {
@@ -297,7 +300,7 @@ test('an aborted transaction stays so without its marker, though a replica that 
           : undefined
       await stage.alter({ 'remote.log.copy.disable': 'false' })
       await stage.on.until(() => stage.manifest()?.objects.at(-1)?.next === 1)
-      // As local retention does where a segment ends.
+      // Advance the local start offset, as local retention does at a segment boundary.
       await stage.replica(1)?.startAt(offset(1))
       await stage.admin.reassignments.start([{ topic: 't', partition: 0, replicas: [2] }])
       await stage.leftBrokers([2], 4)
@@ -312,7 +315,7 @@ test('an aborted transaction stays so without its marker, though a replica that 
   )
 })
 
-test('a damaged manifest costs its partition, and damaged positions their groups; files of others are passed by', async () => {
+test("a corrupt manifest loses only its partition, corrupt committed offsets only their groups, and unrelated files are ignored", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.admin.createPartitions('t', 2)
@@ -337,7 +340,7 @@ test('a damaged manifest costs its partition, and damaged positions their groups
   })
 })
 
-test('a manifest that is gone from beside its objects is damage, unless its deleted topic is being removed', async () => {
+test("objects without a manifest are reported as a loss, unless their deleted topic is being purged", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.admin.createPartitions('t', 2)
@@ -363,7 +366,7 @@ test('a manifest that is gone from beside its objects is damage, unless its dele
   })
 })
 
-test('limits for producers do not hold a restore up, and records keep the times of their first append', async () => {
+test("produce limits do not block a restore, and records keep their original append timestamps", async () => {
   let times: readonly number[] = []
   const timesIn = async (stage: TieredStage): Promise<readonly number[]> => {
     await using consumer = stage.client.consumer({ from: 'earliest' })

@@ -1,4 +1,4 @@
-/** A restore gives back everything that the backup was made of, and lists whatever it cannot. */
+/** Tests that a restore reproduces everything in the backup, and lists whatever it cannot restore. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
@@ -82,7 +82,7 @@ async function commitsOf(stage: TieredStage, groupId: string) {
   return fetched.value.partitions.map(({ partition, committed }) => ({ partition, ...committed }))
 }
 
-/** Everything that a client can see of the topic. */
+/** Returns everything that a client can observe of the topic. */
 async function observe(stage: TieredStage) {
   const records = []
   for (const isolation of ['committed', 'uncommitted'] as const) {

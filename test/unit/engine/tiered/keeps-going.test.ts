@@ -1,4 +1,7 @@
-/** Uploads, reads and deletions go on after odd records, settings and stores. Each of these has stopped those of another product. */
+/**
+ * Tests that uploads, reads and deletions continue after unusual records, settings and store faults. Each case has
+ * stalled tiered storage in another product.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { restoreTopic } from '../../../../src/engine/backup/restore.ts'
@@ -9,7 +12,7 @@ async function problemOf(stage: TieredStage): Promise<string | undefined> {
 }
 
 test.each(['gone', 'damaged'])(
-  'uploads go on after a restart when the newest object is %s',
+  "uploads continue after a restart when the newest object is %s",
   async (how) => {
     await onTiers(1, async (stage) => {
       await stage.create([1])
@@ -28,7 +31,7 @@ test.each(['gone', 'damaged'])(
   },
 )
 
-test('a store that refuses removals gets uploads as fast as ever, is named by doctor, and loses its litter when it allows them', async () => {
+test("a store that rejects deletes is reported without slowing uploads, and its orphans are deleted once it recovers", async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -42,7 +45,7 @@ test('a store that refuses removals gets uploads as fast as ever, is named by do
       const beganAtMs = stage.on.nowMs()
       await stage.send(5, 65)
       await stage.leftBrokers([1], 65)
-      // With a pause after each of the 15 objects it takes 15 s and more.
+      // With a backoff after each of the 15 objects, this would take at least 15 s.
       expect(stage.on.nowMs() - beganAtMs).toBeLessThan(6000)
       await stage.on.sleep(3000)
       expect(await problemOf(stage)).toMatch(/remove of .*\.records/)
@@ -53,7 +56,7 @@ test('a store that refuses removals gets uploads as fast as ever, is named by do
   )
 })
 
-test('uploads that a mistyped limit has stopped go on when it is taken away', async () => {
+test("uploads stalled by a mistyped rate limit resume when it is removed", async () => {
   await onTiers(1, async (stage) => {
     const limit = async (value?: string) =>
       stage.admin.alterConfig(
@@ -70,7 +73,7 @@ test('uploads that a mistyped limit has stopped go on when it is taken away', as
   })
 })
 
-test('a record whose time lies years ahead leaves the brokers and the store like any other', async () => {
+test("a record with a timestamp years in the future expires from the brokers and the store like any other", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1], {
       'local.retention.bytes': '-2',
@@ -87,9 +90,9 @@ test('a record whose time lies years ahead leaves the brokers and the store like
 
 test.each([
   ['uploads are off', 'true'],
-  ['they are on', 'false'],
+  ['uploads are on', 'false'],
 ])(
-  'records that follow a deletion of all others while %s are uploaded, and read from the right offset',
+  "records written after a full deletion while %s are uploaded, and read from the correct offset",
   async (_, isOff) => {
     await onTiers(1, async (stage) => {
       await stage.create([1])
@@ -100,7 +103,7 @@ test.each([
       await stage.alter({ 'retention.bytes': '0' })
       await stage.on.until(() => stage.manifest()?.start === 10)
       await stage.alter({ 'retention.bytes': undefined })
-      // The deletion ends inside of a batch.
+      // The deletion ends inside a batch.
       const producer = stage.client.producer({ lingerMs: 50 })
       await Promise.all(numbers(10, 15).map(async (value) => producer.send('t', { value })))
       await stage.admin.deleteRecords('t', [{ partition: 0, before: 12 }])
@@ -116,7 +119,7 @@ test.each([
   },
 )
 
-test('partitions whose uploads fail do not keep others from theirs, however many they are', async () => {
+test("any number of partitions with failing uploads do not block the uploads of others", async () => {
   await onTiers(1, async (stage) => {
     stage.store.faults = ({ key }) => (/\/[1-9]\/.*\.records$/.test(key) ? 'hung' : undefined)
     await stage.create([1])
@@ -129,7 +132,7 @@ test('partitions whose uploads fail do not keep others from theirs, however many
   })
 })
 
-test('a reader gets on when each answer of the store takes longer than a fetch waits', async () => {
+test("a consumer makes progress when every store response takes longer than the fetch wait", async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -143,7 +146,7 @@ test('a reader gets on when each answer of the store takes longer than a fetch w
   )
 })
 
-test('a search by time among old records and new markers finds what it finds on disk', async () => {
+test("a timestamp search over old records and new markers gives the same result as on local disk", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1], { 'retention.ms': '-1' })
     const producer = stage.client.producer({ transactionalId: 'import' })

@@ -1,4 +1,4 @@
-/** The manifest of a partition through changes of its leader, and through the faults of its store. */
+/** Tests a partition's manifest across leader changes and store faults. */
 import { expect, test } from 'vitest'
 import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
 import { present } from '../../../../src/base/assert.ts'
@@ -31,7 +31,7 @@ function producersOf(stage: TieredStage, id: number): readonly unknown[] | undef
     .toSorted((one, other) => one.producerId - other.producerId)
 }
 
-test('a new leader writes its epoch into the manifest before anything else, and the late write of the old one leaves no litter', async () => {
+test("a new leader first writes its epoch to the manifest, and the old leader’s late write leaves no orphans", async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 5)
@@ -39,7 +39,7 @@ test('a new leader writes its epoch into the manifest before anything else, and 
     const writes: string[] = []
     const process = stage.node(1).machine.process()
     stage.store.faults = ({ operation, from, key }) => {
-      // Held up between the upload of an object and the write of the manifest.
+      // Pause the leader between the upload of an object and the manifest write.
       if (operation === 'put' && from === 'node-1' && writes.length === 0) process?.pause()
       const isWrite = ['put', 'swap', 'remove'].includes(operation)
       if (isWrite && from === 'node-2' && key.includes('/0/')) writes.push(key)
@@ -59,7 +59,7 @@ test('a new leader writes its epoch into the manifest before anything else, and 
   })
 })
 
-test('a leader that does not know that it is deposed removes no object of the next', async () => {
+test("a leader that does not know it is deposed deletes no object of its successor", async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 1)
@@ -88,7 +88,7 @@ test('a leader that does not know that it is deposed removes no object of the ne
   })
 })
 
-test('an object whose manifest was not written is uploaded anew, though no record follows, and the first goes', async () => {
+test("an object whose manifest write was lost is uploaded again without new records, and the orphan is deleted", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.on.until(() => stage.manifest() !== undefined)
@@ -104,7 +104,7 @@ test('an object whose manifest was not written is uploaded anew, though no recor
   })
 })
 
-test('a node does not start on a store that writes whatever the condition, and starts on one that does not answer', async () => {
+test("a node does not start on a store that ignores write conditions, but starts on an unreachable store", async () => {
   await onTiers(1, async (stage) => {
     const { cluster } = stage.on
     const node = stage.node(1)
@@ -126,7 +126,7 @@ test('a node does not start on a store that writes whatever the condition, and s
     await stage.on.until(() => node.node?.status().broker?.state === 'running')
     await stage.create([1])
     await stage.send(0, 3)
-    // When it answers at last, it is tried before it gets anything.
+    // When the store finally responds, it is probed before anything is uploaded.
     stage.store.faults = () => undefined
     await stage.on.sleep(8000)
     expect(stage.manifest()).toBeUndefined()
@@ -134,7 +134,7 @@ test('a node does not start on a store that writes whatever the condition, and s
   })
 })
 
-test('while the store is gone records stay until the reserve, doctor tells the hours that are left, and then all goes on', async () => {
+test("during a store outage records stay on disk up to the reserve, doctor reports the hours left, and uploads resume afterwards", async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -171,7 +171,7 @@ test('while the store is gone records stay until the reserve, doctor tells the h
   )
 })
 
-test('a replica that is added copies only what is local, and knows the producers of the rest when it leads', async () => {
+test("a new replica copies only local records, and knows the producers of remote records when it leads", async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1])
     await stage.send(0, 30)
@@ -188,7 +188,7 @@ test('a replica that is added copies only what is local, and knows the producers
   })
 })
 
-test('retention.bytes counts each record once, whoever leads; an object leaves the manifest first, and the store after a pause', async () => {
+test("retention.bytes counts each record once under any leader, and an object leaves the manifest first and the store after a delay", async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3], { 'local.retention.bytes': '-2', 'retention.bytes': '20000' })
     await stage.send(0, 50)
@@ -207,7 +207,7 @@ test('retention.bytes counts each record once, whoever leads; an object leaves t
   })
 })
 
-test('retention.ms takes records from the store, and a deletion outlasts its leader', async () => {
+test("retention.ms deletes remote records, and a record deletion survives a failover", async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 20)
@@ -221,7 +221,7 @@ test('retention.ms takes records from the store, and a deletion outlasts its lea
   })
 })
 
-test('a leader that lacks records after an unclean election has one history, and the other is set aside for a time', async () => {
+test("after an unclean election the leader’s history wins, and the lost history is preserved for a limited time", async () => {
   await onTiers(
     3,
     async (stage) => {
@@ -248,7 +248,7 @@ test('a leader that lacks records after an unclean election has one history, and
   )
 })
 
-/** Afterwards broker 2 is dead and has offsets 0 to 4, and broker 1 has gone on alone up to 10. */
+/** Afterwards broker 2 is down with offsets 0 to 4, and broker 1 has continued alone up to offset 10. */
 async function leaveBehind(stage: TieredStage): Promise<void> {
   await stage.create([1, 2], {
     'unclean.leader.election.enable': 'true',
@@ -261,7 +261,7 @@ async function leaveBehind(stage: TieredStage): Promise<void> {
   await stage.leftBrokers([1], 10)
 }
 
-test('a deletion in a history that was lost takes no records of the next, though its first leader never reached the store', async () => {
+test("a deletion in a lost history removes no records of the new one, even if its first leader never reached the store", async () => {
   await onTiers(3, async (stage) => {
     await leaveBehind(stage)
     await stage.admin.deleteRecords('t', [{ partition: 0, before: 8 }])
@@ -278,7 +278,7 @@ test('a deletion in a history that was lost takes no records of the next, though
 })
 
 test.each([10, 12])(
-  'a replica whose lost history ended at %i begins anew with the producers of the history that counts',
+  "a replica whose lost history ended at %i restarts with the producer state of the winning history",
   async (end) => {
     await onTiers(3, async (stage) => {
       await leaveBehind(stage)
@@ -321,7 +321,7 @@ test('a manifest stays small however many objects there are, and a new leader fi
   )
 })
 
-test('a manifest that cannot be read is not written over, and nothing is deleted by it', async () => {
+test("an unreadable manifest is not overwritten, and causes no deletion", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)
@@ -339,9 +339,9 @@ test('a manifest that cannot be read is not written over, and nothing is deleted
 
 test.each([
   ['its manifest, and the leader restarts', 'manifest.json', true],
-  ['everything, as a folder does that is not mounted', '', false],
+  ['everything, like an unmounted directory', '', false],
   ['everything, and the leader restarts on it', '', true],
-])('nothing is begun anew or swept in a store that lacks %s', async (_, end, isRestarted) => {
+])("nothing is reset or swept in a store that lacks %s", async (_, end, isRestarted) => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)
@@ -364,7 +364,7 @@ test.each([
   })
 })
 
-/** Restarts node 1 on a store with these objects; gives those of the store before. */
+/** Restarts node 1 on a store with these objects, and returns the store's previous objects. */
 function restartOn(
   stage: TieredStage,
   objects: ReadonlyMap<string, Uint8Array>,
@@ -377,7 +377,7 @@ function restartOn(
   return before
 }
 
-test('a store that ends below the local start keeps its records while those between are in another, and goes on once it has them', async () => {
+test("a store that ends below the local start offset keeps its records, and uploads resume once the missing objects are copied in", async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -402,7 +402,7 @@ test('a store that ends below the local start keeps its records while those betw
   )
 })
 
-test('a partition begins anew on an empty store when the object that doctor names is put there, and uses that object up', async () => {
+test("the begin-anew marker that doctor names resets a partition on an empty store, and is then removed", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)

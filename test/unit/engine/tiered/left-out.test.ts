@@ -1,4 +1,6 @@
-/** Tiered storage passes nothing over in silence: whenever it goes on without an object, the log says which, and why. */
+/**
+ * Tests that tiered storage skips nothing silently: whenever it continues without an object, it logs which one and why.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { onTiers, type TieredStage } from './tiered-stage.ts'
@@ -10,13 +12,13 @@ function restart(stage: TieredStage): void {
 
 interface Cause {
   readonly replicas: readonly number[]
-  /** Called when offsets 0 to 4 have left the brokers. */
+  /** Called once offsets 0 to 4 are only in the store. */
   readonly leaveOut: (stage: TieredStage) => Promise<void>
   readonly reason: RegExp
 }
 
 const causes: Readonly<Record<string, Cause>> = {
-  'the producers of a damaged object are forgotten': {
+  'the producer state of a corrupt object is dropped': {
     replicas: [1],
     leaveOut: async (stage) => {
       stage.store.objects.get(present(stage.keys('.records').at(-1), 'an object'))?.fill(0)
@@ -25,7 +27,7 @@ const causes: Readonly<Record<string, Cause>> = {
     },
     reason: /\.records in sim:\/\/bucket cannot be used/,
   },
-  'an operator has a partition begin anew': {
+  'an operator resets a partition with begin-anew': {
     replicas: [1],
     leaveOut: async (stage) => {
       const key = present(stage.keys('.records')[0], 'an object')
@@ -36,7 +38,7 @@ const causes: Readonly<Record<string, Cause>> = {
     },
     reason: /records of t-0 below offset 5 are discarded/,
   },
-  'an unclean leader lacks what the store has': {
+  'an unclean leader lacks records that the store has': {
     replicas: [1, 2],
     leaveOut: async (stage) => {
       stage.on.cluster.stop(stage.node(2), 'kill')
@@ -49,7 +51,7 @@ const causes: Readonly<Record<string, Cause>> = {
   },
 }
 
-test.each(Object.entries(causes))('%s: the log says so once', async (_, cause) => {
+test.each(Object.entries(causes))("%s: it is logged once", async (_, cause) => {
   const { replicas, leaveOut, reason } = cause
   await onTiers(2 * replicas.length - 1, async (stage) => {
     await stage.create(replicas, {

@@ -1,11 +1,11 @@
-/** Readers of a topic in an object store notice nothing but time. */
+/** Tests that reads of a tiered topic differ from local reads only in latency. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { batchOf, offsetsOf, onBrokers } from '../broker/stage.ts'
 import { numbers, onTiers, storeSettings, tiered } from './tiered-stage.ts'
 
-test('a partition has two starts: clients are told the first record, and get all from there', async () => {
+test("clients see the log start offset, not the local start offset, and can read everything from there", async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -25,7 +25,7 @@ test('a partition has two starts: clients are told the first record, and get all
       const fetched = await stage.fetch(1, topicId, { from: 0, waitMs: 10_000 })
       expect(offsetsOf(fetched)[0]).toBe(0)
       expect(fetched?.logStartOffset).toBe(0)
-      // It is woken when the records have come, and does not sit out its wait.
+      // The fetch completes when the records are loaded, without waiting for its timeout.
       expect(stage.nowMs() - beganAtMs).toBeLessThan(200)
       const deletion = { waitMsMax: 1000, partitions: [{ ...place, before: offset(2) }] }
       expect(await stage.ask(1, 'delete-records', deletion)).toMatchObject({
@@ -40,7 +40,7 @@ test('a partition has two starts: clients are told the first record, and get all
   )
 })
 
-test('a fetch answers at once with what is local, though the store hangs', async () => {
+test("a fetch returns local records immediately while the store hangs", async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -71,7 +71,7 @@ test('a fetch answers at once with what is local, though the store hangs', async
   )
 })
 
-test('aborted records stay hidden, also of a transaction that reaches over many objects, and after a restart', async () => {
+test("aborted records stay hidden after a restart, even if their transaction spans many objects", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     const [kept, lost] = ['kept', 'lost'].map((transactionalId) =>
@@ -83,7 +83,7 @@ test('aborted records stay hidden, also of a transaction that reaches over many 
         await kept?.transaction(async (committed) => committed.send('t', { value }))
       }
       await stage.on.sleep(1000)
-      // Nothing is uploaded from the first record of an open transaction on.
+      // Nothing is uploaded at or after the first record of an open transaction.
       expect(stage.manifest()?.objects).toEqual([])
       throw new Error('abort')
     })
@@ -97,7 +97,7 @@ test('aborted records stay hidden, also of a transaction that reaches over many 
   })
 })
 
-test('a time finds the same record as in a topic on disk, wherever the two starts lie', async () => {
+test("a timestamp search finds the same record as in a local topic, wherever the start offsets are", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.admin.createTopic('plain', { partitions: 1 })
@@ -127,7 +127,7 @@ test('a time finds the same record as in a topic on disk, wherever the two start
   })
 })
 
-test('a new leader that cannot reach the store never says that old records are gone', async () => {
+test("a new leader that cannot reach the store never reports remote records as deleted", async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 20)
@@ -136,7 +136,7 @@ test('a new leader that cannot reach the store never says that old records are g
     stage.store.faults = () => 'refused'
     await stage.failOver(1, 2)
     await stage.send(20, 22)
-    // By the copy of the manifest that it has from its time as a follower.
+    // The leader uses the manifest that it cached as a follower.
     expect(await stage.offsetOf({ type: 'earliest' })).toBe(0)
     const reading = stage.values()
     await stage.on.sleep(5000)
@@ -145,7 +145,7 @@ test('a new leader that cannot reach the store never says that old records are g
   })
 })
 
-test('a new leader reads from a store that takes no writes', async () => {
+test("a new leader reads from a store that rejects writes", async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 5)
@@ -157,7 +157,7 @@ test('a new leader reads from a store that takes no writes', async () => {
   })
 })
 
-test('the end of an epoch is known when only the store has its records', async () => {
+test("the end offset of an epoch is known when only the store has its records", async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -185,7 +185,7 @@ test.each([
     /\.records in sim:\/\/bucket cannot be used: offsets 0 to \d+ have a wrong checksum/,
   ],
 ])(
-  'a reader hears which object %s, gets nothing wrong, and goes on when it is back',
+  "a consumer is told which object %s, gets no wrong data, and resumes when the object is restored",
   async (how, said) => {
     await onTiers(1, async (stage) => {
       await stage.create([1])
@@ -208,7 +208,7 @@ test.each([
   },
 )
 
-test('many readers at different places get on with a cache that holds few blocks, which never grows beyond its bound', async () => {
+test("many consumers at different offsets make progress with a small cache, which never exceeds its limit", async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -234,7 +234,7 @@ test('many readers at different places get on with a cache that holds few blocks
   )
 })
 
-test.each(['copy', 'fetch'])('remote.log.manager.%s.max.bytes.per.second holds', async (way) => {
+test.each(['copy', 'fetch'])("remote.log.manager.%s.max.bytes.per.second is enforced", async (way) => {
   await onTiers(
     1,
     async (stage) => {
@@ -243,7 +243,7 @@ test.each(['copy', 'fetch'])('remote.log.manager.%s.max.bytes.per.second holds',
       await stage.send(0, 100)
       await stage.leftBrokers([1], 100)
       expect(await stage.values()).toHaveLength(100)
-      // 31 kB, of which the last object is not waited for.
+      // The records total 31 kB, and the last object is not delayed.
       expect(stage.on.nowMs() - beganAtMs).toBeGreaterThan(8000)
       expect(stage.on.nowMs() - beganAtMs).toBeLessThan(16_000)
     },
@@ -251,7 +251,7 @@ test.each(['copy', 'fetch'])('remote.log.manager.%s.max.bytes.per.second holds',
   )
 })
 
-test('who asks a store that hangs for a time or a deletion hears why before the deadline, and leaves no requests behind', async () => {
+test("a timestamp search or deletion on a hanging store fails with the reason before its deadline, and leaves no requests queued", async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -281,7 +281,7 @@ test('who asks a store that hangs for a time or a deletion hears why before the 
   )
 })
 
-test('one fetch brings old records of many partitions, and a batch that is larger than the cache and the answer', async () => {
+test("one fetch returns remote records of many partitions, including a batch larger than the cache and the response limit", async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -305,7 +305,7 @@ test('one fetch brings old records of many partitions, and a batch that is large
   )
 })
 
-test('the workers of a queue get the records that only the store has', async () => {
+test("queue workers receive records that only the store has", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 30)

@@ -1,4 +1,7 @@
-/** A simulated cluster with an object store, on which records leave the brokers as soon as they may. */
+/**
+ * The fixture for tiered storage tests: a simulated cluster with an object store, which deletes local records as early
+ * as possible.
+ */
 import { present } from '../../../../src/base/assert.ts'
 import { type Manifest } from '../../../../src/core/tiered/manifest.ts'
 import { Backups, type TopicBackup } from '../../../../src/engine/backup/backups.ts'
@@ -25,7 +28,7 @@ export const storeSettings = {
 
 export const tiered = { 'remote.storage.enable': 'true', 'local.retention.bytes': '0' }
 
-/** Runs a test on so many nodes. */
+/** Runs a test on `nodeCount` nodes. */
 export async function onTiers(
   nodeCount: number,
   work: (stage: TieredStage) => Promise<void>,
@@ -35,12 +38,12 @@ export async function onTiers(
   await onCluster(nodeCount, async (stage) => work(new TieredStage(stage)), options)
 }
 
-/** The values that `send` gives to offsets from `from` up to `to`. */
+/** Returns the values that `send` writes at offsets `from` up to `to`. */
 export function numbers(from: number, to: number): readonly string[] {
   return Array.from({ length: to - from }, (_, index) => String(from + index))
 }
 
-/** Its methods mean partition 0 of the topic `t`, unless they are told another topic. */
+/** Its methods refer to partition 0 of topic `t`, unless another topic is given. */
 export class TieredStage {
   readonly on: Stage
   readonly client: ClusterClient
@@ -76,7 +79,7 @@ export class TieredStage {
       await producer.send(topic, { value: value.padEnd(240), partition: 0 })
   }
 
-  /** All values up to the present end. */
+  /** Reads all values up to the current end offset. */
   async values(
     isolation: 'committed' | 'uncommitted' = 'committed',
     topic = 't',
@@ -135,7 +138,7 @@ export class TieredStage {
     return prefix === undefined ? undefined : manifestAt(this.store, prefix)
   }
 
-  /** The store as a backup, and the first topic in it. */
+  /** Opens the store as a backup, and returns the first topic in it. */
   async found(): Promise<{ backups: Backups; backup: TopicBackup }> {
     const { clock, openObjectStore } = this.on.cluster.clientPorts()
     const store = present(await openObjectStore?.(this.node(1).settings), 'a store')
@@ -144,7 +147,7 @@ export class TieredStage {
     return { backups, backup: present((await backups.list()).topics[0], 'a backup') }
   }
 
-  /** The keys that end so. */
+  /** Returns the keys with this suffix. */
   keys(end: string): readonly string[] {
     return [...this.store.objects.keys()].filter((key) => key.endsWith(end))
   }

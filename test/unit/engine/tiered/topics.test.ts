@@ -1,9 +1,9 @@
-/** Topics that begin and cease to use the object store, and topics that never do. */
+/** Tests enabling and disabling tiered storage on a topic, and deleting tiered topics. */
 import { expect, test } from 'vitest'
 import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
 import { numbers, onTiers, tiered } from './tiered-stage.ts'
 
-test('a topic without remote.storage.enable causes no request, and its local.retention means nothing', async () => {
+test("a topic without remote.storage.enable sends no store request, and ignores local.retention", async () => {
   await onTiers(1, async (stage) => {
     const requests: unknown[] = []
     stage.store.faults = (request) => {
@@ -21,7 +21,7 @@ test('a topic without remote.storage.enable causes no request, and its local.ret
   })
 })
 
-test('a cluster without a store takes such a topic and keeps its records, and doctor says that it has no copy', async () => {
+test("a cluster without a store accepts a tiered topic and keeps its records locally, and doctor reports the missing store", async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -42,7 +42,7 @@ test('a cluster without a store takes such a topic and keeps its records, and do
   )
 })
 
-test('settings that do not go together are refused, for a new topic and for one that exists', async () => {
+test("conflicting configs are rejected for both new and existing topics", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     const refused = [
@@ -72,7 +72,7 @@ test('settings that do not go together are refused, for a new topic and for one 
   })
 })
 
-test('a topic with records begins to use the store, stops uploads, leaves it, and comes back', async () => {
+test("a topic with records can enable tiered storage, pause uploads, disable it and enable it again", async () => {
   await onTiers(1, async (stage) => {
     await stage.admin.createTopic('t', { partitions: 1 })
     await stage.send(0, 10)
@@ -94,7 +94,7 @@ test('a topic with records begins to use the store, stops uploads, leaves it, an
   })
 })
 
-test('records that were deleted while the store was turned off and away stay deleted when it is turned on again', async () => {
+test("records deleted while tiered storage was disabled and the store unreachable stay deleted when it is re-enabled", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1], { 'local.retention.bytes': '-2' })
     await stage.send(0, 10)
@@ -113,7 +113,7 @@ test('records that were deleted while the store was turned off and away stay del
   })
 })
 
-test('the objects of a deleted topic stay for their time and then go, also when all nodes restart meanwhile; those of other topics stay', async () => {
+test("only a deleted topic’s objects are purged after the delay, even if all nodes restart in the meantime", async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -127,7 +127,7 @@ test('the objects of a deleted topic stay for their time and then go, also when 
       const { id } = await stage.admin.describeTopic('t')
       const ofDeleted = () => stage.keys('').filter((key) => key.includes(id))
       const [cluster = ''] = ofDeleted()[0]?.split('/') ?? []
-      // As after a disaster: the metadata never knew this one.
+      // As after a disaster, this topic was never in the cluster's metadata.
       const stranger = `${cluster}/${'A'.repeat(22)}/0/manifest.json`
       stage.store.objects.set(stranger, new Uint8Array(1))
       await stage.admin.deleteTopic('t')
@@ -149,7 +149,7 @@ test('the objects of a deleted topic stay for their time and then go, also when 
   )
 })
 
-test('the newest records are uploaded after the interval, however few they are, and not before', async () => {
+test("the newest records are uploaded after the upload interval, however few they are, and not earlier", async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -166,7 +166,7 @@ test('the newest records are uploaded after the interval, however few they are, 
   )
 })
 
-test('a topic that leaves the store and comes back keeps the records that its brokers have', async () => {
+test("a topic that disables and re-enables tiered storage keeps its local records", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)
@@ -183,7 +183,7 @@ test('a topic that leaves the store and comes back keeps the records that its br
   })
 })
 
-test('a topic that leaves the store leaves no objects, even if all its settings are unset at once', async () => {
+test("a topic that disables tiered storage leaves no objects, even if all its configs are removed at once", async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -217,7 +217,7 @@ test('a topic that leaves the store leaves no objects, even if all its settings 
   )
 })
 
-test('an empty cleanup.policy keeps all records in the store, whatever the retention says', async () => {
+test("an empty cleanup.policy keeps all remote records, regardless of retention", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1], { 'cleanup.policy': '', 'retention.ms': '1', 'retention.bytes': '1' })
     await stage.send(0, 5)
@@ -227,7 +227,7 @@ test('an empty cleanup.policy keeps all records in the store, whatever the reten
   })
 })
 
-test('a default of the cluster or of a broker cannot make a topic in the store a compacted one', async () => {
+test("a cluster or broker default cannot make a tiered topic compacted", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     const compact = { 'log.cleanup.policy': 'compact' }

@@ -1,6 +1,7 @@
 /**
- * Records in an unavailable object store are never reported as deleted: every way to read, for every reason. The Kafka protocol, the JSON
- * API and mirrors need real ports, and are in `test/e2e/store-unavailable.test.ts`.
+ * Tests that records in an unavailable object store are never reported as deleted, for every kind of reader and outage.
+ * The Kafka protocol, the JSON API and mirrors need real ports, and are covered in
+ * `test/e2e/store-unavailable.test.ts`.
  */
 import { expect, test } from 'vitest'
 import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
@@ -11,7 +12,7 @@ import { numbers, onTiers, storeSettings, tiered, type TieredStage } from './tie
 const recordCount = 6
 const topics = ['t', 'other']
 
-/** Makes the store unavailable to the leader, and returns the repair. */
+/** Makes the store unavailable to the leader, and returns a function that repairs it. */
 type Outage = (stage: TieredStage) => Promise<() => void>
 
 function withoutUrl(ids: readonly number[]): Outage {
@@ -158,7 +159,7 @@ test('a broker with the wrong store does not take over a topic that enabled tier
   })
 })
 
-test('without its store a broker deletes nothing, until the operator gives the remote records up', async () => {
+test("a broker without its store deletes nothing until the operator discards the remote records", async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)
