@@ -1,9 +1,9 @@
-/** Which settings of a source's topic its copy gets. */
+/** Decides which configs of a source topic are applied to its mirror topic, and explains each one that is not. */
 import { type SurveyedTopic } from '../api/mirrors.ts'
 import { isTopicSettingKey } from '../config/topic-settings.ts'
 import { checkConfig, settingOf } from '../controller/config/check.ts'
 
-/** A setting as Kafka describes it. */
+/** A config entry from Kafka's DescribeConfigs response. */
 export interface SourceConfig {
   readonly name: string
   readonly value: string | null
@@ -12,18 +12,21 @@ export interface SourceConfig {
 
 export interface PlannedConfigs {
   readonly configs: SurveyedTopic['configs']
-  /** The settings that do not get the source's value here. */
+  /** The configs that do not get the source's value in this cluster. */
   readonly leftOut: readonly { readonly key: string; readonly message: string }[]
-  /** The keys of the topic's own throttle and tiered storage settings, which are never copied. */
+  /** The keys of the topic's throttle and tiered storage overrides, which are never copied. */
   readonly ofSourceAlone: readonly string[]
-  /** False when one of `leftOut` says which records are kept: such a topic is not made. */
+  /** False when a skipped config controls retention. The mirror topic is then not created. */
   readonly isSafe: boolean
 }
 
-/** Kafka's numbers for where a value comes from. */
+/** Kafka's `ConfigSource` codes. */
 const origins = { topic: 1, default: 5 }
 
-/** These say which records are kept and taken, so they are copied even at their defaults: this cluster's may be others. */
+/**
+ * These configs decide which records are accepted and retained. They are copied even at their default values, because
+ * this cluster's defaults may differ.
+ */
 const decisive: readonly string[] = [
   'cleanup.policy',
   'retention.ms',
@@ -32,7 +35,10 @@ const decisive: readonly string[] = [
   'message.timestamp.type',
 ]
 
-/** These are copied where the topic has its own value, but not from the source's brokers: this cluster has its own shape. */
+/**
+ * These configs depend on the cluster's topology. A topic override is copied, but a value inherited from the source's
+ * brokers is not.
+ */
 const ofClusterShape: readonly string[] = [
   'min.insync.replicas',
   'unclean.leader.election.enable',
@@ -40,7 +46,7 @@ const ofClusterShape: readonly string[] = [
   'file.delete.delay.ms',
 ]
 
-/** These name the source's brokers, or concern its object store. */
+/** These configs refer to the source's brokers or to its object store. */
 const ofSourceAlone = /\.throttled\.replicas$|^remote\.|^local\.retention\./
 
 export function planConfigs(topic: string, described: readonly SourceConfig[]): PlannedConfigs {
@@ -77,7 +83,10 @@ export function planConfigs(topic: string, described: readonly SourceConfig[]): 
   }
 }
 
-/** The limit that an out-of-range integer exceeds. Negative values have special meanings, so they have no nearest value. */
+/**
+ * Returns the limit that an out-of-range integer exceeds. Negative values have special meanings, so they have no
+ * nearest value.
+ */
 function nearestValid(topic: string, key: string, value: string): string | undefined {
   const found = settingOf({ type: 'topic', name: topic }, key)
   if (!found.ok || found.setting.type !== 'int' || !/^\d+$/.test(value)) return undefined

@@ -1,10 +1,13 @@
-/** Compares a group's committed offset at the source with the local one: what to commit, and what to report at a promotion. */
+/**
+ * Compares a group's committed offset at the source with the local one, to decide what to commit and what to report at
+ * a promotion.
+ */
 import { type Offset, offset, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type CommitOffsetsRequest } from '../api/group-offsets.ts'
 import { type LocalOffset, type MirrorDifference } from '../api/mirrors.ts'
 import { acceptsMirroredOffset } from '../coordinator/group/mirror-offsets.ts'
 
-/** One group's offsets for one partition on both sides. */
+/** One group's committed offsets for one partition in both clusters. */
 export interface OffsetPair {
   readonly groupId: string
   readonly topic: string
@@ -16,12 +19,15 @@ export interface OffsetPair {
   readonly local: LocalOffset | undefined
 }
 
-/** `refreshes` also commits an unchanged offset, which restarts its retention period. */
+/**
+ * Returns the commit that the local offset needs, if any. With `refreshes`, an unchanged offset is also committed,
+ * which restarts its retention period.
+ */
 export function planCommit(
   { topicId, partition, endOffset, source, local }: OffsetPair,
   refreshes: boolean,
 ): CommitOffsetsRequest['partitions'][number] | undefined {
-  // Beyond the end of the log a consumer would be reset.
+  // An offset beyond the log end would trigger the consumer's offset reset.
   const wanted = source && offset(Math.min(source.offset, endOffset))
   if (!acceptsMirroredOffset(local, wanted)) return undefined
   const metadata = source?.metadata ?? ''
@@ -31,7 +37,10 @@ export function planCommit(
   return isCurrent && !refreshes ? undefined : { topicId, partition, offset: wanted, metadata }
 }
 
-/** `rejection`: why the coordinator rejected the group's commit, if it did. */
+/**
+ * Describes how the two offsets differ, if they do. `rejection` is the coordinator's reason if it rejected the group's
+ * commit.
+ */
 export function offsetDifference(
   { groupId: group, topic, partition, endOffset, source, local }: OffsetPair,
   rejection: string | undefined,

@@ -1,22 +1,25 @@
 /**
- * Whether a copy is still a beginning of its source's log. Batches get this cluster's leader epoch when they are appended, so the
- * epochs that they had at the source are noted beside the log, before the append. After every reconnect the leader asks the source
- * where the epoch of the copy's last record ends there (KIP-101, KIP-320).
+ * Detects whether a mirror partition is still a prefix of the source's log. Batches get this cluster's leader epoch
+ * when they are appended, so their source epochs are stored in the metadata log before the append. After every
+ * reconnect, the leader asks the source for the end offset of the last mirrored record's epoch (KIP-101, KIP-320).
  *
- *   copy     0 ── epoch 4 ── 100 ── epoch 5 ── 120      asks for epoch 5
- *   source   0 ── epoch 4 ── 100 ─ 5 ─ 110 ── 6 ── 150   answers (5, 110): the copy differs from 110 on, and stops
+ *   mirror   0 ── epoch 4 ── 100 ── epoch 5 ── 120      requests the end of epoch 5
+ *   source   0 ── epoch 4 ── 100 ─ 5 ─ 110 ── 6 ── 150   returns (5, 110): the logs diverge at 110, and mirroring stops
  *
- * A note may outlive the batches that it was made for, when they were not committed. So each names the leader that made it, and
- * counts only for what that leader and later ones appended.
+ * A stored epoch range can outlive its batches if they were never committed. Each range therefore records the local
+ * leader epoch that stored it, and applies only to batches appended in that epoch or later.
  */
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
 import { type Halt, type PartitionCopy } from '../api/mirrors.ts'
 import { type CopiedStretch } from '../record/copied-batches.ts'
 
-/** Older stretches are forgotten: they would only say more exactly from where on a copy differs. */
+/** Older ranges are dropped. They would only locate a divergence more precisely. */
 const stretchCountMax = 128
 
-/** The end of a copy's log. `leaderEpoch`: of its last batch, or of the present leader when retention has left none. */
+/**
+ * The end of a mirror partition's log. `leaderEpoch` is the epoch of its last batch, or the current leader's if
+ * retention has deleted all batches.
+ */
 export interface CopyEnd {
   readonly endOffset: Offset
   readonly leaderEpoch: Epoch
@@ -27,13 +30,16 @@ export function nextOffsetOf({ beginsAt = offset(0) }: PartitionCopy, endOffset:
   return endOffset > beginsAt ? endOffset : beginsAt
 }
 
-/** The epoch that the copy's last record had at the source; undefined when there is none. */
+/** Returns the source's leader epoch of the last mirrored record, or undefined if there is no record. */
 export function lastSourceEpoch(copy: PartitionCopy, end: CopyEnd): number | undefined {
   const found = sourceEpochAt(copy.stretches, end.endOffset - 1, end.leaderEpoch)
   return found === -1 ? undefined : found
 }
 
-/** The note that has to be stored before a leader appends these stretches; `copy` itself when it says all already. */
+/**
+ * Returns the metadata that must be stored before a leader appends the `fetched` ranges. Returns `copy` itself if it
+ * already covers them.
+ */
 export function withStretches(
   copy: PartitionCopy,
   fetched: readonly CopiedStretch[],
@@ -49,15 +55,18 @@ export function withStretches(
   return stretches === copy.stretches ? copy : { ...copy, stretches: trimmed(stretches, fetched) }
 }
 
-/** The offsets and epochs of one partition, as the source tells them. */
+/** The offsets and epoch that the source reports for one partition. */
 export interface SourceHistory {
   readonly startOffset: number
-  /** The greatest of its epochs that is not past the one asked for, and where that ends. */
+  /** The source's largest epoch that does not exceed the requested one. `epochEndOffset` is where it ends. */
   readonly epoch: number
   readonly epochEndOffset: number
 }
 
-/** Why the copy cannot go on; undefined when the source has all its records, and the ones after them. */
+/**
+ * Returns the reason to stop mirroring, or undefined if the source has every mirrored record and the records that
+ * follow.
+ */
 export function judgeHistory(
   copy: PartitionCopy,
   end: CopyEnd,
@@ -85,7 +94,9 @@ function sourceEpochAt(
     ?.sourceEpoch
 }
 
-/** One answer may bring more stretches than are kept: all of those stay, and the one before them. */
+/**
+ * One fetch response may contain more ranges than the limit. All of them are kept, as well as the range before them.
+ */
 function trimmed(
   stretches: PartitionCopy['stretches'],
   fetched: readonly CopiedStretch[],

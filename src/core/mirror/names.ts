@@ -1,4 +1,4 @@
-/** Which topics and groups of a source a mirror takes. */
+/** Parses and validates the patterns that select which topics and groups of the source are mirrored. */
 import { refuse, type Refusal } from '../api/error-code.ts'
 import { type MirrorSettings } from '../api/mirrors.ts'
 import { parseTopicPattern } from '../../base/topic-pattern.ts'
@@ -15,7 +15,10 @@ type TopicChoice = Pick<MirrorSettings, 'topics' | 'except'>
 
 const topicLetters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-'
 
-/** Patterns of whole names with commas between them, as MirrorMaker takes them: `orders,audit\..*`. An empty text matches nothing. */
+/**
+ * Parses comma-separated patterns in MirrorMaker's syntax, such as `orders,audit\..*`. Each must match an entire name.
+ * An empty string matches nothing.
+ */
 export function parseNames(
   patterns: string,
 ): { readonly ok: true; readonly matches: Matches } | Refusal {
@@ -31,7 +34,7 @@ export function parseNames(
   return { ok: true, matches: (name) => all.some((matches) => matches(name)) }
 }
 
-/** Names that begin with two underscores are a cluster's own, and are never taken. */
+/** Topics whose names begin with two underscores are internal to the source, and are never selected. */
 export function parseChoice(
   settings: Pick<MirrorSettings, 'topics' | 'except' | 'groups'>,
 ): Chosen | Refusal {
@@ -49,8 +52,9 @@ export function parseChoice(
 }
 
 /**
- * Refuses a pattern that no name can match: `orders;audit` for topics, `^a^b` for groups, whose names may have any letter. Only a start
- * asks: a mirror that is stored with such a pattern goes on.
+ * Rejects a pattern that no name can match, such as `orders;audit` for topics or `^a^b` for groups, whose names may
+ * contain any character. This is checked only when a mirror is started, so a mirror already stored with such a pattern
+ * keeps running.
  */
 export function refuseImpossible(
   choice: TopicChoice & Partial<Pick<MirrorSettings, 'groups'>>,
@@ -75,7 +79,10 @@ export function refuseImpossible(
   )
 }
 
-/** Letters that stand for all: a class of the pattern begins and ends in ASCII, or at or beside one of the pattern's own letters. */
+/**
+ * Returns an alphabet that represents all characters for this pattern. Every character class begins and ends in ASCII,
+ * or at or next to one of the pattern's own characters.
+ */
 function lettersFor(pattern: string): string {
   const codes = new Set(Array.from({ length: 128 }, (_, code) => code))
   for (let index = 0; index < pattern.length; index++)
@@ -83,7 +90,10 @@ function lettersFor(pattern: string): string {
   return String.fromCharCode(...codes)
 }
 
-/** A sentence for each pattern that matches none of these topics. It is not refused, since the source may get such a topic later. */
+/**
+ * Returns a warning for each pattern that matches none of these topics. This is not an error, because a matching topic
+ * may be created later.
+ */
 export function idlePatterns(choice: TopicChoice, names: readonly string[]): readonly string[] {
   return [
     ...idleAmong(names, choice.topics, 'matches no topic'),
@@ -91,7 +101,7 @@ export function idlePatterns(choice: TopicChoice, names: readonly string[]): rea
   ]
 }
 
-/** The same for the patterns of groups. */
+/** Returns a warning for each pattern that matches none of these groups. */
 export function idleGroupPatterns(patterns: string, names: readonly string[]): readonly string[] {
   return idleAmong(names, patterns, 'matches no group')
 }
@@ -111,7 +121,7 @@ function splitPatterns(patterns: string): readonly string[] {
     .filter((each) => each !== '')
 }
 
-/** The first few of many names, for a sentence. */
+/** Lists the first few names and counts the rest, for use in a message. */
 export function someOf(names: readonly string[], countMax = 5): string {
   const more = names.length > countMax ? ` and ${names.length - countMax} more` : ''
   return `${names.slice(0, countMax).join(', ')}${more}`

@@ -1,10 +1,11 @@
 /**
- * When a copy last had everything that its source had. A compacted log keeps deletions and the markers of transactions only for
- * `delete.retention.ms`, so a copy that is behind for longer may never see one: it would keep a deleted key for ever, or take an
- * aborted transaction for committed by its producer's next marker.
+ * Tracks when a mirror partition was last caught up with its source. A compacted log keeps tombstones and transaction
+ * markers only for `delete.retention.ms`, so a mirror that lags for longer may miss one. It would then keep a deleted
+ * key indefinitely, or treat an aborted transaction as committed by the producer's next marker.
  *
- *   10:00  the source ends at 900, the copy at 500
- *   10:20  the copy is committed up to 900: it is current as of 10:00, and the source's end of 10:20 is the next goal
+ *   10:00  the source ends at 900, the mirror at 500
+ *   10:20 the mirror is committed up to 900: it is current as of 10:00, and the source's end offset of 10:20 is the
+ *   next goal
  */
 import { Ages, type Moment } from '../../base/ages.ts'
 import { type Offset } from '../../base/id.ts'
@@ -12,30 +13,36 @@ import { type Halt, type PartitionCopy } from '../api/mirrors.ts'
 import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
 import { firstGap } from '../record/copied-batches.ts'
 
-/** The time in a note is renewed when it is older than this share of `delete.retention.ms`, and at most once a minute. */
+/**
+ * The stored timestamp is refreshed when it is stale by this fraction of `delete.retention.ms`, and at most once a
+ * minute.
+ */
 const staleShare = 0.1
 const staleMsMin = 60_000
 
-/** Where the source's log ended, by an answer to a fetch that was sent `at` that moment. */
+/** The source's end offset, according to the response to a fetch that was sent at `at`. */
 interface SourceEnd {
   readonly endOffset: number
   readonly at: Moment
 }
 
-/** The progress of a copy under one leader, which learns about earlier leaders only from the note. */
+/**
+ * The progress of a mirror partition under one leader. Progress under earlier leaders is known only from the stored
+ * metadata.
+ */
 export class CopyProgress {
   readonly #noteAge = new Ages()
   #currentAt: Moment | undefined
   #goal: SourceEnd | undefined
   #sourceEndOffset: number | undefined
 
-  /** Takes an answer of the source, before its batches are appended. */
+  /** Call this for each fetch response, before its batches are appended. */
   heard(
     source: SourceEnd,
     copy: { readonly highWatermark: Offset; readonly endOffset: Offset },
   ): void {
     this.#sourceEndOffset = source.endOffset
-    // An empty copy holds nothing that a missed deletion or marker could be about.
+    // An empty log has no record that a missed tombstone or marker could apply to.
     const isCurrent = copy.endOffset === 0 || copy.highWatermark >= source.endOffset
     const goal = isCurrent ? source : (this.#goal ?? source)
     const isReached = isCurrent || copy.highWatermark >= goal.endOffset
@@ -43,12 +50,15 @@ export class CopyProgress {
     this.#goal = isReached ? source : goal
   }
 
-  /** As the source told it last. */
+  /** The end offset that the source last reported. */
   sourceEndOffset(): number | undefined {
     return this.#sourceEndOffset
   }
 
-  /** Why these batches must not be appended at `endOffset`; undefined when no deletion or marker can be missing among them. */
+  /**
+   * Returns the reason why these batches must not be appended at `endOffset`, or undefined if no tombstone or marker
+   * can be missing from them.
+   */
   judge(
     noted: PartitionCopy,
     config: TopicConfig,
@@ -63,16 +73,22 @@ export class CopyProgress {
     return { reason: 'dropped', message }
   }
 
-  /** The note that tells later leaders of a compacted topic how current it is; `noted` itself when that says enough. */
+  /**
+   * Returns the metadata that tells later leaders of a compacted topic when it was last caught up. Returns `stored`
+   * itself if it needs no update.
+   */
   planNote(noted: PartitionCopy, config: TopicConfig, now: Moment): PartitionCopy {
     const currentAtMs = Math.floor(now.wallMs - this.#behindMs(noted, now))
     const staleMs = Math.max(staleMsMin, staleShare * config['delete.retention.ms'])
-    // After the clock was set back the noted time lies ahead, and would let a later leader miss deletions.
+    // After the clock is set back, the stored time is in the future and would let a later leader miss tombstones.
     const isStale = Math.abs(currentAtMs - (noted.currentAtMs ?? -Infinity)) > staleMs
     return isCompacted(config) && isStale ? { ...noted, currentAtMs } : noted
   }
 
-  /** The greater count of the two clocks: the time of day may be set back, and the monotonic clock stands still in a machine's sleep. */
+  /**
+   * Uses the larger elapsed time of the two clocks: the wall clock may be set back, and the monotonic clock stops while
+   * the host is suspended.
+   */
   #behindMs({ currentAtMs }: PartitionCopy, now: Moment): number {
     const at = this.#currentAt
     if (at !== undefined) return Math.max(now.nowMs - at.nowMs, now.wallMs - at.wallMs)

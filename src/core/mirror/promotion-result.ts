@@ -9,11 +9,14 @@ import {
 
 /** The status of the promoted topics, and how they differ from the source. */
 export interface PromotionResult extends MirrorStatus {
-  /** Empty only if both sides were compared after mirroring ended and found equal. */
+  /** Empty only if both clusters were compared after mirroring ended and found equal. */
   readonly differences: readonly MirrorDifference[]
 }
 
-/** `earlierProblems`: those of the mirror before the promotion. They stand in for the report of a topic that has none. */
+/**
+ * `earlierProblems` are the mirror's problems before the promotion. They are included if a topic has no promotion
+ * report.
+ */
 export function promotionResult(
   mirror: MirrorStatus,
   earlierProblems: readonly string[],
@@ -38,7 +41,7 @@ export function promotionResult(
     ...reports.flatMap((report) => report.problems),
     ...earlier,
   ]
-  // Differences of ACLs and share groups are in the report of every topic.
+  // ACL and share group differences appear in every topic's report, so duplicates are removed.
   const differences = [...new Map(all.map((one) => [one.message, one])).values()]
   return { ...mirror, differences, problems: [...new Set(problems)] }
 }

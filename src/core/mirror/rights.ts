@@ -1,4 +1,4 @@
-/** Which access entries of a source come along with a mirror. */
+/** Selects the ACLs of the source cluster that a mirror copies. */
 import { type Acl, covers, wildcard } from '../security/acl.ts'
 import {
   operationNumbers,
@@ -13,15 +13,17 @@ import { type Matches } from './names.ts'
 
 export interface PlannedRights {
   readonly acls: readonly Acl[]
-  /** Entries about the cluster itself, and about things that do not exist here, such as delegation tokens. */
+  /**
+   * The number of ACLs on the cluster resource, or on resource types that do not exist here, such as delegation tokens.
+   */
   readonly leftOutCount: number
-  /** The name of the resource that the first of those is about. */
+  /** The resource name of the first skipped ACL. */
   readonly firstLeftOut: string | undefined
 }
 
 /**
- * The entries that have a say about one of `topics`, or about a group that `groups` takes, and those about transactional ids.
- * Entries about the cluster stay behind: who runs the source must not get rights over this cluster by it.
+ * Selects the ACLs that apply to one of `topics`, to a group that `groups` matches, or to a transactional ID. Cluster
+ * ACLs are skipped, so that the source's operators do not gain permissions on this cluster.
  */
 export function planRights(
   resources: Read<typeof describeAclsApi.response>['resources'],

@@ -1,12 +1,13 @@
 /**
- * References that stand in for a mirror's credentials, in the syntax of Kafka's config providers (KIP-297). The metadata log stores
- * only the reference; each broker resolves it when it connects or authenticates. A reference is always the whole value.
+ * Validates references that replace a mirror's credentials, in the syntax of Kafka's config providers (KIP-297). The
+ * metadata log stores only the reference, and each broker resolves it when it connects or authenticates. A reference is
+ * always the entire value.
  */
 import { refuse, type Refusal } from '../api/error-code.ts'
 import { type SourceAccess } from '../api/mirrors.ts'
 import { parseSecretReference } from '../security/secret-reference.ts'
 
-/** What the metadata log would store in clear text. */
+/** Returns the names of the secrets that the metadata log would store in clear text. */
 export function literalSecretsOf({ login, tls }: SourceAccess): readonly string[] {
   const secrets = {
     [login?.mechanism === 'OAUTHBEARER' ? 'client secret' : 'password']: login?.password,

@@ -1,4 +1,6 @@
-/** Puts the state of a mirror together from the metadata, from what the leaders of its copies report, and from what the source says. */
+/**
+ * Builds a mirror's status from the metadata image, the reports of its partition leaders and the source's end offsets.
+ */
 import { offset, partitionIndex, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import {
   type CopyReport,
@@ -15,7 +17,7 @@ import { copyAt, topicsOfMirror } from '../metadata/image/mirrors.ts'
 import { missingTopicsOf, promotionReportOf } from '../metadata/image/mirror-reports.ts'
 import { type MirroredTopicRecord, type MirrorRecord } from '../metadata/records/mirror.ts'
 
-/** A topic as the source has it now; a partition whose leader did not answer has no end. */
+/** The current state of a source topic. A partition whose leader did not respond has no end offset. */
 export interface SourceEnds {
   readonly id: string | undefined
   readonly partitions: readonly { readonly leaderEpoch: number; readonly endOffset?: number }[]
@@ -25,9 +27,12 @@ export interface StatusFacts {
   readonly image: MetadataImage
   readonly viewer: ConfigViewer
   readonly mirror: MirrorRecord
-  /** Only those of present leaders, by `placeKey`. */
+  /** Reports from current leaders only, keyed by `partitionKey`. */
   readonly reports: ReadonlyMap<string, CopyReport>
-  /** The source's topics that the mirror has or would take, by name; undefined when it did not answer or was not asked. */
+  /**
+   * The source topics that are mirrored or match the mirror's patterns, by name. Undefined if the source did not
+   * respond or was not queried.
+   */
   readonly source: ReadonlyMap<string, SourceEnds> | undefined
   readonly problems: readonly string[]
 }
@@ -52,7 +57,7 @@ export function mirrorStatus(facts: StatusFacts): MirrorStatus {
   const missing = [...(source ?? [])]
     .filter(([name, { partitions }]) => (counts.get(name) ?? 0) < partitions.length)
     .flatMap(([name]) => (promotedNames.includes(name) ? [] : [name]))
-  // Without a fresh list of the source's topics, the last stored one stands in.
+  // Without a fresh list of the source's topics, the last stored list of missing topics is used.
   const isListed = source !== undefined && phase === 'running'
   const stored = isListed
     ? []
@@ -71,7 +76,9 @@ export function mirrorStatus(facts: StatusFacts): MirrorStatus {
   }
 }
 
-/** The transactions that promotions of a mirror's topics aborted, in the same order for the same image. */
+/**
+ * Lists the transactions that promotions of the mirror's topics aborted. The order is deterministic for a given image.
+ */
 export function abortedOf(
   image: MetadataImage,
   sourceId: string,
@@ -141,7 +148,7 @@ function copyStatus(
   if (report === undefined) return waiting(noLeader)
   if (report.problem !== undefined) return waiting(report.problem)
   if (sourceEnd === undefined) return waiting('the end offset of the source is unknown')
-  // The same end says nothing of a log that has had another leader since the two were compared.
+  // Equal end offsets prove nothing if the source's leader has changed since the histories were compared.
   const isCompared = report.sourceEpoch === there?.leaderEpoch
   return {
     ...known,

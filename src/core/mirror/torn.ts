@@ -1,16 +1,17 @@
 /**
- * Finds commits of transactions that a promotion aborted in another partition. Markers do not say which transaction of their
- * producer they end. With an epoch for each transaction (KIP-890) a greater epoch tells; older producers keep theirs, and then only
- * the time does, which the producer's clock has a part in.
+ * Finds commit markers of transactions that a promotion aborted in another partition. A marker does not identify which
+ * of its producer's transactions it ends. If the producer bumps its epoch for each transaction (KIP-890), a higher
+ * epoch is proof. Older producers keep their epoch, which leaves only timestamps, and those depend partly on the
+ * producer's clock.
  */
 import { type CopyReport, type CutTransaction } from '../api/mirrors.ts'
 import { forEachBatch, maxTimestampMs, producerEpoch, producerId } from '../record/batch-header.ts'
 import { markerKind } from '../record/transaction-marker.ts'
 
-/** Takes the batches of one partition in their order. */
+/** Scans the batches of one partition in offset order. */
 export class CommitSearch {
   readonly #aborted: readonly CutTransaction[]
-  /** Whether it is certain, by the index of the transaction. */
+  /** Maps the index of an aborted transaction to whether the match is certain. */
   readonly #found = new Map<number, boolean>()
 
   constructor(aborted: readonly CutTransaction[]) {

@@ -1,4 +1,7 @@
-/** Compares the histories of copies with the source's before anything is fetched for them: `core/mirror/history.ts` judges. */
+/**
+ * Compares the epoch history of mirror partitions with the source's before anything is fetched for them.
+ * `core/mirror/history.ts` decides whether they have diverged.
+ */
 import { offset } from '../../base/id.ts'
 import { judgeHistory, lastSourceEpoch } from '../../core/mirror/history.ts'
 import { errorName } from '../../core/wire/as-client.ts'
@@ -8,14 +11,14 @@ import { type MirrorParts } from './mirror-parts.ts'
 import { byTopic, listEnds, nameOf, type SourcePartition } from './source-cluster.ts'
 import { type SourceLink } from './source-link.ts'
 
-/** A copy, and the place at which the source was said to have it when a request was made. */
+/** A mirror partition, with its location at the source as known when the request was built. */
 export interface PlacedCopy extends SourcePartition {
   readonly led: LedCopy
 }
 
 /**
- * Afterwards each copy is `compared` over this connection, or is stopped, or rests. False when the source's layout seems to be out
- * of date. Rejects with `TransportFault`.
+ * Afterwards each partition is validated for this connection (`compared`), stopped, or backing off. Returns false if
+ * the source's metadata appears to be stale. Rejects with `TransportFault`.
  */
 export async function compareCopies(
   parts: MirrorParts,
@@ -24,7 +27,7 @@ export async function compareCopies(
 ): Promise<boolean> {
   const asked = copies.map((copy) => {
     const end = copy.led.end()
-    // Without a record there is no epoch to ask for: the present one ends where the source's log does.
+    // An empty log has no epoch to query, so use the current epoch, which ends at the source's log end.
     return { ...copy, end, epoch: lastSourceEpoch(copy.led.noted(), end) ?? copy.leaderEpoch }
   })
   const ends = await askEpochEnds(over.link, asked)
@@ -55,7 +58,7 @@ export async function compareCopies(
   return isCurrent
 }
 
-/** Says what the source answered for a partition. */
+/** Describes an error code that the source returned for a partition. */
 export function refusedSentence(errorCode: number): string {
   const name = errorName(errorCode)
   const advice = name.endsWith('AUTHORIZATION_FAILED')

@@ -1,9 +1,12 @@
-/** Metrics of the copies that a broker leads. A scrape asks the source nothing: the figures are those of the last fetch. */
+/**
+ * Metrics of the mirror partitions that a broker leads. A scrape sends no request to the source: the values come from
+ * the last fetch.
+ */
 import { type MirrorsImage } from '../../core/metadata/image/mirrors.ts'
 import { type Metric } from '../ports/telemetry.ts'
 import { type LedCopy } from './led-copy.ts'
 
-/** None without a copy that is not promoted. */
+/** Returns no metrics unless at least one partition is in the `copying` phase. */
 export function copyMetrics(all: readonly LedCopy[], { sources }: MirrorsImage): readonly Metric[] {
   const copies = all.filter((led) => led.topic()?.phase === 'copying')
   if (copies.length === 0) return []

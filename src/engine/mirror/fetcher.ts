@@ -1,12 +1,12 @@
 /**
- * Fetches the copies that this broker leads from one broker of the source, as a consumer of uncommitted records does, and appends
- * the same batches at the same offsets. The next fetch is on its way while the followers take the last answer; for copies that are
- * behind, even before that answer is checked.
+ * Fetches from one source broker, like a `read_uncommitted` consumer, for the mirror partitions that this broker leads.
+ * It appends the same batches at the same offsets. The next fetch is in flight while the followers replicate the
+ * previous response. For lagging partitions it is sent even before that response is validated.
  *
  * Invariants:
- * - A batch is appended only if it came over the connection, and from the source's leader epoch, under which the copy's history
- *   was found to agree.
- * - Its epoch at the source is in the metadata before it is in the log.
+ * - A batch is appended only if it arrived over the connection, and under the source leader epoch, for which the
+ *   histories were compared.
+ * - A batch's source epoch is in the metadata log before the batch is in the partition's log.
  */
 import { type Moment } from '../../base/ages.ts'
 import { assert } from '../../base/assert.ts'
@@ -28,19 +28,19 @@ import { type MirrorParts } from './mirror-parts.ts'
 import { byTopic, nameOf } from './source-cluster.ts'
 import { orFault, type SourceLink } from './source-link.ts'
 
-/** The parts that the fetchers of one mirror on one broker share. */
+/** The dependencies shared by all fetchers of one mirror on one broker. */
 export interface FetcherParts extends MirrorParts {
   readonly budget: Budget
-  /** This broker's share of the mirror's limit; `Infinity` without one. */
+  /** This broker's share of the mirror's bandwidth limit, or `Infinity` if there is none. */
   readonly bytesPerSecond: () => number
-  /** The source's layout seems to be out of date. */
+  /** Called when the source's metadata appears to be stale. */
   readonly doubt: () => void
 }
 
 type Fetched = Read<typeof fetchApi.response>['responses'][number]['partitions'][number]
 
 interface AskedCopy extends PlacedCopy {
-  /** Where the log must end for the answer to be appended. */
+  /** The log end offset that the partition must have for the response to be appended. */
   readonly endOffset: Offset
   readonly askedAt: Moment
 }
@@ -59,15 +59,15 @@ interface Arrived {
 
 const answerBytesMax = 16 * 1024 * 1024
 const partitionBytesMax = 4 * 1024 * 1024
-/** No fetch is sent while so much waits for the followers. */
+/** No fetch is sent while this many bytes are waiting for replication. */
 const waitingBytesMax = 2 * answerBytesMax
-/** After this time an append that is not committed holds back its own partition only. */
+/** After this time, an uncommitted append holds back only its own partition. */
 const commitMsMax = 5000
 const waitMsMax = 500
-/** How long a fetch may wait for records while other partitions are about to want one. */
+/** The maximum wait of a fetch while other partitions are about to become fetchable. */
 const shortWaitMs = 10
 const silenceMsMax = 15_000
-/** From this version on a fetch names topics by their ids. */
+/** From this version on, Fetch identifies topics by ID (KIP-516). */
 const idsVersion = 13
 const nothing = new Uint8Array(0)
 
@@ -84,13 +84,13 @@ export class Fetcher {
     this.#link = link
   }
 
-  /** These are the copies whose leader at the source is this fetcher's broker. */
+  /** Sets the partitions whose source leader is this fetcher's broker. */
   assign(copies: readonly LedCopy[]): void {
     this.#copies = copies
     this.#changed.ring()
   }
 
-  /** Fetches until `signal` aborts; the owner of the link closes it then. */
+  /** Fetches until `signal` aborts. The owner of the link then closes it. */
   async run(signal: AbortSignal): Promise<void> {
     const { ports, budget } = this.#parts
     const { clock } = ports
@@ -144,14 +144,15 @@ export class Fetcher {
   }
 
   /**
-   * Takes an answer, and more of them while the copies are behind; returns the last. The source reads the next answer while this
-   * one is checked and appended. If a log then ends elsewhere than the headers claimed, `mayAppend` drops what comes for it.
+   * Processes a response, keeps fetching while the partitions lag, and returns the last response. The source prepares
+   * the next response while this one is validated and appended. If a log then does not end where the batch headers
+   * claimed, `mayAppend` drops the prefetched data for it.
    */
   async #takeRow(first: Answer, mayAppend: (copy: AskedCopy) => boolean): Promise<Answer> {
     for (let answer = first; ;) {
       const following = answer.asked.every(mayAppend) ? this.#planAhead(answer) : undefined
       const coming = following && orFault(this.#fetch(following, shortWaitMs))
-      if (coming !== undefined) await sleep(this.#parts.ports.clock, 0) // the request leaves first
+      if (coming !== undefined) await sleep(this.#parts.ports.clock, 0) // lets the request go out first
       const [next] = await Promise.all([coming, this.#take(answer, mayAppend)])
       if (next === undefined) return answer
       if (next instanceof TransportFault) throw next
@@ -159,7 +160,10 @@ export class Fetcher {
     }
   }
 
-  /** The fetch that follows an answer which is not taken yet; undefined when `run` has to decide on the next one. */
+  /**
+   * Plans the fetch that follows a response that is not processed yet. Returns undefined if `run` must decide on the
+   * next fetch.
+   */
   #planAhead({ asked, partitions, bytes, throttleMs }: Answer): readonly AskedCopy[] | undefined {
     const isLimited = throttleMs > 0 || this.#parts.bytesPerSecond() < Infinity
     const isFull = this.#waitingBytes + bytes >= waitingBytesMax || !asked.every(hasRoom)
@@ -176,7 +180,10 @@ export class Fetcher {
     return isBehind ? following : undefined
   }
 
-  /** The copies of one fetch. An answer fills up from the front, so each partition gets its turn there. */
+  /**
+   * Orders the partitions of one fetch. The source fills its response in request order, so the partitions take turns
+   * being first.
+   */
   #inTurn<C extends PlacedCopy>(
     copies: readonly C[],
     turnCount: number,
@@ -227,7 +234,7 @@ export class Fetcher {
     return { asked, partitions, bytes, throttleMs: answer.throttleTimeMs }
   }
 
-  /** Appends what needs no note at once, and the rest when the notes are stored. */
+  /** Appends the batches that need no metadata update immediately, and the rest once their updates are stored. */
   async #take(
     { asked: all, partitions: answers }: Answer,
     mayAppend: (copy: AskedCopy) => boolean,
@@ -236,7 +243,7 @@ export class Fetcher {
     const later: Arrived[] = []
     for (const asked of all.filter(mayAppend)) {
       const { led } = asked
-      // A source that holds a client to its quota answers without any partition.
+      // A source that throttles the client responds without any partitions.
       const fetched = answers.get(nameOf(asked))
       const checked = fetched && this.#check(asked, fetched)
       if (fetched === undefined || checked === undefined) continue
@@ -253,7 +260,10 @@ export class Fetcher {
     this.#parts.announcer.flush()
   }
 
-  /** The batches to append, or the note that stops the copy; undefined when it rests. */
+  /**
+   * Returns the batches to append, or the metadata update that stops the partition. Returns undefined if the partition
+   * backs off.
+   */
   #check(asked: AskedCopy, fetched: Fetched): CopiedBatches | Note | undefined {
     const { led, endOffset, askedAt } = asked
     const { hosted, progress } = led
@@ -271,7 +281,7 @@ export class Fetcher {
       const halt = progress.judge(led.noted(), hosted.config(), arrived)
       if (halt !== undefined) return haltNote(led, halt)
       const next = led.nextOffset()
-      // A source whose records are all gone still has its end, and the next record belongs there.
+      // A source whose records were all deleted still has an end offset, and the next record belongs there.
       const isEmptied = endOffset < next && fetched.highWatermark === next
       return isEmptied && checked.batches.length === 0
         ? { ...checked, batches: encodeGap(next) }
@@ -284,7 +294,7 @@ export class Fetcher {
     return undefined
   }
 
-  /** False when the epochs of the batches are not noted yet. */
+  /** Returns false if the source epochs of the batches are not stored yet. */
   #append({ asked, checked: { batches, stretches } }: Arrived): boolean {
     const { led } = asked
     const { appender, announcer, background, ports } = this.#parts
@@ -315,17 +325,20 @@ export class Fetcher {
     return true
   }
 
-  /** Records that the source has deleted go here too: nothing else deletes those of a topic that its readers empty. */
+  /**
+   * Deletes the records that the source has deleted. Nothing else would delete them from a topic that its consumers
+   * purge.
+   */
   #followStart({ hosted }: LedCopy, sourceStart: number): void {
     const { background, announcer } = this.#parts
     const start = Math.min(sourceStart, hosted.state.highWatermark())
-    // The local start of a topic in an object store moves only over what is uploaded.
+    // With tiered storage, the local start offset may advance only over uploaded records.
     if (start <= hosted.log.startOffset() || hosted.old() !== undefined) return
     background.spawn('mirror-start', async () => {
       try {
         if (!(await hosted.startAt(offset(start)))) return
       } catch (cause) {
-        if (cause instanceof StorageFault) return // told by the directory; the next answer tries again
+        if (cause instanceof StorageFault) return // the log directory reports the fault, and the next response retries
         throw cause
       }
       announcer.moved(hosted)

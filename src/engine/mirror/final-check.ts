@@ -1,6 +1,7 @@
 /**
- * Decides whether the promotion of sealed topics can finish, and compares their partitions and log bounds with the source. All its
- * input was read after the topics were sealed. The controller adds the comparison of settings and ACLs.
+ * Decides whether the promotion of sealed topics can finish, and compares their partition counts and log start offsets
+ * with the source. All its input was read after the topics were sealed. The controller adds the comparison of configs
+ * and ACLs.
  */
 import { assert } from '../../base/assert.ts'
 import { offset, partitionIndex } from '../../base/id.ts'
@@ -14,7 +15,7 @@ import { type Survey } from './survey.ts'
 
 export interface FinalFacts {
   readonly image: MetadataImage
-  /** Undefined when the source did not complete it. */
+  /** Undefined if the scan of the source did not complete. */
   readonly survey: Survey | undefined
   readonly groups: GroupsSynced
   readonly starts: ReadonlyMap<string, SourceEnds>
@@ -23,7 +24,7 @@ export interface FinalFacts {
 
 type Finished = NoteCopiesRequest['promoted'][number]
 
-/** Undefined while the promotion has to wait for a part of either cluster. */
+/** Returns undefined while the promotion must wait for an unavailable part of either cluster. */
 export function finishPromotion(
   mirrored: MirroredTopicRecord,
   facts: FinalFacts,
@@ -62,13 +63,16 @@ export function finishPromotion(
   return { ...finished, report: limitedReport(topic, { differences, problems }) }
 }
 
-/** Undefined unless every partition's leader at the source has responded. */
+/** Returns undefined unless the source leader of every partition has responded. */
 function offsetsOf(listed: SourceEnds | undefined): readonly number[] | undefined {
   const offsets = listed?.partitions.flatMap(({ endOffset }) => endOffset ?? []) ?? []
   return offsets.length > 0 && offsets.length === listed?.partitions.length ? offsets : undefined
 }
 
-/** Compares the partition counts and the log start offsets. Undefined when a leader of either cluster has not responded. */
+/**
+ * Compares the partition counts and the log start offsets. Returns undefined if a leader in either cluster has not
+ * responded.
+ */
 function boundDifferences(
   { topicId }: MirroredTopicRecord,
   topic: string,

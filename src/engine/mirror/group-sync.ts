@@ -1,9 +1,9 @@
 /**
- * One round of copying the offsets that groups have committed at the source, for the topics that are not promoted yet. They are
- * committed here as by an operator: without the source's leader epoch, and never for a group that has members here.
+ * One round of copying committed offsets from the source, for the topics that are not promoted yet. They are committed
+ * like an admin client's: without the source's leader epoch, and never for a group that has members in this cluster.
  *
- * A round keeps nothing for the next one. It reads the local offsets first, which fences all earlier rounds, and only then the
- * source's: so no commit can replace an offset with one that was read from the source earlier.
+ * A round keeps no state for the next one. It reads the local offsets first, which fences all earlier rounds, and only
+ * then reads the source's. So no commit can replace an offset with one that was read from the source earlier.
  */
 import { assert } from '../../base/assert.ts'
 import { partitionIndex } from '../../base/id.ts'
@@ -26,9 +26,12 @@ import { type SourceOffset } from './survey.ts'
 
 export interface GroupsSynced {
   readonly problems: readonly string[]
-  /** Whether all offsets of a topic were read on both sides, and copied unless the coordinator rejects them permanently. */
+  /**
+   * Whether all offsets of a topic were read in both clusters, and were either copied or permanently rejected by the
+   * coordinator.
+   */
   readonly isWhole: (topic: string) => boolean
-  /** For the sealed topics. One without a topic concerns them all. */
+  /** Differences for the sealed topics. A difference without a topic applies to all of them. */
   readonly differences: readonly MirrorDifference[]
   readonly reports: Reports['reports']
 }
@@ -43,7 +46,7 @@ export interface SyncRequest {
 
 const groupsAtOnceMax = 16
 const reportedCountMax = 10
-/** How a group that has members rejects the commit of an operator. */
+/** The errors with which a group that has members rejects an admin commit. */
 const ofMembers: readonly ErrorCode[] = [
   'UNKNOWN_MEMBER_ID',
   'ILLEGAL_GENERATION',
@@ -55,13 +58,13 @@ export class GroupSyncRound {
   readonly #parts: MirrorParts
   readonly #sourceId: string
   readonly #request: SyncRequest
-  /** By name: the mirror topics whose source topic still exists. */
+  /** The mirror topics whose source topic still exists, by name. */
   readonly #followed = new Map<string, MirroredTopicRecord>()
   /** Topics with an offset that could not be copied yet, such as one that a transaction is about to change. */
   readonly #unsettled = new Set<string>()
-  /** Failures that a later round may not meet. */
+  /** Transient failures, which a later round may not hit. */
   readonly #failures: string[] = []
-  /** By group: why its coordinator will not accept the source's offsets. */
+  /** For each group, why its coordinator rejects the source's offsets. */
   readonly #rejections = new Map<string, ItemError>()
   readonly #unreadable: MirrorDifference[] = []
 
@@ -71,7 +74,7 @@ export class GroupSyncRound {
     this.#request = request
   }
 
-  /** A broker of either cluster that does not respond holds up only its own groups. */
+  /** An unresponsive broker in either cluster delays only the groups that it coordinates. */
   async run(): Promise<GroupsSynced> {
     let [local, groups] = await this.#readBoth()
     const hasOffsets = [...groups.offsets.values()].some((offsets) => offsets.length > 0)
@@ -108,7 +111,10 @@ export class GroupSyncRound {
     return [local, await readSourceGroups(source, layout, { takes, known: local.mirroredGroups() })]
   }
 
-  /** Runs after the offsets were read: a topic that is deleted or hidden at the source loses its offsets there, but must keep them here. */
+  /**
+   * Must run after the offsets were read. A topic that is deleted or hidden at the source loses its offsets there, but
+   * must keep them here.
+   */
   async #findFollowed(): Promise<void> {
     const layout = await orFault(this.#request.source.layout())
     if (layout instanceof TransportFault) {
@@ -202,7 +208,7 @@ export class GroupSyncRound {
     else this.#rejections.set(groupId, error)
   }
 
-  /** Compares the offsets as the coordinators have them after this round's commits. */
+  /** Compares the source's offsets with the local ones after this round's commits. */
   async #compare(groups: SourceGroups, local: LocalOffsets): Promise<readonly MirrorDifference[]> {
     if (!local.isComplete())
       this.#failures.push('Offsets cannot be compared: a group coordinator here is unavailable.')

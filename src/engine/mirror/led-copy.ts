@@ -1,4 +1,7 @@
-/** The copy of one partition while this broker leads it, and the notes that its leader makes in the metadata. */
+/**
+ * The leader-side state of one mirror partition, and the updates that its leader stores in the metadata log
+ * (`PartitionCopy`).
+ */
 import { type Moment } from '../../base/ages.ts'
 import { type Epoch, type Offset, offset } from '../../base/id.ts'
 import { type Halt, type PartitionCopy } from '../../core/api/mirrors.ts'
@@ -12,24 +15,30 @@ import { type MirrorParts } from './mirror-parts.ts'
 import { type SourcePartition } from './source-cluster.ts'
 
 const noteTimeoutMs = 3000
-/** A copy that cannot go on is left alone for so long. */
+/** How long a partition that cannot make progress waits before it is retried. */
 const restMs = 500
-/** The greatest jump ahead of the clock that a copy passes over. */
+/** The largest forward jump of the wall clock that mirroring ignores. */
 const jumpMsMax = 61 * 60_000
 
-/** It lives for one leader epoch: all that the next leader needs is in the log and in the notes. */
+/**
+ * An instance lives for one leader epoch. Everything that the next leader needs is in the partition's log and in the
+ * metadata log.
+ */
 export class LedCopy {
   readonly hosted: HostedPartition
   readonly leader: Leader
   readonly leaderEpoch: Epoch
   readonly progress = new CopyProgress()
-  /** Where the source has the partition; absent while that is not known. */
+  /** The partition's location at the source, or undefined while it is unknown. */
   place: SourcePartition | undefined
-  /** The source's history was found to agree, under this leader of it and over this connection. */
+  /** The source leader epoch and the connection for which the two histories were found to match. */
   compared: { readonly sourceEpoch: number; readonly connection: string } | undefined
-  /** Nothing is fetched until this much is committed: so three answers at most wait for the followers. */
+  /**
+   * Nothing is fetched until the high watermark reaches this offset, so at most three responses are waiting for
+   * replication.
+   */
   commitsFirst = offset(0)
-  /** The batches that end the copy are in the log. */
+  /** Whether the batches that end the mirrored data are in the log. */
   isTakenOver = false
   readonly #parts: MirrorParts
   #problem: string | undefined
@@ -47,7 +56,7 @@ export class LedCopy {
     return copyAt(this.#parts.metadata.current().mirrors, this.hosted)
   }
 
-  /** `noted`, or a note with a newer time at which the copy was current. */
+  /** Returns `stored()`, or an update of it with a newer caught-up time. */
   planNote(): PartitionCopy {
     return this.progress.planNote(this.noted(), this.hosted.config(), progressTime(this.#parts))
   }
@@ -60,7 +69,7 @@ export class LedCopy {
     return this.hosted.state.leader() === this.leader
   }
 
-  /** Whether records of the source belong in it. */
+  /** Whether records from the source should still be appended. */
   isCopying(): boolean {
     return this.isLed() && this.topic()?.phase === 'copying' && this.noted().halt === undefined
   }
@@ -74,14 +83,14 @@ export class LedCopy {
     return nextOffsetOf(this.noted(), this.hosted.log.endOffset())
   }
 
-  /** Why this broker appends nothing to it now. */
+  /** Returns the reason why this broker cannot append to the partition right now, if any. */
   hindrance(): string | undefined {
     const refused = this.#parts.appender.copyRefusal(this.hosted)
     if (refused !== undefined || this.leader.hasEnoughInSync()) return refused?.message
     return `only ${this.leader.registration().isr.length} of its replicas here are in sync`
   }
 
-  /** Why it does not go on, for people. */
+  /** Returns a human-readable reason why mirroring is not making progress, if any. */
   problem(): string | undefined {
     return this.hindrance() ?? this.#problem
   }
@@ -90,10 +99,10 @@ export class LedCopy {
     return this.#parts.ports.clock.nowMs() < this.#restsUntilMs
   }
 
-  /** It cannot go on now. Afterwards its history is compared with the source's again. */
+  /** Pauses the partition after a problem. Its history is compared with the source's again before it resumes. */
   rest(problem: string): void {
     const { clock, telemetry } = this.#parts.ports
-    // Once is what every change of a leader brings.
+    // Every leader change causes one backoff, so only the second in a row is logged.
     if (++this.#restCount === 2)
       telemetry.log('warn', 'mirror-waits', { ...this.where(), reason: problem })
     this.#problem = problem
@@ -112,8 +121,9 @@ export class LedCopy {
 }
 
 /**
- * Now, for `CopyProgress`. A clock that is an hour ahead for a while stops no copy. A greater jump counts at once: the machine may
- * have slept while the source dropped deletions.
+ * Returns the current time for `MirrorProgress`. A wall clock that is temporarily an hour ahead must not stop
+ * mirroring. A larger jump counts immediately, because the host may have been suspended while the source removed
+ * tombstones.
  */
 export function progressTime({ time, ports }: MirrorParts): Moment {
   const steady = time.now()
@@ -121,10 +131,10 @@ export function progressTime({ time, ports }: MirrorParts): Moment {
   return wallMs - steady.wallMs > jumpMsMax ? { nowMs: steady.nowMs, wallMs } : steady
 }
 
-/** A change of what is noted of a copy. */
+/** A change to the stored metadata of a mirror partition. */
 export interface Note {
   readonly led: LedCopy
-  /** Made from `led.noted()`, with its version. */
+  /** Derived from `mirror.stored()`, and still carries that version. */
   readonly copy: PartitionCopy
 }
 
@@ -133,8 +143,8 @@ export function haltNote(led: LedCopy, halt: Halt): Note {
 }
 
 /**
- * Has the controller store notes, and waits until this broker's image has them. Whether one was stored, only the image tells:
- * callers look at `noted` again.
+ * Sends updates to the controller and waits until they are in this broker's metadata image. Only the image shows
+ * whether an update was stored, so callers must read `stored()` again.
  */
 export async function storeNotes(parts: MirrorParts, notes: readonly Note[]): Promise<void> {
   if (notes.length === 0) return

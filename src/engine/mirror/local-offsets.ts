@@ -1,6 +1,6 @@
 /**
- * The committed offsets that this cluster has on a mirror's topics, as of one moment. Reading them fences the mirror's earlier
- * commits at every coordinator, and only commits made through the newest reading are accepted.
+ * A snapshot of this cluster's committed offsets on a mirror's topics. Reading it fences the mirror's earlier commits
+ * at every group coordinator, so only commits made through the latest snapshot are accepted.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
@@ -19,7 +19,7 @@ export const noCoordinator: ItemError = {
   message: 'its coordinator in this cluster does not respond.',
 }
 
-/** The coordinator of one partition of `__consumer_offsets`. A broker of an older release issues no fence. */
+/** The coordinator of one `__consumer_offsets` partition. A broker of an older release issues no fencing token. */
 interface Coordinator {
   readonly nodeId: NodeId
   readonly fence?: string
@@ -58,7 +58,7 @@ export class LocalOffsets {
     return new LocalOffsets(parts, sourceId, await gatherReports(parts, request, timeoutMs))
   }
 
-  /** False until the first group of this cluster has caused the creation of `__consumer_offsets`. */
+  /** False until the first group in this cluster triggers the creation of `__consumer_offsets`. */
   hasOffsetsTopic(): boolean {
     return this.#shardCount > 0
   }
@@ -75,7 +75,7 @@ export class LocalOffsets {
       .map(([groupId]) => groupId)
   }
 
-  /** Undefined when the group's coordinator does not respond. */
+  /** Returns a group's offsets, or undefined if its coordinator does not respond. */
   async of(groupId: string): Promise<readonly LocalOffset[] | undefined> {
     const coordinator = this.#coordinatorOf(groupId)
     if (coordinator === undefined) return this.hasOffsetsTopic() ? undefined : []
@@ -98,7 +98,7 @@ export class LocalOffsets {
     // A broker that was paused may not know that a topic is promoted, and that its groups have resumed.
     if (coordinator === undefined || !standing.isCertain(ports.clock.nowMs())) return noCoordinator
     const { nodeId, fence } = coordinator
-    // An older coordinator cannot recognize a late commit, so it is never asked to move a group back.
+    // An older coordinator cannot detect a late commit, so it only gets commits that move a group forward.
     const guard =
       fence === undefined
         ? { onlyForward: true as const }

@@ -1,4 +1,4 @@
-/** The parts of a broker that its mirrors use. */
+/** The broker components that mirroring depends on. */
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
@@ -19,21 +19,24 @@ export interface MirrorParts {
   readonly identity: { readonly nodeId: NodeId; readonly clusterId: ClusterId }
   readonly viewer: ConfigViewer
   readonly metadata: Pick<MetadataPublisher, 'current' | 'published'>
-  /** Rings when the partitions here have taken their roles from an image. */
+  /** Notified when the local partitions have applied their roles from a metadata image. */
   readonly applied: Bell
   readonly background: Lifecycle
   readonly standing: BrokerStanding
   readonly partitions: Partitions
   readonly appender: Appender
   readonly announcer: Announcer
-  /** Reads the offsets that this broker's group coordinator has on a mirror's topics, and fences the mirror's earlier commits. */
+  /**
+   * Reads the offsets that this broker's group coordinator holds on a mirror's topics, and fences the mirror's earlier
+   * commits.
+   */
   readonly fenceOffsets: (sourceId: string, deadlineAtMs: number) => Promise<readonly OffsetShard[]>
   readonly askController: <A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     deadlineAtMs: number,
   ) => Promise<Outcome<Apis[A]['response']>>
-  /** Asks a broker, which may be this one; undefined when no answer came. */
+  /** Sends a request to a broker, which may be this one. Resolves to undefined if there is no response. */
   readonly askBroker: <A extends ApiName>(
     to: NodeId,
     call: { readonly api: A; readonly request: Apis[A]['request'] },

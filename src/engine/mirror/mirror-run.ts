@@ -1,6 +1,7 @@
 /**
- * One mirror on one broker, for as long as its settings stay the same: finds the copies that this broker leads, learns where the
- * source has them, gives each to the fetcher for that broker of the source, and seals those that are being promoted.
+ * Runs one mirror on one broker until the mirror's settings change. It finds the mirror partitions that this broker
+ * leads, looks up their source leaders, assigns each to the fetcher for that source broker, and seals the partitions
+ * that are being promoted.
  */
 import { Budget } from '../../base/budget.ts'
 import { type NodeId } from '../../base/id.ts'
@@ -19,7 +20,7 @@ import { SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault } from './source-link.ts'
 import { Steward } from './steward.ts'
 
-/** The source's layout is asked for again after this time, and at the earliest after the shorter one. */
+/** The source's metadata is refreshed at least this often, and never more often than `refreshMsMin`. */
 const layoutMsMax = 5000
 const layoutMsMin = 200
 const sealPauseMs = 20
@@ -29,11 +30,11 @@ export class MirrorRun {
   readonly #parts: FetcherParts
   readonly #mirror: MirrorRecord
   readonly #source: SourceCluster
-  /** Fetches wait at the source: they have links of their own. */
+  /** Fetch requests long-poll at the source, so they use separate connections. */
   readonly #fetching: SourceCluster
   readonly #fetchers = new Map<string, Fetcher>()
   readonly #abort = new AbortController()
-  /** Rings after each look, and when a fetcher doubts the layout. */
+  /** Notified after each `reconcile`, and when a fetcher requests a metadata refresh. */
   readonly #changed = new Bell()
   #copies = new Map<string, LedCopy>()
   #isInDoubt = false
@@ -57,7 +58,7 @@ export class MirrorRun {
     }
   }
 
-  /** Whether it runs by the settings of this record. */
+  /** Whether this runner was created with the settings and the stopped state of this record. */
   isFor({ settings, phase }: MirrorRecord): boolean {
     const isStopped = this.#mirror.phase === 'stopped'
     return isStopped === (phase === 'stopped') && isSame(settings, this.#mirror.settings)
@@ -79,12 +80,12 @@ export class MirrorRun {
     this.steward.close()
   }
 
-  /** The copies that this broker leads, promoted ones too. */
+  /** The mirror partitions that this broker leads, including promoted ones. */
   copies(): readonly LedCopy[] {
     return [...this.#copies.values()].filter((led) => led.isLed())
   }
 
-  /** To be called whenever partitions may have other roles. */
+  /** Must be called whenever partition leadership may have changed. */
   look(): void {
     const { metadata, partitions, budget } = this.#parts
     const { mirrors, topics } = metadata.current()
@@ -123,7 +124,7 @@ export class MirrorRun {
     }
   }
 
-  /** Gives each copy to a fetcher; false when one has none. */
+  /** Assigns each partition to a fetcher. Returns false if any is left without one. */
   async #place(copies: readonly LedCopy[], signal: AbortSignal): Promise<boolean> {
     const names = [...new Set(copies.map(({ hosted }) => hosted.topicName))]
     const layout = names.length === 0 ? undefined : await orFault(this.#source.layout(names))
@@ -138,7 +139,7 @@ export class MirrorRun {
       const address = layout && placeCopy(led, layout, notes)
       if (address === undefined) continue
       const copy = led.planNote()
-      // The first note is the fetcher's, and has the time too.
+      // The fetcher stores the first update, which already includes the caught-up time.
       if (copy.beginsAt !== undefined && copy !== led.noted()) notes.push({ led, copy })
       const fetcher = this.#fetcherFor(address)
       if (assigned.get(fetcher)?.push(led) === undefined) assigned.set(fetcher, [led])
@@ -170,7 +171,10 @@ export class MirrorRun {
   }
 }
 
-/** Tells a copy where the source has its partition, and returns the address of its leader; else it rests, or gets a note. */
+/**
+ * Sets a partition's location at the source and returns its source leader's address. If that fails, the partition backs
+ * off, or an update that stops it is added to `updates`.
+ */
 function placeCopy(led: LedCopy, layout: SourceLayout, notes: Note[]): Address | undefined {
   const { topicName, partition } = led.hosted
   const { id, error, partitions = [] } = layout.topics.get(topicName) ?? {}

@@ -1,4 +1,7 @@
-/** The mirrors of one broker: runs one for each in the metadata, and answers the requests about them. Without any it only waits. */
+/**
+ * Manages the mirrors on one broker. It runs a `MirrorRunner` for each mirror in the metadata image and handles the
+ * mirror APIs. Without mirrors, it only waits for new images.
+ */
 import { refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
 import {
   type CopyReport,
@@ -35,9 +38,9 @@ import { nameOf, SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault, unreachedSentence } from './source-link.ts'
 import { askGroups, askQuotas, type Survey, survey, syncRequestOf } from './survey.ts'
 
-/** How long a description waits for the source, and for other brokers. */
+/** How long a describe request waits for the source and for other brokers. */
 const lookMsMax = 4000
-/** The share of a request's time that may go into asking others. */
+/** The fraction of a request's remaining time that may be spent waiting for other brokers or the source. */
 const askingShare = 0.7
 const rolesMs = 250
 const syncMsMin = 100
@@ -46,19 +49,19 @@ const syncMsMax = 3_600_000
 export class Mirrors {
   readonly #parts: MirrorParts
   readonly #runs = new Map<string, MirrorRun>()
-  /** Clients of sources that requests have opened. */
+  /** The source clients opened on behalf of requests in flight. */
   readonly #asking = new Set<SourceCluster>()
 
   constructor(parts: MirrorParts) {
     this.#parts = parts
   }
 
-  /** Follows the images until `signal` aborts. */
+  /** Reconciles the runners with each new metadata image until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { metadata, applied, ports } = this.#parts
     while (!signal.aborted) {
       this.#look()
-      // A replica whose log is being opened or cut takes its role after the image.
+      // A replica whose log is being opened or truncated takes its role some time after the image, so poll for it.
       const topics = [...metadata.current().mirrors.topics.values()]
       const isBusy = topics.some(({ phase }) => phase !== 'promoted')
       const timeout = isBusy && { timeout: { clock: ports.clock, ms: rolesMs } }
@@ -67,7 +70,9 @@ export class Mirrors {
     for (const each of [...this.#runs.values(), ...this.#asking]) each.close()
   }
 
-  /** Asks the source before anything is stored, so that a wrong address, password or pattern is refused at once. */
+  /**
+   * Queries the source before anything is stored, so that a wrong address, password or pattern is rejected immediately.
+   */
   async start(
     settings: MirrorSettings,
     { deadlineAtMs }: RequestContext,
@@ -176,7 +181,7 @@ export class Mirrors {
       const message = `No topic at ${settings.from} matches ${settings.topics} (the pattern must match the whole name). ${seen}`
       return refuse('INVALID_CONFIG', message)
     }
-    // Brokers are reached by the addresses that they advertise, which may be others than the first one.
+    // Brokers are reached at their advertised addresses, which may differ from the bootstrap address.
     const opened = await Promise.all(
       [...layout.brokers.values()].map(async (address) => orFault(source.link(address).open())),
     )
@@ -224,7 +229,7 @@ export class Mirrors {
     })
   }
 
-  /** Works with a client of the request's own, which is closed afterwards, or after `msMax`. */
+  /** Runs `work` with a client that is dedicated to the request. The client is closed afterwards, or after `msMax`. */
   async #ask<T>(
     source: SourceCluster,
     msMax: number,
@@ -280,7 +285,9 @@ function refuseNumbers({ bytesPerSecondMax, syncMs }: MirrorSettings): Refusal |
   )
 }
 
-/** A sentence for each pattern that matches no group of the source; none while a broker does not list its groups. */
+/**
+ * Returns a warning for each pattern that matches no source group. Returns none if any broker fails to list its groups.
+ */
 async function idleOfGroups(
   source: SourceCluster,
   { brokers }: SourceLayout,

@@ -1,4 +1,4 @@
-/** Gathers what the brokers know of the copies that they lead. */
+/** Collects every live broker's report on the mirror partitions that it leads. */
 import { type NodeId } from '../../base/id.ts'
 import {
   type CopyReport,
@@ -10,14 +10,17 @@ import { placeKey } from '../../core/mirror/status.ts'
 import { type MirrorParts } from './mirror-parts.ts'
 
 export interface Reports {
-  /** By `placeKey`; only those of the leaders that this broker's image knows. */
+  /** Keyed by `partitionKey`. Includes only reports whose leader epoch matches this broker's metadata image. */
   readonly reports: ReadonlyMap<string, CopyReport>
   readonly problems: readonly string[]
-  /** By broker that responded: the offsets that were requested with `fencesOffsets`; undefined for a broker of an older release. */
+  /**
+   * For each broker that responded, the offsets requested with `fencesOffsets`. The value is undefined for a broker of
+   * an older release.
+   */
   readonly shards: ReadonlyMap<NodeId, readonly OffsetShard[] | undefined>
 }
 
-/** The brokers in service, lowest id first. */
+/** Returns the unfenced brokers, lowest ID first. */
 export function liveBrokers({ brokers }: MetadataImage): readonly NodeId[] {
   const live = [...brokers.values()].filter(({ isFenced }) => !isFenced)
   return live.map(({ id }) => id).toSorted((one, other) => one - other)

@@ -1,6 +1,7 @@
 /**
- * A leader's part of a promotion. It notes where the copy ends and what is open there, appends the aborts and the batch after which
- * the source's producers are forgotten, and notes when that is committed. The next leader goes on from the last note.
+ * Seals mirror partitions, which is the leader's part of a promotion. The leader stores the cutover offset and the
+ * transactions that are open there, appends the abort markers and the batch that resets producer state, and marks the
+ * partition as sealed once those are committed. A new leader resumes from the last stored step.
  */
 import { offset, type Offset } from '../../base/id.ts'
 import { type CopyReport, type CutTransaction } from '../../core/api/mirrors.ts'
@@ -15,10 +16,10 @@ import { type LedCopy, type Note, storeNotes } from './led-copy.ts'
 import { type MirrorParts } from './mirror-parts.ts'
 
 const readBytesMax = 1024 * 1024
-/** A read of old records only starts their download; it is tried again after this time. */
+/** A read of remote data only starts the download, so it is retried after this time. */
 const downloadPauseMs = 10
 
-/** Takes the next step with each of the copies that can take one. */
+/** Performs the next sealing step for each partition that is ready for one. */
 export async function sealSome(parts: MirrorParts, copies: readonly LedCopy[]): Promise<void> {
   const notes: Note[] = []
   for (const led of copies) {
@@ -45,8 +46,8 @@ export async function sealSome(parts: MirrorParts, copies: readonly LedCopy[]): 
 }
 
 /**
- * The commits of some transactions among the copied records, those in an object store too. Undefined when not all of the records
- * could be read in time.
+ * Searches the mirrored records, including remote data, for commits of the `aborted` transactions. Returns undefined if
+ * not all records could be read in time.
  */
 export async function findCommits(
   led: LedCopy,
@@ -80,7 +81,7 @@ export async function findCommits(
   }
 }
 
-/** The time of the batch at an offset; 0 when it is gone. */
+/** Returns the timestamp of the batch at an offset, or 0 if the batch cannot be read. */
 async function timeAt({ log }: HostedPartition, at: Offset): Promise<number> {
   try {
     const [batch] = (await log.read({ from: at, bytesMax: 1 })).slices

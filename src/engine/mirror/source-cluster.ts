@@ -1,4 +1,7 @@
-/** A source as its client sees it: its brokers and topics, and a link to each broker that is asked something. */
+/**
+ * A Kafka client for the source cluster. It fetches the source's metadata and keeps one connection to each broker that
+ * it uses.
+ */
 import { type SourceAccess } from '../../core/api/mirrors.ts'
 import { type Address, addressText, parseAddresses } from '../../core/client/address.ts'
 import { type SourceEnds } from '../../core/mirror/status.ts'
@@ -11,10 +14,10 @@ import { orFault, SourceLink, type SourcePorts } from './source-link.ts'
 
 export interface SourcePartition {
   readonly topic: string
-  /** Kafka before 2.8 gives topics no id. */
+  /** Topics have no ID before Kafka 2.8. */
   readonly topicId: string | undefined
   readonly partition: number
-  /** -1: none. */
+  /** -1 if there is no leader. */
   readonly leaderId: number
   readonly leaderEpoch: number
   readonly replicaCount: number
@@ -22,22 +25,22 @@ export interface SourcePartition {
 
 interface SourceTopic {
   readonly id: string | undefined
-  /** Kafka's name for why the topic is not described. */
+  /** The name of the Kafka error if the topic could not be described. */
   readonly error: string | undefined
   /** Partition i is `partitions[i]`. */
   readonly partitions: readonly SourcePartition[]
 }
 
-/** The source's brokers and topics, as one of its brokers tells them. */
+/** The source's brokers and topics, from one broker's Metadata response. */
 export interface SourceLayout {
   readonly clusterId: string
   readonly brokers: ReadonlyMap<number, Address>
   readonly topics: ReadonlyMap<string, SourceTopic>
-  /** The link to that broker, for questions that any broker answers. */
+  /** The connection to that broker, for requests that any broker can serve. */
   readonly link: SourceLink
 }
 
-/** Kafka's numbers for the two ends of a log. */
+/** The special ListOffsets timestamps for the two ends of a log. */
 const timestamps = { earliest: -2, latest: -1 }
 
 export class SourceCluster {
@@ -45,18 +48,24 @@ export class SourceCluster {
   readonly #access: SourceAccess
   readonly #sourceId: string | undefined
   readonly #links = new Map<string, SourceLink>()
-  /** The addresses to ask for the layout, the one to try first in front. */
+  /** The addresses to request metadata from, in order of preference. */
   #addresses: readonly Address[] = []
   #isClosed = false
 
-  /** With `sourceId` no other cluster counts: at a switch, the source's name may come to point to this one. */
+  /**
+   * With `sourceId`, any other cluster is rejected. During a cutover, the source's host name may be repointed to this
+   * cluster.
+   */
   constructor(ports: SourcePorts, access: SourceAccess, sourceId?: string) {
     this.#ports = ports
     this.#access = access
     this.#sourceId = sourceId
   }
 
-  /** Asks one broker after the other for some topics, or for all. Rejects with `TransportFault`. */
+  /**
+   * Requests metadata for the named topics, or for all, from one broker after another until one responds. Rejects with
+   * `TransportFault`.
+   */
   async layout(names?: readonly string[]): Promise<SourceLayout> {
     const given = parseAddresses(this.#access.from)
     if (!given.ok) throw new TransportFault('unresolved', given.message)
@@ -76,7 +85,10 @@ export class SourceCluster {
     throw new TransportFault(faults[0]?.code ?? 'refused', sentences.join('; '))
   }
 
-  /** The next layout comes from another broker: the last one may be cut off from its cluster, and out of date. */
+  /**
+   * Makes the next metadata request go to another broker. The last one may be partitioned from its cluster and have
+   * stale metadata.
+   */
   doubt(): void {
     this.#addresses = [...this.#addresses.slice(1), ...this.#addresses.slice(0, 1)]
   }
@@ -89,7 +101,10 @@ export class SourceCluster {
     return link
   }
 
-  /** Where the partitions of some topics end, or start, as far as their leaders respond within `silenceMsMax`. */
+  /**
+   * Lists the end or start offsets of the matching topics. An offset is absent if its leader does not respond within
+   * `idleTimeoutMs`.
+   */
   async ends(
     layout: SourceLayout,
     takes: (name: string) => boolean,
@@ -159,12 +174,12 @@ export class SourceCluster {
   }
 }
 
-/** `orders-3`. */
+/** Formats a topic-partition, for example `orders-3`. */
 export function nameOf(place: { readonly topic: string; readonly partition: number }): string {
   return `${place.topic}-${place.partition}`
 }
 
-/** Items by topic, as Kafka's requests list them. */
+/** Groups items by topic, as Kafka's requests require. */
 export function byTopic<T extends { readonly topic: string }>(
   items: readonly T[],
 ): readonly (readonly [string, readonly T[]])[] {
@@ -177,7 +192,10 @@ export function byTopic<T extends { readonly topic: string }>(
   return [...topics]
 }
 
-/** Asks a leader for the starts or the high watermarks of its partitions; by `nameOf`. Rejects with `TransportFault`. */
+/**
+ * Requests the start offsets or high watermarks of a leader's partitions, keyed by `partitionName`. Rejects with
+ * `TransportFault`.
+ */
 export async function listEnds(
   link: SourceLink,
   places: readonly SourcePartition[],

@@ -1,4 +1,7 @@
-/** Replaces the references in a source's credentials by their values. Nothing is cached, so a rotated secret applies to the next connection. */
+/**
+ * Resolves the secret references in a source's credentials. Nothing is cached, so a rotated secret applies to the next
+ * connection.
+ */
 import { type SourceLogin, type SourceTls } from '../../core/api/mirrors.ts'
 import { parseSecretReference } from '../../core/security/secret-reference.ts'
 import { TransportFault } from '../ports/fault.ts'
@@ -17,14 +20,14 @@ export async function resolveTls(tls: SourceTls, secrets: Secrets | undefined): 
   let resolved = tls
   for (const field of ['ca', 'cert', 'key', 'passphrase'] as const) {
     const value = await valueOf(tls[field], secrets)
-    // PEM blocks are concatenated, and each must end its line.
+    // PEM blocks are concatenated, so each must end with a newline.
     if (value !== undefined)
       resolved = { ...resolved, [field]: field === 'passphrase' ? value : `${value}\n` }
   }
   return resolved
 }
 
-/** Undefined for a literal value. */
+/** Returns undefined for a literal value. */
 async function valueOf(
   given: string | undefined,
   secrets: Secrets | undefined,

@@ -1,8 +1,9 @@
 /**
- * Talks Kafka's protocol to one broker of a source, as its client: agrees on versions, logs in, and renews the login before it ends
- * (KIP-368). It connects when it is first asked, and again after every fault. Callers take turns.
+ * A Kafka client connection to one source broker. It negotiates API versions, authenticates, and re-authenticates
+ * before the session expires (KIP-368). It connects on first use and again after every fault, and sends one request at
+ * a time.
  *
- * No fault repeats what the source says of a login: that could hold the password.
+ * No fault includes the source's authentication error text, which could contain the password.
  */
 import { toBase64 } from '../../base/base64.ts'
 import { MalformedBytesError, utf8 } from '../../base/bytes.ts'
@@ -23,17 +24,17 @@ import { resolveLogin, resolveTls } from './source-credentials.ts'
 
 export type SourcePorts = Pick<Ports, 'clock' | 'kafka' | 'passwords' | 'secrets'>
 
-/** The versions of a request that its sender can use. */
+/** The range of API versions that the caller can use, and the request's timeout. */
 export interface Asking {
   readonly min: number
   readonly max: number
-  /** Default: 5 s. */
+  /** Defaults to 5 s. */
   readonly silenceMsMax?: number
 }
 
 const clientId = 'sluice-mirror'
 const silenceMsMax = 5000
-/** A login is renewed when this share of its time is over. */
+/** The connection re-authenticates after this fraction of the session lifetime. */
 const renewalShare = 0.8
 const nonceBytes = 24
 
@@ -41,7 +42,7 @@ export class SourceLink {
   readonly address: Address
   readonly #ports: SourcePorts
   readonly #access: SourceAccess
-  /** Each loop that uses a link asks one thing at a time, so few wait. */
+  /** The queue needs no limit, because each loop that uses a connection sends one request at a time. */
   readonly #turns = new Gate({ widthMax: 1, queueCountMax: Infinity })
   #line: KafkaLine | undefined
   #served: readonly ServedVersions[] = []
@@ -56,22 +57,25 @@ export class SourceLink {
     this.address = address
   }
 
-  /** How often it has connected: what was learned over one connection may not hold for the next. */
+  /** The number of connects so far. What was learned over one connection may not hold for the next. */
   get connectCount(): number {
     return this.#connectCount
   }
 
-  /** Connects, unless it is connected. Rejects with `TransportFault`. */
+  /** Connects unless already connected. Rejects with `TransportFault`. */
   async open(): Promise<void> {
     await this.#turns.run(async () => this.#ready())
   }
 
-  /** The newest version of a request that the broker knew when the link connected; -1 when it lacks the request. */
+  /**
+   * Returns the highest version of an API that the broker supported at connect time, or -1 if it does not support the
+   * API.
+   */
   newestVersion({ key }: Api): number {
     return this.#served.find(({ apiKey }) => apiKey === key)?.maxVersion ?? -1
   }
 
-  /** Asks in the newest version that both know. Rejects with `TransportFault`. */
+  /** Sends a request in the highest version that both sides support. Rejects with `TransportFault`. */
   async ask<A extends Api>(
     api: A,
     request: Written<A['request']>,
@@ -80,7 +84,7 @@ export class SourceLink {
     return this.#turns.run(async () => this.#exchange(await this.#ready(), api, request, asking))
   }
 
-  /** Ends a request that is under way, and all later ones. */
+  /** Fails the request in flight and all later ones. */
   close(): void {
     this.#isClosed = true
     this.#line?.close()
@@ -141,7 +145,7 @@ export class SourceLink {
     if (mechanism === 'PLAIN') await send(utf8(`\0${username}\0${password}`))
     else if (mechanism === 'OAUTHBEARER') {
       const token = (await this.#ports.kafka?.token(login)) ?? ''
-      // A server refuses a token by an answer that has a text (RFC 7628 §3.2.2).
+      // A server rejects a token with a non-empty response (RFC 7628 §3.2.2).
       if ((await send(bearerMessage(token))).length > 0) throw this.#refusedLogin(login)
     } else await this.#scram({ ...login, mechanism }, send)
   }
@@ -198,7 +202,7 @@ export class SourceLink {
   }
 }
 
-/** The result of some work with a source, or the fault that ended it. */
+/** Returns the result of `work`, or the `TransportFault` that it rejects with. */
 export async function orFault<T>(work: Promise<T>): Promise<T | TransportFault> {
   try {
     return await work

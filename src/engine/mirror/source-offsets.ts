@@ -1,4 +1,4 @@
-/** Reads the committed offsets of a source's groups from all its brokers. */
+/** Reads the committed offsets of the source's groups from all its brokers. */
 import { type Matches } from '../../core/mirror/names.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type SourceCluster, type SourceLayout } from './source-cluster.ts'
@@ -9,13 +9,13 @@ export interface SourceGroups {
   /** A group that was deleted at the source has an empty list. */
   readonly offsets: SourceOffsets
   readonly shareGroups: readonly string[]
-  /** Of brokers that did not respond. Their groups are absent. */
+  /** The faults of brokers that did not respond. Their groups are absent. */
   readonly faults: readonly TransportFault[]
 }
 
 /**
- * `known`: groups that the source had earlier. ListGroups also omits a group whose coordinator is moving, or that the mirror may not
- * describe, so a group counts as deleted only when its coordinator says that it has no offsets.
+ * `known` lists groups that the source had earlier. ListGroups also omits a group whose coordinator is moving, or that
+ * the mirror may not describe. So a group counts as deleted only when its coordinator reports that it has no offsets.
  */
 export async function readSourceGroups(
   source: SourceCluster,

@@ -1,7 +1,8 @@
 /**
- * The work that a mirror needs once, not for each partition. The live broker with the lowest ID does it: it surveys the source's topics,
- * ACLs and groups periodically, and finishes a promotion with a survey that starts after the topics are sealed. Two brokers that both
- * believe to be in charge do no harm: the controller decides on all but the offsets, and the group coordinators fence older commits.
+ * The mirror coordinator does the work that is needed once per mirror, and is active on the live broker with the lowest
+ * ID. It periodically scans the source's topics, ACLs and groups, and finishes a promotion with a scan that starts
+ * after the topics are sealed. Two active coordinators are harmless: the controller decides everything except offsets,
+ * and the group coordinators fence older commits.
  */
 import { topicId } from '../../base/id.ts'
 import { type NoteCopiesRequest } from '../../core/api/mirrors.ts'
@@ -29,7 +30,7 @@ import {
 
 const timeoutMs = 5000
 const retryMs = 500
-/** Limits the size of one decision of the controller, which stores a report for each topic. */
+/** Limits the size of one controller decision, which stores a report for each topic. */
 const promotedAtOnceMax = 20
 
 export class Steward {
@@ -45,7 +46,7 @@ export class Steward {
     this.#source = new SourceCluster(parts.ports, mirror.settings, mirror.sourceId)
   }
 
-  /** A sentence for each thing that the last look could not copy. */
+  /** Returns a message for each item that the last round could not copy. */
   problems(): readonly string[] {
     return this.#isInCharge() ? this.#problems : []
   }
@@ -87,7 +88,10 @@ export class Steward {
     )
   }
 
-  /** `sealed` must have been determined before the call: a promotion acts on the source's state as of after the cut. */
+  /**
+   * `sealed` must be determined before the call, so that a promotion acts on source state that was read after the
+   * cutover.
+   */
   async #look(sealed: readonly MirroredTopicRecord[], signal: AbortSignal): Promise<void> {
     const { settings, phase, sourceId } = this.#mirror
     const chosen = parseChoice(settings)
@@ -114,7 +118,7 @@ export class Steward {
     const names = new Set(sealed.map(({ topicId }) => topics.get(topicId)?.name ?? ''))
     const round = { source: this.#source, layout, takes: chosen.groups, sealed: names }
     const groups = await new GroupSyncRound(this.#parts, sourceId, round).run()
-    // Before the promotion is stored: its caller must not see the problems of an earlier survey.
+    // Report before the promotion is stored, so that its caller does not see the problems of an earlier scan.
     this.#tell([...problems, ...groups.problems], signal)
     if (sealed.length > 0) await this.#finish(sealed, { layout, names, surveyed, groups }, signal)
     if (surveyed === undefined || sealed.length > 0) this.#source.doubt()
@@ -123,11 +127,12 @@ export class Steward {
   async #survey(layout: SourceLayout, chosen: Chosen, isFinal: boolean): Promise<Survey> {
     const { metadata } = this.#parts
     const { sourceId, settings } = this.#mirror
-    // A mirror topic is still copied when the pattern is changed and no longer matches it.
+    // An existing mirror topic stays selected even if a changed pattern no longer matches it.
     const topics = (name: string): boolean =>
       chosen.topics(name) || mirroredNamed(metadata.current(), name)?.sourceId === sourceId
     const surveyed = await survey(layout, { ...chosen, topics }, settings.copiesAcls)
-    // The mirror needs no permission to see quotas, and each denial would be a line in the source's audit log.
+    // Stop after the first denial. The permission to describe quotas is optional, and each denial would add an entry to
+    // the source's audit log.
     if (this.#quotas?.isTold !== false) this.#quotas = await askQuotas(layout.link)
     const checksGroups = isFinal && !settings.copiesAcls && settings.groups !== ''
     const hidden = checksGroups ? await askHiddenGroups(layout.link) : []
@@ -142,7 +147,9 @@ export class Steward {
     }
   }
 
-  /** Sends the survey to the controller if it changes anything. Returns a sentence for each thing that is not copied. */
+  /**
+   * Sends the scan to the controller if it would change anything. Returns a message for each item that is not copied.
+   */
   async #syncTopics(surveyed: Survey): Promise<readonly string[]> {
     const { metadata, viewer, ports, askController } = this.#parts
     const [{ problems }, request] = [surveyed, syncRequestOf(surveyed)]
@@ -155,7 +162,7 @@ export class Steward {
     return [...problems, ...(outcome.ok ? outcome.value.problems : [outcome.message])]
   }
 
-  /** Promotes the sealed topics that wait for nothing more. */
+  /** Promotes the sealed topics that are ready. */
   async #finish(
     sealed: readonly MirroredTopicRecord[],
     { layout, names, surveyed, groups }: FinalRound,
@@ -188,7 +195,7 @@ export class Steward {
 
 interface FinalRound {
   readonly layout: SourceLayout
-  /** Of the sealed topics. */
+  /** The names of the sealed topics. */
   readonly names: ReadonlySet<string>
   readonly surveyed: Survey | undefined
   readonly groups: GroupsSynced

@@ -1,4 +1,7 @@
-/** Asks a source what a mirror takes besides records: topics with their settings, access entries, users, and the offsets of groups. */
+/**
+ * Queries the source for everything that a mirror copies besides records: topics and their configs, ACLs, user names
+ * and committed offsets.
+ */
 import {
   type MirrorDifference,
   type PromotionReport,
@@ -22,19 +25,19 @@ import { TransportFault } from '../ports/fault.ts'
 import { type SourceLayout } from './source-cluster.ts'
 import { type SourceLink } from './source-link.ts'
 
-/** The request for the controller, and what it leaves out. */
+/** The request for the controller, together with what could not be included in it. */
 export interface Survey extends Omit<SyncMirrorRequest, 'settings'> {
-  /** A sentence for each thing that is left out. */
+  /** A message for each item that is not copied. */
   readonly problems: readonly string[]
-  /** The same for the report of a promotion. */
+  /** The items that are not copied, in the form of a promotion report. */
   readonly leftOut: PromotionReport
 }
 
-/** Topics or groups in one request. */
+/** The maximum number of topics or groups in one request. */
 const askedCountMax = 200
-/** Kafka's numbers for the owners of settings. */
+/** Kafka's resource type codes in DescribeConfigs. */
 const resourceTypes = { topic: 2, broker: 4 }
-/** Kafka's number for a field of a filter that selects everything. */
+/** Kafka's `ANY` code in an ACL filter. */
 const any = 1
 const needsRight = ' The mirror needs the DescribeConfigs permission on it.'
 
@@ -57,7 +60,7 @@ export async function survey(
   }
 }
 
-/** The part of a survey that goes to the controller. */
+/** Returns the part of a scan that is sent to the controller. */
 export function syncRequestOf(surveyed: Survey): SyncMirrorRequest {
   const { problems: _, leftOut: __, ...request } = surveyed
   return request
@@ -98,12 +101,18 @@ const hiddenGroups: MirrorDifference = {
     'Committed offsets may be missing: without the Describe permission on the cluster, the source hides the groups that the mirror may not describe.',
 }
 
-/** For a mirror that does not copy ACLs, and so has not yet learned whether it sees all groups. Rejects with `TransportFault`. */
+/**
+ * For a mirror that does not copy ACLs, and so has not yet learned whether it can see all groups. Rejects with
+ * `TransportFault`.
+ */
 export async function askHiddenGroups(link: SourceLink): Promise<readonly MirrorDifference[]> {
   return typeof (await askRights(link)) === 'string' ? [hiddenGroups] : []
 }
 
-/** A topic whose settings are unknown is not created: this cluster's retention could delete what the source keeps. */
+/**
+ * A topic whose configs are unknown is not created, because this cluster's retention could delete records that the
+ * source keeps.
+ */
 async function surveyTopics(
   { topics, link }: SourceLayout,
   names: readonly string[],
@@ -146,7 +155,7 @@ async function surveyTopics(
 
 type DescribedConfigs = Read<typeof describeConfigsApi.response>['results']
 
-/** The settings of topics, or of the broker that is asked. */
+/** Describes the configs of topics, or of the broker that receives the request. */
 export async function askConfigs(
   link: SourceLink,
   of: keyof typeof resourceTypes,
@@ -167,7 +176,7 @@ export async function askConfigs(
   return all
 }
 
-/** All access entries, or a sentence that says why they are not told. */
+/** Returns all ACLs, or a message that explains why the source did not return them. */
 export async function askRights(
   link: SourceLink,
 ): Promise<Read<typeof describeAclsApi.response>['resources'] | string> {
@@ -194,10 +203,10 @@ async function askUsers(link: SourceLink): Promise<readonly string[] | string> {
   return `Cannot list the users of the source: ${errorName(errorCode)}.`
 }
 
-/** The quotas of a source, of which none comes along. */
+/** The source's quotas. They are reported but never copied. */
 export interface SourceQuotas {
   readonly isTold: boolean
-  /** A sentence, unless the source is known to have none. */
+  /** Holds one message, unless the source is known to have no quotas. */
   readonly problems: readonly string[]
 }
 
@@ -224,12 +233,15 @@ export async function askQuotas(link: SourceLink): Promise<SourceQuotas> {
 export interface SourceOffset {
   readonly topic: string
   readonly partition: number
-  /** Absent while a transaction is about to change it. */
+  /** Undefined while a pending transaction is about to change the offset. */
   readonly offset: number | undefined
   readonly metadata: string
 }
 
-/** The groups that one broker coordinates. Rejects with `TransportFault`, also while the broker is loading some. */
+/**
+ * Lists the groups that one broker coordinates. Rejects with `TransportFault`, also while the broker is still loading
+ * groups.
+ */
 export async function askGroups(
   link: SourceLink,
 ): Promise<Read<typeof listGroupsApi.response>['groups']> {
@@ -242,7 +254,7 @@ export async function askGroups(
   )
 }
 
-/** Committed offsets by group. A group whose offsets the broker does not return has the name of the error instead. */
+/** Committed offsets by group. If the broker returns an error for a group, the value is the error's name. */
 export type SourceOffsets = ReadonlyMap<string, readonly SourceOffset[] | string>
 
 /** The groups that one broker coordinates. */
@@ -263,7 +275,7 @@ export async function askOffsets(link: SourceLink, takes: Matches): Promise<Sour
   return { offsets: await askOffsetsOf(link, names), shareGroups }
 }
 
-/** The offsets of the named groups, whether or not the broker lists them. Rejects with `TransportFault`. */
+/** Fetches the offsets of the named groups, whether or not the broker lists them. Rejects with `TransportFault`. */
 export async function askOffsetsOf(
   link: SourceLink,
   names: readonly string[],

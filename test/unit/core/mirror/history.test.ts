@@ -1,3 +1,4 @@
+/** Tests how a mirror stores the source's leader epochs and detects divergence from the source. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { type PartitionCopy } from '../../../../src/core/api/mirrors.ts'
@@ -9,7 +10,7 @@ import {
 
 const begun: PartitionCopy = { version: 1, beginsAt: offset(0), stretches: [], isSealed: false }
 
-/** A leader is about to append these stretches: epoch at the source, start, end. */
+/** Records ranges that a leader is about to append. Each is a source epoch, a start offset and an end offset. */
 function noted(
   copy: PartitionCopy,
   leaderEpoch: number,
@@ -29,18 +30,18 @@ function end(endOffset: number, leaderEpoch: number): Parameters<typeof lastSour
 
 const copy = noted(begun, 1, [4, 0, 100], [5, 100, 120])
 
-test('more records of the same epoch need no note, under a new leader neither', () => {
+test("more records of the same source epoch need no metadata update, even under a new leader", () => {
   expect(noted(copy, 2, [5, 120, 200])).toBe(copy)
 })
 
-test('a note counts only for what its leader and later ones appended', () => {
+test("an epoch range applies only to batches appended by its leader or a later one", () => {
   const later = noted(copy, 2, [4, 90, 95], [6, 95, 130])
   const epochs = [end(90, 1), end(120, 1), end(120, 2)].map((one) => lastSourceEpoch(later, one))
   expect(epochs).toEqual([4, 5, 6])
   expect(lastSourceEpoch(noted(copy, 2, [4, 90, 130]), end(130, 2))).toBe(4)
 })
 
-test('the notes stay few, however often the source changes its leader', () => {
+test("the number of stored ranges stays limited however often the source leader changes", () => {
   let many = begun
   for (let at = 0; at < 1000; at++) many = noted(many, 1, [at, at, at + 1])
   expect(many.stretches.length).toBeLessThan(200)
@@ -48,19 +49,19 @@ test('the notes stay few, however often the source changes its leader', () => {
 })
 
 test.each([
-  ['has gone on', { startOffset: 120, epoch: 5, epochEndOffset: 120 }, undefined],
+  ['has advanced', { startOffset: 120, epoch: 5, epochEndOffset: 120 }, undefined],
   ['lost a tail', { startOffset: 0, epoch: 5, epochEndOffset: 119 }, /diverge at offset 119,/],
   [
-    'has more of the epoch before instead',
+    'has more records of the previous epoch instead',
     { startOffset: 0, epoch: 4, epochEndOffset: 130 },
     /diverge at offset 100,/,
   ],
   [
-    'dropped one record too many',
+    'deleted one record too many',
     { startOffset: 121, epoch: 5, epochEndOffset: 130 },
     /offsets 120 to 120/,
   ],
-])('a source that %s', (_, source, why) => {
+])("checks the history against a source that %s", (_, source, why) => {
   expect(judgeHistory(copy, end(120, 1), source)?.message).toEqual(
     why && expect.stringMatching(why),
   )

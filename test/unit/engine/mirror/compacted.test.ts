@@ -1,10 +1,11 @@
+/** Tests mirroring of compacted topics: aborted transactions, and tombstones that a lagging mirror may miss. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { offsetsOf } from '../broker/stage.ts'
 import { besideKafka, type MirrorStage } from './stage.ts'
 
-test('Kafka’s clients hear of an aborted transaction only while its marker is there: else they would skip the producer’s next one', async () => {
+test("Kafka clients see an aborted transaction only while its marker exists, so that they do not skip the producer’s next one", async () => {
   await besideKafka(
     1,
     async (stage) => {
@@ -24,7 +25,7 @@ test('Kafka’s clients hear of an aborted transaction only while its marker is 
       }
       await stage.start()
       await stage.reaches('caught-up')
-      const { topicId, partition } = present(stage.brokers.replica(1, 'orders'), 'the copy')
+      const { topicId, partition } = present(stage.brokers.replica(1, 'orders'), 'the mirror partition')
       const fetch = async () => {
         const partitions = [{ topicId, partition, fetchOffset: offset(0), bytesMax: 100_000 }]
         const request = { waitMsMax: 0, bytesMin: 0, bytesMax: 100_000, partitions }
@@ -57,7 +58,7 @@ function leaveGap(stage: MirrorStage, topic: string): void {
   stage.fill(stage.log(topic), 1)
 }
 
-test('a compacted copy that was behind for longer than deletions are kept stops at a gap, and only there', async () => {
+test("a compacted mirror that lagged for longer than delete.retention.ms stops at a gap, and only at a gap", async () => {
   await besideKafka(1, async (stage) => {
     for (const name of ['orders', 'no-gap']) stage.kafka.create(name, 1, keeping)
     stage.kafka.create('patient', 1, { ...keeping, 'delete.retention.ms': String(10 * keptMs) })
@@ -78,7 +79,7 @@ test('a compacted copy that was behind for longer than deletions are kept stops 
   })
 })
 
-test('a compacted copy that keeps up takes gaps however old it is, under a new leader too', async () => {
+test("a compacted mirror that keeps up accepts gaps at any age, also under a new leader", async () => {
   await besideKafka(1, async (stage) => {
     const { brokers } = stage
     stage.kafka.create('orders', 1, keeping)
@@ -99,10 +100,10 @@ test.each([
   { jumpMs: -hourMs, awayMs: keptMs / 10, state: 'caught-up' },
   { jumpMs: hourMs, awayMs: keptMs, state: 'stopped' },
   { jumpMs: -hourMs, awayMs: keptMs, state: 'stopped' },
-  // This is how a machine sees that it has slept.
+  // A suspended host sees a jump like this when it resumes.
   { jumpMs: 24 * hourMs, awayMs: keptMs / 10, state: 'stopped' },
 ] as const)(
-  'a compacted copy whose source is away for $awayMs ms while the clock jumps by $jumpMs ms is $state at a gap',
+  "a compacted mirror is $state at a gap after a source outage of $awayMs ms with a clock jump of $jumpMs ms",
   async ({ jumpMs, awayMs, state }) => {
     await besideKafka(1, async (stage) => {
       const { brokers, kafka } = stage
@@ -121,7 +122,7 @@ test.each([
   },
 )
 
-test('after the clock was set back, a new leader of a compacted copy still knows for how long it is behind', async () => {
+test("after the clock is set back, a new leader of a compacted mirror still knows how long it has lagged", async () => {
   await besideKafka(1, async (stage) => {
     const { brokers } = stage
     stage.kafka.create('orders', 1, keeping)

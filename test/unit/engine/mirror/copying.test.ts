@@ -1,3 +1,4 @@
+/** Tests mirroring from a simulated Kafka cluster: records, configs, ACLs, rate limits and source failures. */
 import { expect, test } from 'vitest'
 import { describeImage, type MetadataNode } from '../../../../src/core/metadata/describe.ts'
 import { type Acl } from '../../../../src/core/security/acl.ts'
@@ -8,7 +9,7 @@ test.each([
   ['Kafka 4.3', false],
   ['Kafka 2.4', true],
 ])(
-  'every replica has the batches of %s at their offsets, with gaps, times, codec and transactions',
+  "every replica has the batches of %s at the same offsets, with their gaps, timestamps, codec and transactions",
   async (_, isOld) => {
     await besideKafka(3, async (stage) => {
       stage.kafka.isOld = isOld
@@ -42,7 +43,7 @@ test.each([
   },
 )
 
-test('an answer that was asked for ahead is dropped when the one before it is damaged, so that no gap is left', async () => {
+test("a prefetched response is dropped when the previous one is corrupt, so that no gap appears", async () => {
   await besideKafka(1, async (stage) => {
     stage.kafka.partitionBytesMax = 200
     stage.kafka.chances.flip = 0.3
@@ -53,7 +54,7 @@ test('an answer that was asked for ahead is dropped when the one before it is da
   })
 })
 
-test('a partition whose records are all gone goes on at the source’s end, and so does its group', async () => {
+test("a partition whose records were all deleted resumes at the source’s end offset, and so does its group", async () => {
   await besideKafka(1, async (stage) => {
     stage.fill(stage.log(), 9)
     stage.log().dropTo(9)
@@ -68,7 +69,7 @@ test('a partition whose records are all gone goes on at the source’s end, and 
   })
 })
 
-test('nothing but the mirror changes a copy: no record, no marker, no deletion, no new partition', async () => {
+test("a mirror topic rejects produces, transactions, record deletion and new partitions", async () => {
   await besideKafka(1, async (stage) => {
     const { client } = stage
     stage.fill(stage.log(), 3)
@@ -97,7 +98,7 @@ test('nothing but the mirror changes a copy: no record, no marker, no deletion, 
 
 const misdeeds: readonly (readonly [string, (stage: MirrorStage) => void, RegExp])[] = [
   [
-    'lost its tail and has grown beyond the copy',
+    'lost its tail and grew beyond the mirror',
     (stage) => {
       stage.log().elect(2, 3)
       stage.fill(stage.log(), 9)
@@ -105,14 +106,14 @@ const misdeeds: readonly (readonly [string, (stage: MirrorStage) => void, RegExp
     /diverge at offset 7, and the mirror topic ends at 10/,
   ],
   [
-    'lost a whole epoch',
+    'lost an entire epoch',
     (stage) => {
       stage.log().elect(2, 7)
     },
     /diverge at offset 3,/,
   ],
   [
-    'dropped records before they were copied',
+    'deleted records before they were mirrored',
     (stage) => {
       stage.fill(stage.log(), 5)
       stage.log().dropTo(13)
@@ -132,7 +133,7 @@ const misdeeds: readonly (readonly [string, (stage: MirrorStage) => void, RegExp
 ]
 
 test.each(misdeeds)(
-  'a source that %s stops the partition by name, under a new leader too, until it begins anew',
+  "a source that %s stops the partition with that reason, also under a new leader, until it is restarted",
   async (_, misdeed, why) => {
     await besideKafka(3, async (stage) => {
       stage.fill(stage.log(), 5)
@@ -160,7 +161,7 @@ test.each(misdeeds)(
   },
 )
 
-test('a source that is away, gone, damaged or another cluster is said, and the copy goes on afterwards', async () => {
+test("an unreachable, missing, corrupt or wrong source is reported, and mirroring resumes afterwards", async () => {
   await besideKafka(1, async (stage) => {
     const { kafka } = stage
     const topic = kafka.create('orders', 1)
@@ -192,7 +193,7 @@ test('a source that is away, gone, damaged or another cluster is said, and the c
   })
 })
 
-test('new topics, partitions and settings come along; a setting changed here stays until the source changes it', async () => {
+test("new topics, partitions and configs are mirrored, and a local config change stays until the source changes that config", async () => {
   const settings = { 'log.retention.ms': '1000' }
   await besideKafka(
     1,
@@ -242,7 +243,7 @@ test('new topics, partitions and settings come along; a setting changed here sta
   )
 })
 
-test('a start that cannot work is refused, and leaves nothing behind', async () => {
+test("an invalid start request is rejected and stores nothing", async () => {
   await besideKafka(1, async (stage) => {
     stage.log('orders')
     stage.log('taken')
@@ -273,7 +274,7 @@ test('a start that cannot work is refused, and leaves nothing behind', async () 
   })
 })
 
-test('a start names each pattern that matches no topic yet', async () => {
+test("starting a mirror reports each pattern that matches nothing yet", async () => {
   await besideKafka(1, async (stage) => {
     for (const name of ['orders', 'orders.secret', '__own']) stage.log(name)
     for (const group of ['billing', 'audit']) stage.kafka.commit(group, 'orders-0', 0)
@@ -291,7 +292,7 @@ test('a start names each pattern that matches no topic yet', async () => {
   })
 })
 
-test('all brokers together keep to the limit of bytes a second', async () => {
+test("the bandwidth limit applies to all brokers together", async () => {
   await besideKafka(3, async (stage) => {
     for (const log of stage.kafka.create('orders', 3).logs)
       for (let count = 0; count < 100; count++)
@@ -309,7 +310,7 @@ test('all brokers together keep to the limit of bytes a second', async () => {
   })
 })
 
-test('access entries come and go with the source’s, but for those about the cluster; users come by name', async () => {
+test("ACLs follow the source except for cluster ACLs, and users are listed by name", async () => {
   const settings = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',
@@ -357,7 +358,7 @@ test('access entries come and go with the source’s, but for those about the cl
   )
 })
 
-test('a key for the source is shown nowhere, and forgotten when the mirror stops; a new start goes on', async () => {
+test("the source’s TLS key is never shown and is erased when the mirror stops, and a new start resumes mirroring", async () => {
   await besideKafka(1, async (stage) => {
     stage.fill(stage.log(), 2)
     await stage.start({ tls: { key: 'MARKED', passphrase: 'MARKED' } })
@@ -386,7 +387,7 @@ test('a key for the source is shown nowhere, and forgotten when the mirror stops
   })
 })
 
-test('what the source has taken is copied, though a producer’s would be refused here for its size or its time', async () => {
+test("records that the source accepted are mirrored, even if they exceed the size or timestamp limits for producers", async () => {
   await besideKafka(3, async (stage) => {
     const limits = {
       'max.message.bytes': '1000',
@@ -403,7 +404,7 @@ test('what the source has taken is copied, though a producer’s would be refuse
   })
 })
 
-test('hundreds of groups come along, and a broker of the source that is away holds up only its own', async () => {
+test("hundreds of groups are mirrored, and an unavailable source broker delays only its own groups", async () => {
   await besideKafka(1, async (stage) => {
     stage.fill(stage.log(), 3)
     const groups = Array.from({ length: 450 }, (_, index) => `group-${index}`)

@@ -1,3 +1,4 @@
+/** Tests mirroring of committed offsets: fencing of late commits, local resets, retention and older coordinators. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
@@ -5,7 +6,7 @@ import { type Ports } from '../../../../src/engine/ports/ports.ts'
 import { type Channel } from '../../../../src/engine/ports/transport.ts'
 import { besideKafka, type MirrorStage } from './stage.ts'
 
-/** At least one of them has a remote coordinator, so its commits cross the network. */
+/** At least one of these groups has its coordinator on another broker, so its commits cross the network. */
 const groups = ['a', 'b', 'c']
 const threeShards = { 'offsets.topic.num.partitions': '3' }
 
@@ -17,7 +18,7 @@ async function moveGroups(stage: MirrorStage, to: number | 'none'): Promise<void
     await stage.eventually(async () => (await stage.offsetOf(group)) === to)
 }
 
-test('no commit of the mirror changes an offset when it arrives again later', async () => {
+test("a redelivered mirror commit never changes an offset", async () => {
   await besideKafka(
     3,
     async (stage) => {
@@ -54,7 +55,7 @@ test('no commit of the mirror changes an offset when it arrives again later', as
   )
 })
 
-test('an offset that an operator set here stays across a restart, until the source’s offset changes', async () => {
+test("an offset that an operator set locally survives a restart, until the source’s offset changes", async () => {
   await besideKafka(1, async (stage) => {
     const { brokers } = stage
     stage.fill(stage.log(), 10)
@@ -108,7 +109,7 @@ test('a promotion restarts the retention period of the mirrored offsets', async 
   )
 })
 
-/** Brokers of older releases skip the fields of a request that they do not know. */
+/** Simulates brokers of an older release, which ignore request fields that they do not know. */
 function towardsOlderBrokers(ports: Ports): Ports {
   const connect: Ports['transport']['connect'] = (to) => {
     const channel = ports.transport.connect(to)

@@ -1,4 +1,7 @@
-/** A source lists all its groups only to a user who may describe the cluster. Other users get a shorter list and no error. */
+/**
+ * Tests the warning about hidden groups. The source lists all groups only to a user who may describe the cluster, and
+ * returns a shorter list without an error to other users.
+ */
 import { expect, test } from 'vitest'
 import { besideKafka } from './stage.ts'
 

@@ -1,4 +1,7 @@
-/** Whatever changes on either side, and whenever it does: after a promotion both sides are equal, or the result names the difference. */
+/**
+ * Tests changes in either cluster around a promotion. Afterwards the clusters must be equal, or the result must report
+ * the difference.
+ */
 import { expect, test } from 'vitest'
 import { promotionLines } from '../../../../src/app/cli/commands/migration/mirror-report.ts'
 import { present } from '../../../../src/base/assert.ts'
@@ -39,9 +42,9 @@ async function hasAcl({ client }: MirrorStage, user: string): Promise<boolean> {
 interface Change {
   readonly make: (stage: MirrorStage) => unknown
   readonly isEqual: (stage: MirrorStage) => Promise<boolean>
-  /** How a report names the difference. Absent: the promotion must copy the change. */
+  /** Matches the difference in the report. If absent, the promotion must copy the change. */
   readonly named?: RegExp
-  /** The promotion must copy the change unless it happens after the cut. */
+  /** The promotion must copy the change unless it happens after the cutover. */
   readonly isCopiedBeforeCut?: true
 }
 
@@ -232,7 +235,7 @@ const cases = [
 ]
 
 test.each(cases)(
-  'changes %s the cut, with %s, are copied or reported',
+  "changes %s the cutover, with %s, are copied or reported",
   async (moment, _, interrupt) => {
     await besideKafka(
       3,

@@ -1,4 +1,4 @@
-/** A mirror passes nothing over in silence: its status and one warning of the log say what does not come along. */
+/** Tests that a mirror skips nothing silently: its status and one log warning report everything that is not copied. */
 import { expect, test } from 'vitest'
 import { type Acl } from '../../../../src/core/security/acl.ts'
 import { besideKafka, type MirrorStage } from './stage.ts'
@@ -17,13 +17,13 @@ const entry: Acl = {
   permission: 'deny',
 }
 
-/** Each thing that a source can have and a copy cannot, and the words that say so. */
+/** Each kind of item that a mirror cannot copy, and the text that reports it. */
 const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown, string]>> = {
   'a setting that is unknown here': [
     ({ kafka }) => kafka.create('a', 1, { 'confluent.tier': 'x' }),
     'confluent.tier=x of a is not copied',
   ],
-  'a setting of the object store': [
+  'a tiered storage setting': [
     ({ kafka }) => kafka.create('b', 1, { 'remote.storage.enable': 'true' }),
     'tiered storage settings are not copied: remote.storage.enable of b.',
   ],
@@ -42,11 +42,11 @@ const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown,
     async ({ kafka, client }) => client.admin.createTopic('e').then(() => kafka.create('e', 1)),
     'e already exists in this cluster',
   ],
-  'an entry about the cluster': [
+  'a cluster ACL': [
     ({ kafka }) => (kafka.acls = [{ ...entry, resourceType: 'cluster', name: 'kafka-cluster' }]),
     'are not copied: 1, the first on kafka-cluster.',
   ],
-  'an entry that can match nothing': [
+  'an ACL that can match nothing': [
     ({ kafka }) => (kafka.acls = [{ ...entry, host: 'localhost' }]),
     'An ACL for orders is not copied',
   ],
@@ -66,7 +66,7 @@ const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown,
   ],
 }
 
-test('each thing that a mirror leaves out is in its status, and once in the log', async () => {
+test("each item that a mirror skips is reported in its status, and logged once", async () => {
   await besideKafka(
     1,
     async (stage) => {

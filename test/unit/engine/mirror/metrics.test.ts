@@ -1,7 +1,8 @@
+/** Tests the `sluice_mirror_*` metrics. */
 import { expect, test } from 'vitest'
 import { besideKafka } from './stage.ts'
 
-test('metrics say how far a copy is behind, that it waits and that it has stopped; a promoted topic has none', async () => {
+test("metrics show a mirror partition’s lag and whether it is waiting or stopped, and a promoted topic has none", async () => {
   await besideKafka(1, async (stage) => {
     const shows = async (wanted: string): Promise<string> =>
       stage.eventually(async () => {

@@ -1,3 +1,4 @@
+/** Tests the promotion of mirror topics: producer state, open transactions, committed offsets and forced promotions. */
 import { expect, test } from 'vitest'
 import { promotionLines } from '../../../../src/app/cli/commands/migration/mirror-report.ts'
 import { present } from '../../../../src/base/assert.ts'
@@ -9,7 +10,7 @@ import { replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
 import { storeSettings, tiered } from '../tiered/tiered-stage.ts'
 import { besideKafka } from './stage.ts'
 
-test('a new producer with an id that the source had used loses no record, whichever replica leads, after a restart too', async () => {
+test("a new producer that reuses a source producer ID loses no record, under any leader and after a restart", async () => {
   await besideKafka(3, async (stage) => {
     const { brokers } = stage
     const ids = [0, 1, 2]
@@ -50,7 +51,7 @@ test('a new producer with an id that the source had used loses no record, whiche
   })
 })
 
-test('a promotion waits for open transactions, for writers, and for offsets that a transaction is about to change', async () => {
+test("a promotion waits for open transactions, active producers and pending transactional offsets", async () => {
   await besideKafka(1, async (stage) => {
     const log = stage.log()
     const producer = { id: 7, epoch: 0 }
@@ -80,7 +81,7 @@ test('a promotion waits for open transactions, for writers, and for offsets that
   })
 })
 
-test('a promotion that does not wait aborts what is open, lists what is torn, and says where keys may be missing', async () => {
+test("a forced promotion aborts open transactions, lists torn ones, and reports where keys may be missing", async () => {
   await besideKafka(1, async (stage) => {
     const { kafka } = stage
     kafka.create('orders', 1, { 'cleanup.policy': 'compact' })
@@ -123,7 +124,7 @@ test('a promotion that does not wait aborts what is open, lists what is torn, an
   })
 })
 
-test('a torn transaction is listed though its commit has left the broker for an object store', async () => {
+test("a torn transaction is listed even if its commit marker is only in tiered storage", async () => {
   await besideKafka(
     1,
     async (stage) => {
@@ -147,7 +148,7 @@ test('a torn transaction is listed though its commit has left the broker for an 
   )
 })
 
-test('a compacted topic that is behind is promoted only by force, which names the offsets that it lacks', async () => {
+test("a lagging compacted topic is promoted only by force, and the missing offsets are reported", async () => {
   await besideKafka(1, async (stage) => {
     stage.kafka.create('orders', 1, { 'cleanup.policy': 'compact' })
     stage.fill(stage.log(), 50)
@@ -163,7 +164,7 @@ test('a compacted topic that is behind is promoted only by force, which names th
   })
 })
 
-test('offsets follow the source’s without their epoch, back too, but not for a group that has moved here', async () => {
+test("committed offsets follow the source without their epoch, also backwards, except for a group that has migrated", async () => {
   await besideKafka(1, async (stage) => {
     const { kafka, client } = stage
     const at = async (group: string, wanted: number): Promise<unknown> =>
@@ -198,12 +199,13 @@ test('offsets follow the source’s without their epoch, back too, but not for a
   })
 })
 
-test('a commit of the mirror that arrives after the promotion takes no group back', async () => {
+test("a mirror commit that arrives after the promotion does not rewind a group", async () => {
   await besideKafka(
     3,
     async (stage) => {
       const { kafka, brokers, client } = stage
-      // One of them has another coordinator than the steward's broker, so its commit crosses the network.
+      // At least one group's coordinator is on a different broker than the mirror coordinator, so its commit crosses
+      // the network.
       const groups = ['a', 'b', 'c']
       stage.fill(stage.log(), 10)
       for (const group of groups) kafka.commit(group, 'orders-0', 6)
@@ -226,7 +228,7 @@ test('a commit of the mirror that arrives after the promotion takes no group bac
   )
 })
 
-test('topics are promoted one by one, and one that is deleted afterwards does not come back', async () => {
+test("topics can be promoted individually, and a promoted topic that is deleted is not mirrored again", async () => {
   await besideKafka(1, async (stage) => {
     for (const name of ['orders', 'audit']) stage.fill(stage.log(name), 1)
     await stage.start()
@@ -245,7 +247,7 @@ test('topics are promoted one by one, and one that is deleted afterwards does no
   })
 })
 
-test('a follower keeps nothing of the committed transactions that it has replayed', async () => {
+test("a follower keeps no state for the committed transactions that it has replayed", async () => {
   await besideKafka(3, async (stage) => {
     const producer = { id: 7, epoch: 0 }
     const transact = async (count: number): Promise<void> => {

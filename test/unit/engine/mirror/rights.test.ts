@@ -1,3 +1,4 @@
+/** Tests which ACLs a mirror adds and removes, especially after a promotion. */
 import { expect, test } from 'vitest'
 import { type Acl } from '../../../../src/core/security/acl.ts'
 import { besideKafka, type MirrorStage } from './stage.ts'
@@ -12,14 +13,14 @@ function entry(user: string, name: string, permission: Acl['permission'] = 'allo
   return { ...about, principal: `User:${user}`, host: '*', operation: 'all', permission }
 }
 
-/** The entries here after the mirror has looked at the source a few times. */
+/** Returns this cluster's ACLs after the mirror has scanned the source a few times. */
 async function entriesAt({ brokers, client }: MirrorStage): Promise<readonly string[]> {
   await brokers.sleep(1000)
   const all = await client.admin.acls.list()
   return all.map(({ principal, name }) => `${principal} ${name}`).toSorted()
 }
 
-test('the access entries of a promoted topic are this cluster’s: the source neither removes nor adds any', async () => {
+test("the source neither adds nor removes ACLs of a promoted topic", async () => {
   await besideKafka(
     1,
     async (stage) => {
@@ -35,7 +36,7 @@ test('the access entries of a promoted topic are this cluster’s: the source ne
   )
 })
 
-test('users of a promoted topic keep their rights on groups and transactional ids, while those of others follow the source', async () => {
+test("users of a promoted topic keep their group and transactional ID ACLs, while those of other users follow the source", async () => {
   const on = (resourceType: Acl['resourceType'], acl: Acl): Acl => ({ ...acl, resourceType })
   await besideKafka(
     1,
@@ -68,7 +69,7 @@ test('users of a promoted topic keep their rights on groups and transactional id
   )
 })
 
-test('a copy whose topic is deleted at the source keeps the entries that guard it', async () => {
+test("a mirror topic keeps its ACLs when the source topic is deleted", async () => {
   await besideKafka(
     1,
     async (stage) => {
@@ -82,7 +83,7 @@ test('a copy whose topic is deleted at the source keeps the entries that guard i
   )
 })
 
-test('a later topic of the source gives no rights on a topic of this cluster that has its name', async () => {
+test("a new source topic grants no permissions on a local topic with the same name", async () => {
   await besideKafka(
     1,
     async (stage) => {

@@ -1,4 +1,4 @@
-/** Brokers in the simulator beside a simulated Kafka cluster, which tests tell what to do. */
+/** The fixture for mirror tests: simulated brokers next to a simulated Kafka cluster that the test controls. */
 import { present } from '../../../../src/base/assert.ts'
 import { textOf } from '../../../../src/base/bytes.ts'
 import { type CopyStatus } from '../../../../src/core/api/mirrors.ts'
@@ -50,7 +50,7 @@ export class MirrorStage {
     return this.client.admin.mirrors
   }
 
-  /** A partition of the source; its topic is made with one partition if it is not there. */
+  /** Returns a source partition's log. A missing topic is created with one partition. */
   log(topic = 'orders', partition = 0): SourceLog {
     const { logs } = this.kafka.topics.get(topic) ?? this.kafka.create(topic, 1)
     return present(logs[partition], 'the partition')
@@ -70,7 +70,7 @@ export class MirrorStage {
     return this.mirrors.start({ from: simKafkaAddress, topics: '.*', syncMs: 200, ...mirror })
   }
 
-  /** Waits until the first partition of a topic is in a state. */
+  /** Waits until the first partition of a topic reaches `state`. */
   async reaches(state: CopyStatus['state'], topic = 'orders'): Promise<CopyStatus> {
     return this.eventually(async () => {
       const { topics } = await this.mirrors.describe()
@@ -79,17 +79,17 @@ export class MirrorStage {
     })
   }
 
-  /** Looks again until something is there; fails after a minute of virtual time. */
+  /** Polls until `probe` returns a value. Fails after a minute of virtual time. */
   async eventually<T>(look: () => Promise<T | false | undefined>): Promise<T> {
     for (let left = 300; left > 0; left--) {
       const found = await look()
       if (found !== false && found !== undefined) return found
       await this.brokers.sleep(200)
     }
-    throw new Error(`It never came about: ${JSON.stringify(await this.mirrors.list())}`)
+    throw new Error(`Timed out waiting for a condition. Mirrors: ${JSON.stringify(await this.mirrors.list())}`)
   }
 
-  /** How the replicas of a partition differ from the source's log. */
+  /** Lists how the replicas of a partition differ from the source's log. */
   async differences(topic = 'orders', partition = 0): Promise<readonly unknown[]> {
     const log = this.log(topic, partition)
     const replicas = replicasOf(this.brokers.cluster, topic, partition)
@@ -99,7 +99,7 @@ export class MirrorStage {
     return [...judged.flat(), ...ends.map(({ log: own }) => `ends at ${own.endOffset()}`)]
   }
 
-  /** The values that a reader of committed records gets from a topic of one partition, by offset. */
+  /** Returns the offsets and values that a `read_committed` consumer gets from a single-partition topic. */
   async read(topic = 'orders'): Promise<readonly string[]> {
     const consumer = this.client.consumer({ isolation: 'committed' })
     const values: string[] = []
