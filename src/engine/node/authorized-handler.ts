@@ -1,6 +1,6 @@
 /**
- * Puts the guards of `core/security` before a request handler: it gets only what the caller may ask for, and
- * the caller an error for the rest.
+ * Wraps a request handler with the authorization guards of `core/access`. The handler receives only the authorized part
+ * of a request, and the caller gets errors for the rest.
  */
 import { type TopicId } from '../../base/id.ts'
 import { type Apis, type ApiName } from '../../core/api/apis.ts'
@@ -17,11 +17,11 @@ export type Caller = Pick<RequestContext, 'principal' | 'peer' | 'clientId'>
 
 export interface Authority {
   readonly authorizer: Authorizer
-  /** Whether this node has the present access control lists. */
+  /** Whether this node has loaded the current ACLs. */
   readonly isReady: () => boolean
 }
 
-/** Without an authority, the handler itself. */
+/** Returns `handler` itself if authorization is disabled. */
 export function authorized(
   handler: RequestHandler,
   authority: Authority | undefined,
@@ -29,8 +29,8 @@ export function authorized(
   if (authority === undefined) return handler
   const { authorizer, isReady } = authority
   return {
-    // No `await` comes between the question and the call: requests keep their order of arrival.
-    // eslint-disable-next-line @typescript-eslint/promise-function-async -- adds a turn before the answer
+    // There is no `await` between the check and the call, so requests keep their arrival order.
+    // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
     handle: <A extends ApiName>(
       api: A,
       request: Apis[A]['request'],
@@ -51,7 +51,7 @@ export function authorized(
   }
 }
 
-/** The ids and names of the topics of the newest image. */
+/** Maps between topic IDs and names in the latest metadata image. */
 export function topicNamesOf(images: MetadataPublisher): TopicNames {
   return {
     idOf: (name) => images.current().topicIds.get(name),
@@ -59,7 +59,10 @@ export function topicNamesOf(images: MetadataPublisher): TopicNames {
   }
 }
 
-/** A topic that a caller may not know of is refused by name, whether it exists or not. */
+/**
+ * Returns each caller's view of the topic names. A topic that the caller may not describe is denied by name, whether or
+ * not it exists.
+ */
 export function topicsSeenBy(
   names: TopicNames,
   { authorizer }: Authority,

@@ -1,6 +1,6 @@
 /**
- * Waits until the quorum has answered a starting node. Other voters may be down for hours, so the wait has no
- * end of its own; the log tells the operator which of them are silent, soon and then from time to time.
+ * Waits until a starting node hears from the quorum. Other voters may be down for hours, so the wait has no timeout. A
+ * periodic warning tells the operator which voters are not responding.
  */
 import { type Ports } from '../ports/ports.ts'
 import { type Quorum } from '../quorum/raft-driver.ts'
@@ -12,7 +12,7 @@ type Awaited = Told & Pick<Quorum, 'leadership' | 'leadershipChanged' | 'refusal
 const firstWarningMs = 3000
 const warningMs = 30_000
 
-/** Resolves when a leader is known, the quorum refuses this node, or `signal` aborts. */
+/** Resolves when a leader is known, the quorum rejects this node, or `signal` aborts. */
 export async function awaitQuorum(
   quorum: Awaited,
   { clock, telemetry }: Pick<Ports, 'clock' | 'telemetry'>,
@@ -31,7 +31,7 @@ export async function awaitQuorum(
   }
 }
 
-/** A sentence that says why no leader is known and where to look. */
+/** Returns a message that explains why no leader is known and what to check. */
 export function quorumSentence(quorum: Told): string {
   const distrust = quorum.distrust()
   if (distrust !== undefined) return `No response from the quorum. ${distrust}`

@@ -1,8 +1,8 @@
 /**
- * Runs the broker of a node on its log directories. A directory whose disk is full when the node starts is
- * left out; the broker runs without it, or not at all while there is no other. As soon as the disk has room,
- * the broker stops and starts again with all directories, as if the node had restarted: the controller sees a
- * new process, which reports the logs that it found.
+ * Runs a node's broker on its log directories. A directory whose disk is full at startup is skipped, and the broker
+ * does not run if no other directory remains. As soon as the disk has free space, the broker restarts with all
+ * directories as if the node had restarted. The controller sees a new incarnation, which reports the logs that it
+ * found.
  */
 import { incarnationId, type DirectoryId } from '../../base/id.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -39,20 +39,20 @@ export interface BrokerHostStatus extends BrokerStatus {
   }[]
 }
 
-/** The parts of the node that a broker uses. */
+/** The node components that a broker depends on. */
 type Surroundings = Pick<OpenBroker, 'endpoints' | 'metadata' | 'quorum' | 'authorizer'>
 
 export class BrokerHost {
   readonly #options: OpenBrokerHost
   readonly #background: Lifecycle
-  /** Rings when a broker starts. */
+  /** Notified when a broker starts. */
   readonly #started = new Bell()
   #surroundings: Surroundings | undefined
   #directories: LogDirectories | undefined
   #unopened: readonly UnopenedDirectory[] = []
   #broker: Broker | undefined
   #storeCheck: StoreCheck | undefined
-  /** The node is shutting down: no broker starts any more. */
+  /** Set when the node is shutting down, after which no broker may start. */
   #isStopping = false
 
   private constructor(options: OpenBrokerHost) {
@@ -60,7 +60,7 @@ export class BrokerHost {
     this.#background = new Lifecycle(options.ports.telemetry, options.onFailure)
   }
 
-  /** Opens the directories. Throws `StartFailure`, but not when a disk is full. */
+  /** Opens the directories. Throws `StartFailure`, except for a full disk. */
   static async open(options: OpenBrokerHost): Promise<BrokerHost> {
     const host = new BrokerHost(options)
     const { ports, settings, identity } = options
@@ -70,19 +70,19 @@ export class BrokerHost {
     return host
   }
 
-  /** Starts the broker, now or when a directory has room for it. */
+  /** Starts the broker now, or as soon as a directory has free space. */
   start(surroundings: Surroundings): void {
     this.#surroundings = surroundings
     this.#startBroker()
     this.#background.spawn('full-directories', async (signal) => this.#joinFull(signal))
   }
 
-  /** The broker, while one runs. */
+  /** The running broker, if any. */
   broker(): Broker | undefined {
     return this.#broker
   }
 
-  /** Resolves once a broker serves, or with the reason why none ever will. */
+  /** Resolves once a broker is serving, or with the rejection that permanently prevents it. */
   async ready(signal: AbortSignal): Promise<RegistrationRefused | undefined> {
     for (;;) {
       await this.#started.until(() => this.#broker !== undefined, { signal })
@@ -92,7 +92,7 @@ export class BrokerHost {
     }
   }
 
-  /** A sentence that says why no broker serves, as far as that is known here. */
+  /** Explains why no broker is serving, if the reason is known here. */
   whyNot(): string | undefined {
     if (this.#broker !== undefined) return this.#broker.whyNot()
     const paths = this.#unopened.map(({ path }) => path).join(', ')
@@ -115,25 +115,25 @@ export class BrokerHost {
     }
   }
 
-  /** Asks the controller to move leadership away; false when it did not in time. */
+  /** Requests a controlled shutdown. Resolves to false if the controller did not move leadership away in time. */
   async shutdown(): Promise<boolean | undefined> {
     this.#isStopping = true
     return this.#moveLeadership()
   }
 
-  /** Stops the broker at once; the directories stay open. */
+  /** Stops the broker immediately. The directories stay open. */
   async closeBroker(): Promise<void> {
     this.#isStopping = true
     await Promise.all([this.#background.close(), this.#broker?.close()])
     await this.#broker?.close()
   }
 
-  /** Resolves once failures of directories are noted in their marker files. */
+  /** Resolves once directory failures are recorded in their marker files. */
   async failuresAreMarked(): Promise<void> {
     await this.#directories?.failuresAreMarked()
   }
 
-  /** Closes the directories, after everything that uses them. */
+  /** Closes the directories. Everything that uses them must be closed first. */
   async closeDirectories(): Promise<void> {
     await this.#directories?.close()
   }
@@ -178,7 +178,7 @@ export class BrokerHost {
     this.#started.ring()
   }
 
-  /** Starts the broker again with the directories that were full, once they are not. */
+  /** Restarts the broker to include the directories that were full, once they have free space. */
   async #joinFull(signal: AbortSignal): Promise<void> {
     for (;;) {
       const full = this.#unopened.filter(({ state }) => state === 'full').map(({ path }) => path)
@@ -199,7 +199,7 @@ export class BrokerHost {
     return this.#broker?.shutdown(this.#options.settings['controlled.shutdown.timeout.ms'])
   }
 
-  /** Reports a failure of the node when all directories are offline: the broker goes on while one is not. */
+  /** Fails the node when all directories are offline. The broker keeps running while at least one is not. */
   async #failWithout(directories: LogDirectories, signal: AbortSignal): Promise<void> {
     const { stateChanged } = directories
     if (!(await stateChanged.until(() => directories.areAllOffline(), { signal }))) return

@@ -1,12 +1,12 @@
 /**
- * Tells when a broker that has come back has caught up: orchestrators stop the next node of a rolling update when this one
- * says that it is ready, and with one more replica away writes could be refused.
+ * Delays the readiness of a restarted broker until its replicas have caught up. In a rolling update, the orchestrator
+ * stops the next node as soon as this one is ready, and writes could be rejected with one more replica missing.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type Clock } from '../ports/clock.ts'
 
-/** A replica that has not caught up by then may never do so, and holds nobody up any longer. */
+/** A replica that has not caught up after this time may never do so, and no longer delays readiness. */
 const catchUpMsMax = 10 * 60_000
 
 export class CatchUp {
@@ -18,13 +18,13 @@ export class CatchUp {
     this.#clock = clock
   }
 
-  /** The broker does not serve: it catches up when it does. */
+  /** Call this while the broker is not serving. It must catch up again once it serves. */
   reset(): void {
     this.#sinceMs = undefined
     this.#isOver = false
   }
 
-  /** Why a broker that serves is not counted on yet; undefined from the moment on when it has caught up. */
+  /** Explains why a serving broker is not ready yet. Once it has caught up, returns undefined until `reset`. */
   whyNot(image: MetadataImage, broker: NodeId): string | undefined {
     if (this.#isOver) return undefined
     this.#sinceMs ??= this.#clock.nowMs()
@@ -35,7 +35,7 @@ export class CatchUp {
   }
 }
 
-/** The replicas of a broker that are out of sync, and whose partitions have a leader from which they can catch up. */
+/** Counts the broker's out-of-sync replicas whose partitions have a leader to catch up from. */
 function countBehind(image: MetadataImage, broker: NodeId): number {
   let count = 0
   for (const { partitions } of image.topics.values()) {

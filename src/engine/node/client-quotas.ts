@@ -1,7 +1,8 @@
 /**
- * Enforces client quotas on bytes, request time and topic changes. A client over its quota pauses until the excess is paid for: Kafka's
- * protocol tells it to, and the other protocols delay the response. A delay cannot slow down parallel requests, so a client that owes more
- * than `owedMsMax` gets no records and has its writes rejected. Replica fetches have no quota.
+ * Enforces client quotas on bytes, request time and topic mutations (Kafka's `ClientQuotaManager`). A client over its
+ * quota is throttled until the excess is paid off: the Kafka protocol tells it to pause, and the other protocols delay
+ * the response. A delay cannot slow down parallel requests, so a client whose debt exceeds `debtMsMax` gets no records
+ * and has its writes rejected. Replica fetches have no quota.
  */
 import { Budget } from '../../base/budget.ts'
 import { RecentMap } from '../../base/recent-map.ts'
@@ -31,14 +32,14 @@ import { type Clock } from '../ports/clock.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import { sleep } from '../runtime/sleep.ts'
 
-/** The budgets of a caller, one for each quota that it has. Callers who share a quota have the same one. */
+/** A caller's budgets, one for each quota that applies to it. Callers that share a quota share its budget. */
 type Budgets = Readonly<Partial<Record<ClientQuotaKey, Budget>>>
 
 const callerCountMax = 10_000
 
 /**
- * Bounds of the budgets. A connection that is not read keeps the memory of a client that has gone, and one that pauses for the time that a
- * request took must not miss its heartbeats.
+ * Burst and throttle limits of the budgets. A muted connection holds on to the memory of a client that has
+ * disconnected, and a client throttled for request time must not miss its heartbeats.
  */
 const bounds: Readonly<Record<ClientQuotaKey, ConstructorParameters<typeof Budget>[0]>> = {
   producer_byte_rate: { spareMs: 1000, waitMsMax: 600_000 },
@@ -47,12 +48,17 @@ const bounds: Readonly<Record<ClientQuotaKey, ConstructorParameters<typeof Budge
   controller_mutation_rate: { spareMs: 10_000, waitMsMax: 600_000 },
 }
 
-/** A late answer waits half of the usual time-out at most, and a client that is told to pause for longer may connect anew. */
+/**
+ * A response is delayed by at most half the usual timeout, and a client that is told to pause for longer may simply
+ * reconnect.
+ */
 const owedMsMax = 15_000
 
 const connectionBounds = { spareMs: 10_000, waitMsMax: 600_000 }
 
-/** The amount that a quota of 1 allows in a second, in the unit in which it is spent. Time is spent in ms. */
+/**
+ * The amount per second that a quota of 1 allows, in the unit in which it is charged. Request time is charged in ms.
+ */
 const unit: Readonly<Record<ClientQuotaKey, number>> = {
   producer_byte_rate: 1,
   consumer_byte_rate: 1,
@@ -65,7 +71,7 @@ export interface ClientQuotasOptions {
   /** Called for each request, so that quotas can change. */
   readonly image: () => MetadataImage
   readonly viewer: ConfigViewer
-  /** Whether a caller that says it is a broker may be one. */
+  /** Whether to trust a caller that claims to be a broker. */
   readonly isTrusted: (context: RequestContext) => boolean
 }
 
@@ -81,17 +87,17 @@ export class ClientQuotas {
   readonly #shared = new RecentMap<string, Budget>(callerCountMax * clientQuotaKeys.length)
   readonly #addresses = new RecentMap<string, Budget>(callerCountMax)
   #callers = new RecentMap<string, Budgets>(callerCountMax)
-  /** The quotas from which the budgets were made. */
+  /** The quotas that the cached budgets were derived from. */
   #quotas: MetadataImage['quotas'] | undefined
 
   constructor(options: ClientQuotasOptions) {
     this.#options = options
   }
 
-  /** A handler that passes every request on in the same turn, and makes clients pause that are over their quota. */
+  /** Returns a handler that forwards each request synchronously and throttles clients that exceed their quota. */
   limiting(handler: RequestHandler): RequestHandler {
     return {
-      // eslint-disable-next-line @typescript-eslint/promise-function-async -- adds a turn before the answer
+      // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
       handle: <A extends ApiName>(
         api: A,
         request: Apis[A]['request'],
@@ -109,7 +115,7 @@ export class ClientQuotas {
     }
   }
 
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- adds a turn before the answer
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
   #handle<A extends ApiName>(
     handler: RequestHandler,
     call: LimitedCall<A>,
@@ -131,7 +137,7 @@ export class ClientQuotas {
     })
   }
 
-  // eslint-disable-next-line @typescript-eslint/promise-function-async -- adds a turn before the answer
+  // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
   #begin(
     handler: RequestHandler,
     call: LimitedCall<ApiName>,
@@ -149,7 +155,10 @@ export class ClientQuotas {
     return refusal === undefined ? handler.handle(api, request, context) : Promise.resolve(refusal)
   }
 
-  /** Charges a write before it is handled, so that parallel requests see each other. Kafka clients are paused, never rejected. */
+  /**
+   * Charges a write before it is handled, so that parallel requests see each other's usage. Kafka clients are
+   * throttled, never rejected.
+   */
   #chargeWrite(
     { api, request, context }: LimitedCall<ApiName>,
     budget: Budget,
@@ -164,7 +173,7 @@ export class ClientQuotas {
     return undefined
   }
 
-  /** Limits the records as `#fetch` does. The acknowledgements in the request always pass. */
+  /** Limits the records like `#fetch`. The acknowledgements in the request are always processed. */
   async #shareFetch(
     handler: RequestHandler,
     { request, context }: LimitedCall<'share-fetch'>,
@@ -176,7 +185,10 @@ export class ClientQuotas {
     return handler.handle('share-fetch', { ...request, bytesMax, recordCountMax }, context)
   }
 
-  /** Gives a second's worth of records at most, and none to a client that owes too much: as in Kafka, its answer is empty. */
+  /**
+   * Returns at most one second of quota. A client over the debt limit gets no records: as in Kafka, its response is
+   * empty.
+   */
   async #fetch(
     handler: RequestHandler,
     { request, context }: LimitedCall<'fetch'>,
@@ -188,12 +200,15 @@ export class ClientQuotas {
       return handler.handle('fetch', { ...request, bytesMax }, context)
     }
     if (context.pause !== undefined) return { ok: true, value: { partitions: [] } }
-    // The SDK would take an empty answer for the end of its partitions.
+    // The SDK would mistake an empty response for the end of its partitions.
     const message = `The fetch quota (consumer_byte_rate) is exceeded: throttled for ${owedMs} ms.`
     return refuse('THROTTLED', message)
   }
 
-  /** Makes the changes for which the quota has room. A client that cannot hear of a part is refused as a whole. */
+  /**
+   * Applies the topic mutations that fit in the quota (KIP-599). If the client cannot be told about a partial
+   * rejection, the entire request is rejected.
+   */
   async #change(
     handler: RequestHandler,
     { api, request, context }: LimitedCall<MutationName>,
@@ -221,7 +236,10 @@ export class ClientQuotas {
     return outcome.ok ? { ok: true, value: part.complete(outcome.value) } : outcome
   }
 
-  /** Counts a new connection from an address, unless it comes too early for the address's quota: then says by how many ms. */
+  /**
+   * Charges a new connection to its address's quota and returns 0. If the quota is exhausted, returns the time to wait
+   * in ms instead.
+   */
   earlyMs(address: string): number {
     const { image, clock } = this.#options
     const { quotas } = image()
@@ -238,12 +256,12 @@ export class ClientQuotas {
     return earlyMs
   }
 
-  /** Undefined for a caller without quotas. */
+  /** Returns undefined for a caller without quotas. */
   #budgetsOf(
     quotas: MetadataImage['quotas'],
     { principal, clientId }: RequestContext,
   ): Budgets | undefined {
-    // The default quota of users must not slow down the node's own clients, such as the one that writes the audit log.
+    // The default user quota must not throttle the node's internal clients, such as the audit log writer.
     if (principal === ownNode) return undefined
     if (quotas !== this.#quotas) {
       this.#quotas = quotas
@@ -270,7 +288,8 @@ export class ClientQuotas {
   async #pause({ pause, deadlineAtMs, signal }: RequestContext, ms: number): Promise<void> {
     if (ms <= 0) return
     const { clock } = this.#options
-    // A client that makes a connection for each request never feels a pause, so what it owes beyond the bound makes its answer late.
+    // A client that opens a connection per request never feels a pause, so its debt beyond the limit delays the
+    // response instead.
     const heldMs = pause === undefined ? ms : ms - owedMsMax
     const lateMs = Math.max(0, Math.min(heldMs, (deadlineAtMs - clock.nowMs()) / 2))
     if (heldMs > 0) await sleep(clock, lateMs, signal)

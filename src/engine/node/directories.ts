@@ -1,6 +1,6 @@
 /**
- * Finds the directories of a node in its settings, checks them, and makes a sentence for the operator of a
- * fault in one.
+ * Resolves a node's directories from its settings and validates them. It also turns storage faults in them into
+ * `StartFailure` messages for the operator.
  */
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -13,13 +13,13 @@ import { StartFailure, type StartFailureCode } from './start-failure.ts'
 /** Paths of a node's directories. */
 export interface NodePaths {
   readonly metadata: string
-  /** At least one. */
+  /** The log directories. There is at least one. */
   readonly data: readonly string[]
 }
 
 const roomPauseMs = 1000
 
-/** The ids that a node's directories are formatted for. */
+/** The IDs that a node's directories are formatted with. */
 export interface NodeIdentity {
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
@@ -46,7 +46,7 @@ function withoutEndSlash(path: string): string {
 }
 
 /**
- * Checks that a directory is formatted for this node, and returns what its marker file says. Throws
+ * Checks that a directory is formatted for this node, and returns the contents of its marker file. Throws
  * `StartFailure`.
  */
 export async function checkDirectory(
@@ -67,8 +67,8 @@ export async function checkDirectory(
 }
 
 /**
- * Restricts the metadata directory to the node's user: its log and snapshots hold SCRAM keys and literal mirror credentials. This also
- * covers the files of older releases, and those that LevelDB has created itself.
+ * Restricts the metadata directory to the node's OS user, because its log and snapshots hold SCRAM keys and literal
+ * mirror credentials. This also covers files written by older releases and files that LevelDB created itself.
  */
 export async function protectMetadata(
   { files, telemetry }: Pick<Ports, 'files' | 'telemetry'>,
@@ -82,7 +82,7 @@ export async function protectMetadata(
     })
 }
 
-/** The cluster that a directory is formatted for; undefined when it is not formatted. */
+/** Returns the cluster ID that a directory is formatted with, or undefined if it is not formatted. */
 export async function clusterAt(
   files: Ports['files'],
   path: string,
@@ -92,8 +92,8 @@ export async function clusterAt(
 }
 
 /**
- * As `checkDirectory`, for the log directories. One whose disk fails is passed over: it is dealt with when it
- * is opened.
+ * Runs `checkDirectory` on the log directories. A directory with a failing disk is skipped here and handled when it is
+ * opened.
  */
 export async function checkDataDirectories(
   files: Ports['files'],
@@ -110,8 +110,8 @@ export async function checkDataDirectories(
 }
 
 /**
- * Opens a directory. While its disk is full, it tries again and again: room may come back when nobody is
- * there to start the node anew. Rejects with `StartFailure('CLOSED')` when `signal` aborts meanwhile.
+ * Opens a directory, and retries for as long as its disk is full, because space may be freed when no operator is there
+ * to restart the node. Rejects with `StartFailure('CLOSED')` if `signal` aborts first.
  */
 export async function withRoom<T>(
   { clock, telemetry }: Pick<Ports, 'clock' | 'telemetry'>,

@@ -1,6 +1,7 @@
 /**
- * The records with which a new cluster begins, such as its first user: `sluice format` leaves them in a file of the
- * metadata directory, and the first active controller writes those of its own directory to the log. Source: KIP-900.
+ * Reads and writes the bootstrap records of a new cluster, such as its first user (KIP-900, Kafka's
+ * `bootstrap.checkpoint`). `sluice format` stores them in a file in the metadata directory, and the first active
+ * controller appends those from its own directory to the log.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
 import { decodeRecord, encodeRecord } from '../../core/metadata/record-codec.ts'
@@ -10,7 +11,7 @@ import { type FileStore } from '../ports/file-store.ts'
 
 const fileName = 'first-records'
 
-/** Durable when it resolves. */
+/** The records are durable when this resolves. */
 export async function writeFirstRecords(
   files: FileStore,
   directory: string,
@@ -28,7 +29,7 @@ export async function writeFirstRecords(
   await files.syncDirectory(directory)
 }
 
-/** None where there is no such file. */
+/** Returns no records if the file does not exist. */
 export async function readFirstRecords(
   files: FileStore,
   directory: string,

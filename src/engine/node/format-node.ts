@@ -1,7 +1,7 @@
 /**
- * Prepares the directories of a new node, once, before it first starts: the log directories of a broker and
- * the metadata directory of every node. On a controller the metadata log gets its first control records,
- * which name the initial voters.
+ * Formats a new node's directories before its first start, like `kafka-storage format`: the metadata directory of every
+ * node, and the log directories of a broker. On an initial controller, it also writes the control records that name the
+ * initial voters.
  */
 import { type ClusterId, type DirectoryId, type NodeId } from '../../base/id.ts'
 import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
@@ -19,10 +19,10 @@ import { writeFirstRecords } from './first-records.ts'
 import { rolesOf } from './listener-plan.ts'
 import { StartFailure } from './start-failure.ts'
 
-/** One voter of the first quorum. */
+/** One voter of the initial quorum. */
 export interface InitialController {
   readonly nodeId: NodeId
-  /** Id of the controller's metadata directory: its `formatNode` gives the directory this id. */
+  /** The ID that `formatNode` assigns to this controller's metadata directory. */
   readonly directoryId: DirectoryId
   readonly endpoint: Endpoint
 }
@@ -33,13 +33,16 @@ export interface FormatNode {
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
   /**
-   * The same list on every controller of a new cluster. Empty for a controller that joins a cluster that runs:
-   * it follows the quorum until it is made a voter. Ignored without the role controller.
+   * Must be the same on every controller of a new cluster. It is empty for a controller that joins a running cluster,
+   * which follows the quorum until it is added as a voter. Ignored without the controller role.
    */
   readonly initialControllers: readonly InitialController[]
-  /** The users with whom a new cluster begins. The directory of every initial controller gets them. */
+  /** The initial users of a new cluster. They are written to the directory of every initial controller. */
   readonly firstUsers?: readonly UserScramCredentialRecord[]
-  /** Leaves directories that are formatted for this node as they are, and formats the others. Default: refuses. */
+  /**
+   * Skips directories that are already formatted for this node, and formats the others. By default, a formatted
+   * directory is an error.
+   */
   readonly ignoreFormatted?: boolean
 }
 
@@ -51,11 +54,11 @@ export interface FormattedDirectory {
 /** The directories of a formatted node. */
 export interface FormattedNode {
   readonly metadata: FormattedDirectory
-  /** Empty without the role broker. */
+  /** Empty without the broker role. */
   readonly data: readonly FormattedDirectory[]
 }
 
-/** Formats the directories. Throws `StartFailure` and changes nothing that was there. */
+/** Formats the directories. Never changes existing data. Throws `StartFailure`. */
 export async function formatNode(options: FormatNode): Promise<FormattedNode> {
   const { ports, settings, clusterId, nodeId, initialControllers } = options
   const roles = rolesOf(settings)
@@ -92,7 +95,8 @@ export async function formatNode(options: FormatNode): Promise<FormattedNode> {
     return { path, directoryId }
   }
   const metadata = await format(paths.metadata, isController ? self?.directoryId : undefined)
-  // Before the first users are written, and again afterwards for the files that LevelDB creates itself.
+  // Restrict access before the initial users are written, and again afterwards for the files that LevelDB creates
+  // itself.
   await files.makePrivate?.(paths.metadata)
   if (isFirst) await writeVoters(options, paths.metadata)
   const { firstUsers = [] } = options
@@ -108,8 +112,8 @@ export async function formatNode(options: FormatNode): Promise<FormattedNode> {
 }
 
 /**
- * Looks at all directories before anything is written. Returns the ids of those that stay as they are, by
- * path; throws for one with other files in it.
+ * Checks all directories before anything is written. Returns the IDs of the directories to skip, by path. Throws if any
+ * other directory is not empty.
  */
 async function keptDirectories(
   options: FormatNode,
@@ -128,8 +132,8 @@ async function keptDirectories(
 }
 
 /**
- * The log keeps ids as 16 bytes. Of the last of the 22 characters only two bits count; the other four must be
- * zero.
+ * The log stores IDs as 16 bytes. Only two bits of the last of the 22 characters are significant, and the other four
+ * must be zero.
  */
 function isExact(id: string): boolean {
   return uuidFromBytes(uuidToBytes(id)) === id

@@ -1,12 +1,15 @@
 /**
- * Ends a controller that is older than its cluster's `metadata.version`. A broker is refused when it registers; a controller asks
- * nobody, and could be elected to decide about records that it does not understand.
+ * Stops a controller whose release does not support the cluster's `metadata.version`. A broker is rejected when it
+ * registers, but a controller does not register, and could be elected to process records that it does not understand.
  */
 import { metadataVersionFeature, metadataVersionMax } from '../../core/metadata/features.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { StartFailure } from './start-failure.ts'
 
-/** Throws `StartFailure` once the level is too high. Old images do not count: the level may have been lowered since. */
+/**
+ * Throws `StartFailure` once the level is too high. Images from before the node has caught up are ignored, because the
+ * level may have been lowered since.
+ */
 export async function watchLevel(
   images: MetadataPublisher,
   { isPresent, signal }: { readonly isPresent: () => boolean; readonly signal: AbortSignal },

@@ -1,6 +1,6 @@
 /**
- * Applies the limits that hold for a decoded request, whichever protocol brought it, before it is authorized or handled: the length
- * of its strings, the number of its costly entries, and the items inside a classic group's opaque bytes.
+ * Enforces limits on a decoded request from any protocol, before it is authorized or handled: the length of its
+ * strings, the number of its expensive entries, and the number of items inside a classic group's opaque bytes.
  */
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type JoinGroupRequest, type SyncGroupRequest } from '../../core/api/classic-groups.ts'

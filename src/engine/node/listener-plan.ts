@@ -1,6 +1,6 @@
 /**
- * Finds out from a node's settings which listeners it opens, and which addresses it tells others. Pure;
- * throws `StartFailure` with a sentence for the operator when the settings are wrong.
+ * Derives from a node's settings which listeners it opens and which addresses it advertises. The functions are pure,
+ * and throw `StartFailure` with a message for the operator if the settings are invalid.
  */
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import {
@@ -11,14 +11,14 @@ import {
 import { type Settings } from '../../core/config/settings.ts'
 import { StartFailure } from './start-failure.ts'
 
-/** The roles of a node; it may have both. */
+/** A value of `process.roles`. A node may have both. */
 export type Role = 'broker' | 'controller'
 
 /** A listener to open. */
 export interface PlannedListener {
-  /** The address to listen on; port 0 takes a free one. */
+  /** The address to bind. Port 0 selects a free port. */
   readonly endpoint: Endpoint
-  /** The address that others are told. Absent: the bound one; port 0: the bound port. */
+  /** The advertised address. If absent, the bound address is advertised. Port 0 stands for the bound port. */
   readonly advertised?: Endpoint
   readonly role: Role
   readonly protocol: SecurityProtocol
@@ -27,7 +27,7 @@ export interface PlannedListener {
 const pattern = /^([A-Za-z][A-Za-z0-9_-]*):\/\/(?:\[([^\]]+)\]|([^:[\]]*)):(\d{1,5})$/
 const wildcards: readonly string[] = ['', '0.0.0.0', '::']
 
-/** The roles of a node. */
+/** Parses `process.roles`. */
 export function rolesOf(settings: Settings): readonly Role[] {
   const roles = settings['process.roles']
   const known = (['broker', 'controller'] as const).filter((role) => roles.includes(role))
@@ -37,7 +37,7 @@ export function rolesOf(settings: Settings): readonly Role[] {
   return known
 }
 
-/** The listeners of a node's roles. */
+/** Returns the listeners that the node's roles need. */
 export function planListeners(settings: Settings): readonly PlannedListener[] {
   const roles = rolesOf(settings)
   const advertised = settings['advertised.listeners'].map(parseListener)
@@ -72,13 +72,13 @@ export function planListeners(settings: Settings): readonly PlannedListener[] {
   return opened
 }
 
-/** The address that others are told for a listener that is bound at `bound`. */
+/** Returns the advertised address of a listener that is bound at `bound`. */
 export function advertise(planned: PlannedListener, bound: Endpoint): Endpoint {
   const { host, port } = planned.advertised ?? { host: planned.endpoint.host, port: 0 }
   return { listener: planned.endpoint.listener, host, port: port === 0 ? bound.port : port }
 }
 
-/** The same for the first of these names that is open. */
+/** Returns the advertised address of the first listener in `names` that is open. */
 export function firstAdvertised(
   names: readonly string[],
   open: readonly {

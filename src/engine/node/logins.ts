@@ -1,7 +1,7 @@
 /**
- * Checks names and passwords against the users in the metadata, and lets access tokens be checked. Nodes log in to each other with a name and
- * password of their settings, which each of them knows without the metadata: so a quorum can form before there
- * are any, and a change of users never locks the nodes out.
+ * Authenticates SASL clients: passwords against the users in the metadata, and access tokens through the `Tokens` port.
+ * Nodes authenticate to each other with credentials from their settings, which need no metadata. So a quorum can form
+ * before any user exists, and changing users never locks the nodes out.
  */
 import { toBase64 } from '../../base/base64.ts'
 import { equalBytes, utf8 } from '../../base/bytes.ts'
@@ -30,19 +30,19 @@ import { sleep } from '../runtime/sleep.ts'
 export interface LoginOptions {
   readonly clock: Clock
   readonly passwords: Passwords
-  /** Absent where nobody logs in by an access token. */
+  /** Absent if token authentication is not available. */
   readonly tokens?: Tokens
   /** The setting `sasl.enabled.mechanisms`. */
   readonly mechanisms: readonly string[]
-  /** The login of nodes; absent without `sasl.jaas.config`. */
+  /** The inter-node credentials. Absent without `sasl.jaas.config`. */
   readonly nodes: NodeLogin | undefined
-  /** The credentials of a user in the newest metadata. */
+  /** Looks up a user's credentials in the latest metadata image. */
   readonly user: (name: string) => UserCredentials | undefined
-  /** Resolves when this node has the present metadata; false when that takes too long. */
+  /** Resolves to true once this node's metadata is current, or to false if that takes too long. */
   readonly hasUsers: () => Promise<boolean>
 }
 
-/** A user, and all that its password is checked against: salted alike. */
+/** A user and the credentials that its password is checked against. They all have the same salt. */
 interface KnownUser {
   readonly name: string
   readonly credentials: readonly [ScramCredential, ...ScramCredential[]]
@@ -53,31 +53,37 @@ interface OwnCredential {
   readonly credential: Promise<ScramCredential>
 }
 
-/** Pause before a wrong login is answered, as in Kafka: nobody tries passwords quickly. */
+/**
+ * The delay before a failed authentication is reported, to slow down password guessing (Kafka's
+ * `connection.failed.authentication.delay.ms`).
+ */
 const failurePauseMs = 100
 const saltBytes = 16
-/** Callers that are not logged in yet hold no more memory than this with a message. */
+/** Limits the memory that one message of an unauthenticated caller can hold. */
 const messageBytesMax = 8192
-/** A token names the groups of its owner, and whatever else its issuer adds. */
+/** Tokens may be larger, because they list their owner's groups and any other claims that the issuer adds. */
 const tokenBytesMax = 65_536
 const nonceBytes = 24
 const noBytes = new Uint8Array(0)
 
-/** Passwords are hashed on threads that also serve the disk: one at a time, and not too many wait. */
+/** Password hashing shares its threads with disk I/O, so one hash runs at a time and the queue is limited. */
 const hashingCountMax = 1000
 
 export class NodeLogins implements Logins {
   readonly mechanisms: readonly string[]
   readonly #options: LoginOptions
-  /** False where the settings allow access tokens alone: then only the nodes' own password counts. */
+  /** False if the settings allow only access tokens. The inter-node password is then the only one accepted. */
   readonly #takesPasswords: boolean
   readonly #hashing = new Gate({ widthMax: 1, queueCountMax: hashingCountMax })
-  /** For the nodes' user, while the metadata have none of its name. */
+  /** Used for the inter-node user while the metadata has no user with that name. */
   readonly #ownSalting: Salting
-  /** The nodes' own password, hashed once a salt: else anybody could keep them out by logging in under their name. */
+  /**
+   * The inter-node password is hashed once per salt. Otherwise any client could starve the nodes by authenticating
+   * under their name.
+   */
   readonly #own = new Map<ScramMechanism, OwnCredential>()
   readonly #secret: Uint8Array
-  /** A keyed hash of the password that was right last, so that clients that send it with each call cost little. */
+  /** A keyed hash of the last verified password, so that clients that send it with every call are cheap to check. */
   readonly #right = new WeakMap<ScramCredential, Uint8Array>()
 
   constructor(options: LoginOptions) {
@@ -110,7 +116,7 @@ export class NodeLogins implements Logins {
 
   #loginBy(mechanism: string): Login | undefined {
     const scram = scramMechanisms.find((each) => each === mechanism)
-    // Nodes and the SDK always log in by SCRAM, which never shows a password.
+    // SCRAM is always accepted, because nodes and the SDK always use it. It never reveals the password.
     if (scram !== undefined) return this.#beginScram(scram)
     if (!this.mechanisms.includes(mechanism)) return undefined
     const { tokens } = this.#options
@@ -148,7 +154,7 @@ export class NodeLogins implements Logins {
         const known = await this.#known(first.username, mechanism)
         if (!('credentials' in known)) return known
         const { passwords } = this.#options
-        // Base64 has no comma, which would end the nonce.
+        // Base64 contains no comma, which would terminate the nonce.
         const nonce = toBase64(passwords.random(nonceBytes))
         const salting = known.credentials[0]
         const server = new ScramServer(passwords, { mechanism, first, salting, nonce })
@@ -219,7 +225,9 @@ export class NodeLogins implements Logins {
     return true
   }
 
-  /** Equal for equal passwords. The key is known to this process alone, so comparing marks tells nobody anything. */
+  /**
+   * Equal passwords have equal fingerprints. Only this process knows the key, so comparing fingerprints leaks nothing.
+   */
   #mark(password: string): Uint8Array {
     return this.#options.passwords.hmac('SCRAM-SHA-256', this.#secret, utf8(password))
   }

@@ -1,6 +1,6 @@
 /**
- * Tells the audit of a node what each request changed, what was refused to its caller, and which logins failed. A node without the role
- * broker has no way into a topic: its lines go to its log.
+ * Writes a node's audit log: what each request changed, what was denied, and which authentications failed. A node
+ * without the broker role cannot write to the audit topic, so its entries go to the process log.
  */
 import { Budget } from '../../base/budget.ts'
 import { type NodeId, type TopicId } from '../../base/id.ts'
@@ -19,10 +19,12 @@ import { type Authority, type Caller } from './authorized-handler.ts'
 
 type AuditPorts = Pick<Ports, 'clock' | 'openAudit' | 'telemetry'>
 
-/** Operations that make the topics which they name. Their answers do not say so. */
+/** Operations that auto-create the topics that they name. Their responses do not show whether they did. */
 const makingTopics: ReadonlySet<ApiName> = new Set(['metadata', 'streams-group-heartbeat'])
 
-/** An HTTP request without credentials costs its sender nothing, so such denials must not be able to fill the audit topic. */
+/**
+ * An unauthenticated HTTP request costs its sender nothing, so its denials must not be able to flood the audit topic.
+ */
 const anonymousDenialsPerSecond = 20
 const denialBurstMs = 60_000
 
@@ -36,7 +38,7 @@ export class NodeAudit {
   #audit: Audit | undefined
   #topics: TopicNames | undefined
 
-  /** Without an authority, everybody may do everything. */
+  /** `authorization` is undefined if authorization is disabled. */
   constructor(
     ports: AuditPorts,
     nodeId: NodeId,
@@ -50,7 +52,7 @@ export class NodeAudit {
     this.#anonymousDenials.limit(anonymousDenialsPerSecond)
   }
 
-  /** Opens it behind the listener at which brokers reach each other. */
+  /** Opens the audit log once the inter-broker listener is open. */
   listening(listen: ListenOptions): void {
     if (listen.endpoint.listener !== listen.interBrokerListener) return
     this.#topics = listen.topics
@@ -61,11 +63,11 @@ export class NodeAudit {
     await this.#audit?.close()
   }
 
-  /** The handler itself where nothing is kept. */
+  /** Wraps a handler to audit its requests. Returns `handler` itself if auditing is disabled. */
   watching(handler: RequestHandler): RequestHandler {
     if (this.#ports.openAudit === undefined) return handler
     return {
-      // eslint-disable-next-line @typescript-eslint/promise-function-async -- adds a turn before the answer
+      // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
       handle: <A extends ApiName>(
         api: A,
         request: Apis[A]['request'],
@@ -82,7 +84,7 @@ export class NodeAudit {
     }
   }
 
-  /** A caller asked about a topic, and was refused in a way that no answer of a handler shows. */
+  /** Records a denied topic lookup that no handler's response shows. */
   readonly refusedLookUp = ({ principal, peer, clientId }: Caller, refusal: ItemError): void => {
     if (this.#ports.openAudit === undefined) return
     this.#write({
@@ -94,12 +96,12 @@ export class NodeAudit {
     })
   }
 
-  /** The HTTP port denied a request because of its origin, its lack of credentials, or a setting. */
+  /** Records a request that the HTTP port denied because of its origin, missing credentials or a setting. */
   readonly httpDenied: NonNullable<ListenOptions['onHttpDenied']> = (caller, { route, reason }) => {
     if (this.#ports.openAudit === undefined) return
     const { principal, peer: host, clientId: client } = caller
     if (principal === anonymous) {
-      // A budget starts empty at time 0; shifted, a node that has just started has its full burst.
+      // A budget starts empty at time 0. Shifting the time gives a freshly started node its full burst.
       const nowMs = this.#ports.clock.nowMs() + denialBurstMs
       if (this.#anonymousDenials.waitMs(nowMs) > 0) {
         this.#skippedDenialCount += 1
@@ -113,7 +115,7 @@ export class NodeAudit {
     this.#write({ principal, host, client, request: 'http', isAllowed: false, detail, reason })
   }
 
-  /** The logins themselves where nothing is kept. */
+  /** Wraps the authenticator to audit failed attempts. Returns it unchanged if auditing is disabled. */
   watchingLogins(logins: Logins | undefined): Logins | undefined {
     if (this.#ports.openAudit === undefined || logins === undefined) return logins
     const byPassword = logins.beginByPassword?.bind(logins)
@@ -145,7 +147,10 @@ export class NodeAudit {
     }
   }
 
-  /** Brokers pass on what they have told of already. Anybody can say that it is one, so only a super user is believed. */
+  /**
+   * Brokers forward requests that they have already audited. Any caller can claim to be a broker, so only a super user
+   * is trusted.
+   */
   #isNode({ principal, peer, broker }: RequestContext): boolean {
     if (principal === ownNode) return true
     return (
@@ -159,12 +164,15 @@ export class NodeAudit {
       const event = topicMade(name, context, this.#authority?.authorizer)
       this.#write({ principal, host, client, request: api, ...event })
     }
-    // A listener's context has these two as getters, which a spread leaves out.
+    // In a listener's context these two are getters, which a spread does not copy.
     const { signal, connection } = context
     return { ...context, ...(signal && { signal }), connection, onTopicMade }
   }
 
-  /** Writes a line for each missing topic that the caller may describe and not create. Its answer only says that the topic is missing. */
+  /**
+   * Records a denial for each missing topic that the caller may describe but not create. The response only says that
+   * the topic is unknown.
+   */
   #tellUnmade({ topics, createsNothing }: MetadataRequest, caller: Caller): void {
     const access = this.#authority?.authorizer.accessOf(caller.principal, caller.peer)
     if (access === undefined || typeof topics === 'string' || createsNothing === true) return

@@ -1,6 +1,6 @@
 /**
- * Counts what a node does, for scrapes: the requests at its listeners, and certain events in the log of its
- * parts. `node.ts` wraps both once, so the parts need not count.
+ * Counts the requests at a node's listeners and selected log events, for `/metrics`. The handlers and the telemetry
+ * port are wrapped once, so the components do not count anything themselves.
  */
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
@@ -10,18 +10,17 @@ import { type Clock } from '../ports/clock.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import { type Metric, metric, type Sample, type Telemetry } from '../ports/telemetry.ts'
 
-/** Upper bounds of the classes into which request times are counted, in ms. */
+/** Upper bounds of the request latency histogram's buckets, in ms. */
 const boundsMs = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000] as const
 
 interface RequestCounts {
-  /** How many requests took at most each bound and more than the one before; the last number counts all others. */
+  /** The number of requests in each bucket, not cumulative. The last element counts those above the highest bound. */
   readonly byBound: number[]
   totalMs: number
   count: number
   errorCount: number
 }
 
-/** The counters of one node. */
 export class NodeCounters {
   readonly #clock: Clock
   readonly #requests = new Map<ApiName, RequestCounts>()
@@ -34,7 +33,7 @@ export class NodeCounters {
     this.#clock = clock
   }
 
-  /** A log that passes every event on and counts elections. */
+  /** Returns a telemetry port that forwards every event and counts leader elections. */
   countingEvents(telemetry: Telemetry): Telemetry {
     return {
       log: (level, event, fields) => {
@@ -45,10 +44,10 @@ export class NodeCounters {
     }
   }
 
-  /** A handler that passes every request on in the same turn and counts how long its answer took. */
+  /** Returns a handler that forwards each request synchronously and records its latency. */
   countingRequests(handler: RequestHandler): RequestHandler {
     return {
-      // eslint-disable-next-line @typescript-eslint/promise-function-async -- adds a turn before the answer
+      // eslint-disable-next-line @typescript-eslint/promise-function-async -- `async` would add a turn before each response
       handle: <A extends ApiName>(
         api: A,
         request: Apis[A]['request'],
@@ -71,7 +70,7 @@ export class NodeCounters {
     }
   }
 
-  /** Whether such a request has arrived since the start, answered or not. */
+  /** Whether a request for this API has arrived since startup, even if it is still in flight. */
   hasReceived(api: string): boolean {
     return this.#received.has(api)
   }

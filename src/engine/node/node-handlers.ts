@@ -1,6 +1,6 @@
 /**
- * Decides which requests a node takes on which listener, and which of its parts answers them, as the table of
- * operations says. A part that is not open yet, or not any more, answers NOT_READY.
+ * Routes requests according to the operations table: which listener accepts an API, and which component handles it.
+ * While a component is not open, its requests get NOT_READY.
  */
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { refuse, type Outcome } from '../../core/api/error-code.ts'
@@ -11,14 +11,14 @@ import { type ControllerRuntime } from '../controller/controller-runtime.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import { type Quorum } from '../quorum/raft-driver.ts'
 
-/** The parts that answer requests; undefined while they are not open. */
+/** The components that handle requests. Each is undefined while it is not open. */
 export interface AnsweringParts {
   readonly quorum: () => Quorum | undefined
   readonly controller: () => ControllerRuntime | undefined
   readonly broker: () => Broker | undefined
 }
 
-/** A handler and the operations that it takes. */
+/** A handler and the APIs that it serves. */
 export interface ListenerService {
   readonly apis: readonly ApiName[]
   readonly handler: RequestHandler
@@ -33,7 +33,7 @@ type Handlers = {
 
 const notReady = refuse('NOT_READY', 'this node is starting or stopping')
 
-/** For controller listeners: the operations of voters, of the quorum's leader and of the active controller. */
+/** The service of controller listeners: the APIs of voters, the quorum leader and the active controller. */
 export function controllerService(parts: AnsweringParts): ListenerService {
   return serviceOf({
     ...answering(apisAnsweredBy('voter', 'quorum-leader'), parts.quorum),
@@ -41,7 +41,7 @@ export function controllerService(parts: AnsweringParts): ListenerService {
   })
 }
 
-/** For all other listeners: the operations that brokers answer or pass on. */
+/** The service of all other listeners: the APIs that brokers handle or forward. */
 export function brokerService(parts: AnsweringParts): ListenerService {
   return {
     apis: apisOfBrokers(),

@@ -1,6 +1,6 @@
 /**
- * The open listeners of a node, and what a request passes on its way from one to the part that answers it: quotas,
- * counters, the audit log and the caller's rights, in this order.
+ * Opens a node's listeners and builds their request pipeline: quotas, counters, request limits, audit log and
+ * authorization, in that order.
  */
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { loginMsMaxOf } from '../../core/config/listener-settings.ts'
@@ -38,7 +38,6 @@ interface OpenListener {
   readonly listener: Listener
 }
 
-/** All listeners of one node. */
 export class NodeListeners {
   readonly #parts: NodeListenersParts
   readonly #quotas: ClientQuotas
@@ -51,13 +50,13 @@ export class NodeListeners {
       clock: ports.clock,
       image: () => images.current(),
       viewer: { nodeId: identity.nodeId, settings },
-      // Brokers are super users; with them counts nobody else who says that it is one.
+      // Brokers are super users, so any other caller that claims to be a broker is not trusted.
       isTrusted: ({ principal, peer }) =>
         security.authority?.authorizer.accessOf(principal, peer) === undefined,
     })
   }
 
-  /** Opens one more listener. Throws `StartFailure` when its address cannot be had. */
+  /** Opens a listener. Throws `StartFailure` if its address cannot be bound. */
   async open(planned: PlannedListener): Promise<void> {
     const { ports, settings, identity, images, security, audit, counters, answering } = this.#parts
     const isOfBroker = planned.role === 'broker'
@@ -101,19 +100,22 @@ export class NodeListeners {
     audit.listening(options)
   }
 
-  /** The addresses that others are told, with real ports: of all listeners, or of those of one role. */
+  /** Returns the advertised addresses with their bound ports, for all listeners or for those of one role. */
   endpoints(role?: Role): readonly Endpoint[] {
     return this.#open
       .filter(({ planned }) => planned.role === (role ?? planned.role))
       .map(({ planned, listener }) => advertise(planned, listener.endpoint))
   }
 
-  /** Where the others reach this controller: as in Kafka, on the first of `controller.listener.names` that is open. */
+  /**
+   * Returns this controller's advertised address. As in Kafka, it is that of the first open listener in
+   * `controller.listener.names`.
+   */
   controllerEndpoint(): Endpoint | undefined {
     return firstAdvertised(this.#parts.settings['controller.listener.names'], this.#open)
   }
 
-  /** Closes all of them; requests in flight get `graceMs` to end. */
+  /** Closes all listeners. Requests in flight get `graceMs` to finish. */
   async close(graceMs: number): Promise<void> {
     await Promise.all(this.#open.map(async ({ listener }) => listener.close({ graceMs })))
   }

@@ -1,4 +1,4 @@
-/** Computes the metrics of a node at the time of a scrape. `ports/metric-catalog.ts` describes them. */
+/** Computes a node's metrics at scrape time. `ports/metric-catalog.ts` describes them. */
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { isMoving, settledReplicas } from '../../core/metadata/image/move.ts'
@@ -9,7 +9,7 @@ import { type Quorum } from '../quorum/raft-driver.ts'
 import { type TakenSnapshot } from '../quorum/snapshot-keeper.ts'
 import { type Metric, metric, type Sample } from '../ports/telemetry.ts'
 
-/** Metrics of the active controller; all other nodes tell only that they are not active. */
+/** Metrics of the active controller. Other nodes report only that they are not active. */
 export function controllerMetrics(image: MetadataImage, isActive: boolean): readonly Metric[] {
   const active = metric('kafka_controller_kafkacontroller_activecontrollercount', Number(isActive))
   if (!isActive) return [active]
@@ -62,7 +62,7 @@ export function quorumMetrics(
   ]
 }
 
-/** Metrics of the partitions and disks of a broker; none without a broker. */
+/** Metrics of a broker's partitions and disks. Empty if no broker is running. */
 export async function brokerMetrics(
   broker: Broker | undefined,
   image: MetadataImage,
@@ -130,7 +130,7 @@ function topicMetrics(hosted: readonly HostedPartition[]): readonly Metric[] {
   ]
 }
 
-/** Named as by `kafka_exporter`, a separate program that many run beside Kafka for these metrics. */
+/** Uses the metric names of `kafka_exporter`, which is commonly run beside Kafka for these metrics. */
 function groupMetrics(positions: readonly GroupPosition[]): readonly Metric[] {
   const ofEach = (valueOf: (position: GroupPosition) => number | undefined): readonly Sample[] =>
     positions.flatMap((position) => {
@@ -159,7 +159,7 @@ async function diskMetrics(broker: Broker, image: MetadataImage): Promise<readon
     peer: '',
     deadlineAtMs: Infinity,
   }
-  // Each log is a row of the answer: with very many topics only the directories are asked for.
+  // The response has one row per log, so with very many topics only the directories are requested.
   const topics = image.topics.size > 1000 ? { topics: [] } : {}
   const outcome = await broker.handle('describe-log-dirs', topics, context)
   if (!outcome.ok) return []
@@ -195,7 +195,7 @@ async function diskMetrics(broker: Broker, image: MetadataImage): Promise<readon
   ]
 }
 
-/** None on a broker without an object store. */
+/** Empty on a broker without an object store. */
 function objectStoreMetrics(directories: readonly DescribedLogDir[]): readonly Metric[] {
   const states = directories.flatMap(({ objectStore }) => objectStore ?? [])
   const [first] = states

@@ -1,6 +1,6 @@
 /**
- * Makes the authorizer and the logins of a node from its settings. Refuses to start when its own requests to
- * other nodes would be refused there: such a cluster would never get ready.
+ * Builds a node's authorizer and authenticator from its settings. Startup fails if other nodes would reject this node's
+ * requests, because such a cluster would never become ready.
  */
 import { anonymous, ownNode } from '../../core/api/request-context.ts'
 import { hasLogin, protocolOf } from '../../core/config/security-protocol.ts'
@@ -18,9 +18,9 @@ import { NodeLogins } from './logins.ts'
 import { StartFailure } from './start-failure.ts'
 
 export interface NodeSecurity {
-  /** Absent: everybody may do everything. */
+  /** Undefined if authorization is disabled. */
   readonly authority: Authority | undefined
-  /** Absent where nobody can log in. */
+  /** Undefined if the node cannot authenticate clients. */
   readonly logins: Logins | undefined
 }
 
@@ -28,11 +28,11 @@ export interface SecurityParts {
   readonly settings: Settings
   readonly ports: Pick<Ports, 'clock' | 'passwords' | 'telemetry' | 'tokens'>
   readonly images: MetadataPublisher
-  /** Whether the newest image is a present one: a node that starts replays old ones first. */
+  /** Whether the latest metadata image is current. A starting node replays older images first. */
   readonly isPresent: () => boolean
 }
 
-/** How long a login waits for a node that starts. */
+/** How long an authentication waits for a starting node to load its metadata. */
 const startMsMax = 10_000
 
 /** Throws `StartFailure` when the settings contradict each other. */
@@ -77,7 +77,7 @@ export function nodeSecurity({ settings, ports, images, isPresent }: SecurityPar
   }
 }
 
-/** The listeners over which nodes reach each other. */
+/** The listeners that nodes use to reach each other. */
 function listenersOfNodes(settings: Settings): readonly string[] {
   const between = settings['process.roles'].includes('broker')
     ? [settings['inter.broker.listener.name']]
@@ -107,7 +107,7 @@ function checkLogins(settings: Settings, nodes: NodeLogin | undefined): void {
     )
 }
 
-/** A name that nobody has would leave out a super user without a word. */
+/** A malformed principal would match no user, and silently leave out a super user. */
 function checkSuperUsers(superUsers: ReadonlySet<string>): void {
   for (const name of superUsers) {
     if (!name.startsWith('User:'))
@@ -126,7 +126,7 @@ function checkNodes(
 ): void {
   for (const listener of listenersOfNodes(settings)) {
     const protocol = protocolOf(settings, listener)
-    // With SSL a node is the owner of its certificate.
+    // With SSL, a node's principal comes from its certificate.
     if (protocol === 'SSL') continue
     const principal = hasLogin(protocol) ? `User:${nodes?.username ?? ''}` : anonymous
     if (superUsers.has(principal)) continue

@@ -1,7 +1,7 @@
 /**
- * A running node: the one place where its parts are wired, for real processes (`app/server`) and for
- * the simulator alike. Opens from the inside out (directories, listeners that answer NOT_READY,
- * quorum, images, controller, broker) and closes in reverse.
+ * A running node. This is the only place where its components are wired together, both for real processes
+ * (`app/server`) and for the simulator. It opens directories, listeners (which return NOT_READY at first), quorum,
+ * metadata loader, controller and broker in that order, and closes them in reverse.
  */
 import { present } from '../../base/assert.ts'
 import { type ClusterId, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
@@ -56,12 +56,15 @@ import { StartFailure } from './start-failure.ts'
 export interface StartNode {
   readonly ports: Ports
   readonly settings: Settings
-  /** Absent: the id in the formatted directory. */
+  /** Defaults to the ID in the formatted directory. */
   readonly clusterId?: ClusterId
   readonly nodeId: NodeId
-  /** Ends a start that waits for room on a full disk. */
+  /** Cancels a start that is waiting for free space on a full disk. */
   readonly signal?: AbortSignal
-  /** Called once when the node cannot go on, after a defect or the loss of its metadata log: the caller closes it. */
+  /**
+   * Called once if the node cannot continue, after a bug or the loss of its metadata log. The caller must then close
+   * the node.
+   */
   readonly onFailure?: (cause: unknown) => void
 }
 
@@ -78,25 +81,24 @@ export interface NodeStatus {
   }
   readonly metadataOffset: Offset
   readonly isActiveController: boolean
-  /** Absent without the role broker. */
+  /** Absent without the broker role. */
   readonly broker?: BrokerHostStatus
 }
 
-/** Parts of a node, for the simulator's checks and for tools, which only look at them. */
+/** A node's components, exposed for inspection by the simulator's checkers and by tools. */
 export interface NodeParts {
   readonly quorum: Quorum
   readonly metadataLog: PartitionLog
   readonly metadata: MetadataPublisher
-  /** The partitions that the broker hosts; none without the role broker. */
+  /** The partitions that the broker hosts. Empty without the broker role. */
   readonly hosted: () => Iterable<HostedPartition>
-  /** The broker that runs now. The simulator runs machines of its own on it. */
+  /** The running broker. The simulator runs its own state machines on it. */
   readonly broker: () => Broker | undefined
 }
 
-/** How long requests in flight may take when the node stops in a controlled way. */
+/** How long requests in flight may take to finish during a controlled shutdown. */
 const closeGraceMs = 500
 
-/** A node from `start` to `close`. */
 export class Node {
   readonly #options: StartNode
   readonly #identity: NodeIdentity
@@ -157,7 +159,7 @@ export class Node {
   }
 
   /**
-   * Opens the directories, listeners, quorum, controller and broker that `process.roles` asks for. Throws
+   * Opens the directories, listeners, quorum, controller and broker that `process.roles` requires. On failure it throws
    * `StartFailure` and leaves nothing open.
    */
   static async start(options: StartNode): Promise<Node> {
@@ -184,8 +186,8 @@ export class Node {
   }
 
   /**
-   * Resolves when the broker serves and, without the role broker, when a quorum leader is known;
-   * rejects with `StartFailure` when the quorum or the controller refuses this node, or it is closed.
+   * Resolves when the broker is serving or, without the broker role, when a quorum leader is known. Rejects with
+   * `StartFailure` if the quorum or the controller rejects this node, or if the node is closed.
    */
   async ready(): Promise<void> {
     const quorum = this.#quorum
@@ -208,7 +210,7 @@ export class Node {
     }
   }
 
-  /** One sentence on what this node waits for, before it is ready. */
+  /** Explains what this node is waiting for while it is not ready. */
   whyNotReady(): string {
     const quorum = this.#quorumOpen()
     const { leaderId, isSilent } = quorum.leadership()
@@ -218,7 +220,10 @@ export class Node {
     return `The quorum is led by node ${leaderId}, and the controller has not unfenced this broker yet.`
   }
 
-  /** Why an orchestrator should not count on this node yet, in a sentence; undefined once it may go on to the next one. */
+  /**
+   * Explains why an orchestrator should not treat this node as ready. Returns undefined once it may proceed to the next
+   * node.
+   */
   whyNotServing(): string | undefined {
     const { broker, quorum } = this.status()
     if (broker === undefined) return quorum.leaderId === undefined ? this.whyNotReady() : undefined
@@ -228,7 +233,7 @@ export class Node {
     return this.whyNotReady()
   }
 
-  /** The addresses that others are told for the bound listeners, with real ports. */
+  /** The advertised addresses of the listeners, with their bound ports. */
   endpoints(): readonly Endpoint[] {
     return this.#listeners.endpoints()
   }
@@ -262,12 +267,12 @@ export class Node {
     }
   }
 
-  /** Whether a request for this operation has arrived since the start. */
+  /** Whether a request for this API has arrived since startup. */
   hasReceived(api: string): boolean {
     return this.#counters.hasReceived(api)
   }
 
-  /** The metrics for a scrape: counters since the start, and the node's present state. */
+  /** Returns the metrics for a scrape: counters since startup, and the node's current state. */
   async metrics(): Promise<readonly Metric[]> {
     const quorum = this.#quorumOpen()
     return [
@@ -279,8 +284,8 @@ export class Node {
   }
 
   /**
-   * Stops in a controlled way: moves leadership of partitions away, gives up leadership of the quorum, then
-   * closes. It goes on after `controlled.shutdown.timeout.ms` in any case.
+   * Performs a controlled shutdown: moves partition leadership away, resigns as quorum leader, then closes. It proceeds
+   * after `controlled.shutdown.timeout.ms` even if leadership has not moved.
    */
   async shutdown(): Promise<void> {
     const { ports } = this.#options
@@ -290,7 +295,10 @@ export class Node {
     await this.#close(closeGraceMs)
   }
 
-  /** Closes at once: requests in flight are abandoned, durable records stay. A second call waits for the first. */
+  /**
+   * Closes immediately. Requests in flight are abandoned, and durable records are kept. A second call waits for the
+   * first.
+   */
   async close(): Promise<void> {
     await this.#close(0)
   }
@@ -370,7 +378,7 @@ export class Node {
     const { metadata: path } = pathsOf(settings)
     const { clock, files, telemetry } = ports
     const snapshots = await faultsAsFailures(path, async () => {
-      // A log of an older build has larger segments, of which only whole ones can go.
+      // A log created by an older release has larger segments, and only entire segments can be deleted.
       await log.configure(policy)
       return SnapshotFiles.open({ clock, files, telemetry }, path)
     })
@@ -436,12 +444,12 @@ export class Node {
     )
   }
 
-  /** Whether the newest image was a present one since this node started. */
+  /** Whether this node's metadata image has been current at any time since startup. */
   #isPresent(): boolean {
     if (this.#wasPresent) return true
     const quorum = this.#quorum
     const broker = this.#broker?.broker()
-    // The active controller has all that was committed before; it may be what keeps this node's broker from serving.
+    // The active controller has all committed metadata, and may itself be what keeps this node's broker from serving.
     this.#wasPresent =
       this.#controller?.isActive() === true ||
       (this.#roles.includes('broker')
@@ -461,7 +469,8 @@ export class Node {
     this.#hasFailed = true
     const { ports, onFailure } = this.#options
     ports.telemetry.log('error', 'node-failed', { name, cause })
-    // `onFailure` usually ends the process. By then the markers must say which directories a restart may not trust.
+    // `onFailure` usually exits the process. By then the marker files must record which directories a restart cannot
+    // trust.
     this.#background.spawn('failure-marks', async () => {
       await Promise.all([
         this.#metadataDirectory?.failureIsMarked(),

@@ -1,4 +1,4 @@
-/** Opens and tries the object store of a broker when its node starts. */
+/** Opens and probes a broker's object store at node startup. */
 import { type Settings } from '../../core/config/settings.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -6,7 +6,7 @@ import { StoreCheck } from '../tiered/store-check.ts'
 import { type NodeIdentity } from './directories.ts'
 import { StartFailure } from './start-failure.ts'
 
-/** Throws `StartFailure` for a store that is of no use, but not for one that does not answer. */
+/** Throws `StartFailure` if the store is unusable, but not if it is merely unreachable. */
 export async function openStoreCheck(
   ports: Ports,
   settings: Settings,

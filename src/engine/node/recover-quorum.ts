@@ -1,7 +1,7 @@
 /**
- * Gives the metadata quorum to one controller that is left, when a majority of the voters is lost for good. The node must
- * not run. Its copy of the metadata log becomes the cluster's, with everything in it, and whatever the lost voters
- * committed beyond its end is gone: so the caller is told where it ends, and decides.
+ * Recovers the metadata quorum from one surviving controller after a majority of the voters is permanently lost. The
+ * node must be stopped. Its entire metadata log becomes the cluster's, and anything that the lost voters committed
+ * beyond its end is lost. So the caller is shown where the log ends, and must confirm.
  */
 import {
   type ClusterId,
@@ -40,30 +40,30 @@ import { checkDirectory, faultsAsFailures, pathsOf } from './directories.ts'
 import { planListeners, rolesOf } from './listener-plan.ts'
 import { StartFailure } from './start-failure.ts'
 
-/** A controller's copy of the metadata log. */
+/** Describes the surviving controller's metadata log. */
 export interface LastCopy extends DataLoss {
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
-  /** The voters that it knows. */
+  /** The latest voter set in the log. */
   readonly voters: readonly NodeId[]
   readonly endOffset: Offset
   readonly epoch: Epoch
-  /** When its newest record was written; absent if none has a time. */
+  /** The timestamp of its newest record. Absent if no record has one. */
   readonly writtenAtMs?: number
-  /** The brokers whose disks count as lost in the lists of partitions. */
+  /** The brokers whose disks are assumed lost in the partition lists. */
   readonly lostBrokers: readonly NodeId[]
 }
 
 export interface RecoverQuorum {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
   readonly settings: Settings
-  /** The nodes whose log directories are lost. Default: the other voters. */
+  /** The nodes whose log directories are lost. Defaults to the other voters. */
   readonly lostBrokers?: readonly number[]
-  /** Whether to go on with this copy. Nothing has been changed when it is called. */
+  /** Decides whether to recover from this log. Nothing has been changed when it is called. */
   readonly decide: (copy: LastCopy) => Promise<boolean>
 }
 
-/** Makes the node of these settings the only voter. False when `decide` was against it. Throws `StartFailure`. */
+/** Makes this node the only voter. Returns false if the caller does not confirm. Throws `StartFailure`. */
 export async function recoverQuorum(options: RecoverQuorum): Promise<boolean> {
   const { ports, settings } = options
   const { metadata: path } = pathsOf(settings)
@@ -156,7 +156,8 @@ async function takeOver(found: StoppedNode): Promise<boolean> {
     ...planDataLoss(known, isLost),
   })
   if (!isWanted) return false
-  // Of more than three voters a second one may have survived, so elections wait for all of them unless told otherwise.
+  // With more than three voters a second one may have survived, so partition leader elections wait for all of them
+  // unless the caller names the lost brokers.
   const isKnown = found.lostBrokers !== undefined || voters.length <= 3
   await continueAlone(found, {
     log,
@@ -183,12 +184,12 @@ async function continueAlone(
   const { log, snapshots, image, next } = plan
   const self = { nodeId, directoryId: directory.directoryId }
   const alone = new VoterSet([{ ...self, endpoints: [endpoint] }])
-  // First, as in an election: no record of an epoch is written before the epoch is saved.
+  // As in an election, the epoch is persisted before any record of that epoch is written.
   await election.save({ epoch: next.epoch })
   const writer = await snapshots.write(next)
   const state = { ...image, offset: next.endOffset, epoch: next.epoch }
   for (const bytes of encodeSnapshot({ image: state, voters: alone })) await writer.append(bytes)
-  // From here on the node goes on alone: a log that ends before the newest snapshot gives way to it at the next start.
+  // This commits the recovery: at the next start, the newest snapshot replaces a log that ends before it.
   await writer.finish()
   await log.restartAt(next.endOffset)
   const change = { leaderId: nodeId, voters: [self], grantingVoters: [self] }
@@ -197,7 +198,10 @@ async function continueAlone(
   await log.append(encodeBatch({ records: [record], ...place }))
 }
 
-/** The brokers of these nodes, additional broker processes included. With `mustExist`, throws for an unknown node. */
+/**
+ * Returns the brokers of these nodes, including additional broker processes. With `mustExist`, throws for an unknown
+ * node.
+ */
 function brokersOn(
   image: MetadataImage,
   nodeIds: readonly number[],
@@ -230,7 +234,7 @@ async function ownDirectoryIds({
   return ids
 }
 
-/** The state after all records of the log, whether they are known to be committed or not. */
+/** Returns the image after replaying the entire log, including records that are not known to be committed. */
 async function imageAtEnd(
   log: PartitionLog,
   snapshot: MetadataImage | undefined,
@@ -248,7 +252,7 @@ async function imageAtEnd(
   return images.current()
 }
 
-/** The address at which others reach this controller. */
+/** Returns this controller's advertised address. */
 function controllerEndpoint(settings: Settings): Endpoint {
   if (!rolesOf(settings).includes('controller')) {
     const message =

@@ -1,6 +1,6 @@
 /**
- * The error with which a node fails to start or to be formatted: a code for programs and a sentence for
- * people. The command line prints the sentence and exits.
+ * The error for a node that fails to start or to be formatted. It has a code for programs and a message for the
+ * operator, which the CLI prints before it exits.
  */
 
 export type StartFailureCode =

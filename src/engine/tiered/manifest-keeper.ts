@@ -188,7 +188,10 @@ export class ManifestKeeper {
       topic: this.topicFacts(leader),
     })
     const manifest = this.#inGeneration(claim.manifest)
-    assert(endOf(manifest) >= log.startOffset(), 'after a takeover, the manifest reaches the local start offset')
+    assert(
+      endOf(manifest) >= log.startOffset(),
+      'after a takeover, the manifest reaches the local start offset',
+    )
     // Readers need not wait for the write, because a full or read-only store can still serve their records.
     this.#copy = { manifest, leader }
     await this.#parts.checked()

@@ -64,7 +64,10 @@ export class Sweeper {
     if (manifest.setAside.length > 0) return false
     const named = namesIn(manifest)
     for (const [name] of due.slice(0, removalsPerTurnMax)) {
-      assert((writerEpoch(name) ?? Infinity) <= manifest.leaderEpoch, 'the sweeper deletes no object of a later leader epoch')
+      assert(
+        (writerEpoch(name) ?? Infinity) <= manifest.leaderEpoch,
+        'the sweeper deletes no object of a later leader epoch',
+      )
       if (!named.has(name)) await errands.run(async () => bucket.remove(prefix + name))
       this.#unnamed.delete(name)
     }

@@ -30,18 +30,18 @@ function end(endOffset: number, leaderEpoch: number): Parameters<typeof lastSour
 
 const copy = noted(begun, 1, [4, 0, 100], [5, 100, 120])
 
-test("more records of the same source epoch need no metadata update, even under a new leader", () => {
+test('more records of the same source epoch need no metadata update, even under a new leader', () => {
   expect(noted(copy, 2, [5, 120, 200])).toBe(copy)
 })
 
-test("an epoch range applies only to batches appended by its leader or a later one", () => {
+test('an epoch range applies only to batches appended by its leader or a later one', () => {
   const later = noted(copy, 2, [4, 90, 95], [6, 95, 130])
   const epochs = [end(90, 1), end(120, 1), end(120, 2)].map((one) => lastSourceEpoch(later, one))
   expect(epochs).toEqual([4, 5, 6])
   expect(lastSourceEpoch(noted(copy, 2, [4, 90, 130]), end(130, 2))).toBe(4)
 })
 
-test("the number of stored ranges stays limited however often the source leader changes", () => {
+test('the number of stored ranges stays limited however often the source leader changes', () => {
   let many = begun
   for (let at = 0; at < 1000; at++) many = noted(many, 1, [at, at, at + 1])
   expect(many.stretches.length).toBeLessThan(200)
@@ -61,7 +61,7 @@ test.each([
     { startOffset: 121, epoch: 5, epochEndOffset: 130 },
     /offsets 120 to 120/,
   ],
-])("checks the history against a source that %s", (_, source, why) => {
+])('checks the history against a source that %s', (_, source, why) => {
   expect(judgeHistory(copy, end(120, 1), source)?.message).toEqual(
     why && expect.stringMatching(why),
   )

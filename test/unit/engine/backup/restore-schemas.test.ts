@@ -51,7 +51,7 @@ async function restore(stage: TieredStage, bytes = copy): ReturnType<typeof rest
   return restoreSchemas(stage.client, { backups, clusterId })
 }
 
-test("a new cluster gets all schemas and settings, and assigns no ID that the old cluster may have used", async () => {
+test('a new cluster gets all schemas and settings, and assigns no ID that the old cluster may have used', async () => {
   await onTiers(3, async (stage) => {
     const { schemas } = stage.admin
     expect(await restore(stage)).toEqual({ versionCount: 4, findings: [] })
@@ -73,7 +73,7 @@ test("a new cluster gets all schemas and settings, and assigns no ID that the ol
   })
 })
 
-test("a registry with a conflicting ID, or one that the cluster does not own, is left unchanged", async () => {
+test('a registry with a conflicting ID, or one that the cluster does not own, is left unchanged', async () => {
   await onTiers(1, async (stage) => {
     const { schemas } = stage.admin
     await stage.admin.createTopic('_schemas', { partitions: 1 })
@@ -86,7 +86,7 @@ test("a registry with a conflicting ID, or one that the cluster does not own, is
   })
 })
 
-test("an interrupted restore resumes, and a registry with other IDs keeps its schemas and settings", async () => {
+test('an interrupted restore resumes, and a registry with other IDs keeps its schemas and settings', async () => {
   await onTiers(1, async (stage) => {
     const { schemas } = stage.admin
     const life = `restored from ${key.replace(/\/schemas(.*)\.jsonl/, '$1')}`
@@ -110,13 +110,13 @@ test("an interrupted restore resumes, and a registry with other IDs keeps its sc
   })
 })
 
-test("a truncated schema backup is rejected", async () => {
+test('a truncated schema backup is rejected', async () => {
   await onTiers(1, async (stage) => {
     await expect(restore(stage, copy.subarray(0, -9))).rejects.toThrow('not a complete copy')
   })
 })
 
-test("a schema of the maximum size is restored", async () => {
+test('a schema of the maximum size is restored', async () => {
   const text = JSON.stringify({ type: 'enum', name: 'E', symbols: ['A'], doc: '"'.repeat(490_000) })
   let large = copy
   await onTiers(1, async (stage) => {
@@ -131,7 +131,7 @@ test("a schema of the maximum size is restored", async () => {
   })
 })
 
-test("the schema backup stays current through store faults and a failover, and never overwrites that of a later leader", async () => {
+test('the schema backup stays current through store faults and a failover, and never overwrites that of a later leader', async () => {
   await onTiers(
     3,
     async (stage) => {

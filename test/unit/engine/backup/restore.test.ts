@@ -19,7 +19,7 @@ async function restore(
   return restoreTopic(stage.client, await stage.found(), { timeoutMs: 30_000, ...options })
 }
 
-test("an empty cluster gets records, configs and committed offsets capped at the backup’s end, and treats no new record as a duplicate", async () => {
+test('an empty cluster gets records, configs and committed offsets capped at the backup’s end, and treats no new record as a duplicate', async () => {
   await afterDisaster(
     async (stage) => {
       await stage.create([1], {
@@ -64,7 +64,7 @@ test("an empty cluster gets records, configs and committed offsets capped at the
   )
 })
 
-test("aborted records stay hidden, and a transaction that is incomplete in the backup is aborted", async () => {
+test('aborted records stay hidden, and a transaction that is incomplete in the backup is aborted', async () => {
   await afterDisaster(
     async (stage) => {
       await stage.create([1])
@@ -99,7 +99,7 @@ test("aborted records stay hidden, and a transaction that is incomplete in the b
   )
 })
 
-test("an interrupted restore blocks producers, and resumes despite store faults and a failover", async () => {
+test('an interrupted restore blocks producers, and resumes despite store faults and a failover', async () => {
   await afterDisaster(
     async (stage) => {
       await stage.create([1])
@@ -130,7 +130,7 @@ test("an interrupted restore blocks producers, and resumes despite store faults 
   )
 })
 
-test("a deleted topic is restored with its committed offsets, and an empty topic with its start offset", async () => {
+test('a deleted topic is restored with its committed offsets, and an empty topic with its start offset', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 10)
@@ -157,7 +157,7 @@ test("a deleted topic is restored with its committed offsets, and an empty topic
   })
 })
 
-test("a manifest preserved after an unclean election can be restored", async () => {
+test('a manifest preserved after an unclean election can be restored', async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2], {
       'unclean.leader.election.enable': 'true',
@@ -199,7 +199,7 @@ function damage(
   return { from: base, to: next, undo: () => objects.set(key, sound) }
 }
 
-test("a restore stops at a corrupt object, and resumes once it is repaired or skips exactly the reported offsets", async () => {
+test('a restore stops at a corrupt object, and resumes once it is repaired or skips exactly the reported offsets', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     for (let end = 4; end <= 24; end += 4) {
@@ -250,7 +250,7 @@ test.each([
   ['aborted', []],
   ['committed', ['first']],
 ])(
-  "a transaction that was %s keeps its outcome when the object with its marker is lost",
+  'a transaction that was %s keeps its outcome when the object with its marker is lost',
   async (how, values) => {
     await onTiers(
       1,
@@ -280,7 +280,7 @@ test.each([
   },
 )
 
-test("a transaction with a lost marker stays aborted, even if a replica that never had its records uploaded the later objects", async () => {
+test('a transaction with a lost marker stays aborted, even if a replica that never had its records uploaded the later objects', async () => {
   await onTiers(
     2,
     async (stage) => {
@@ -315,7 +315,7 @@ test("a transaction with a lost marker stays aborted, even if a replica that nev
   )
 })
 
-test("a corrupt manifest loses only its partition, corrupt committed offsets only their groups, and unrelated files are ignored", async () => {
+test('a corrupt manifest loses only its partition, corrupt committed offsets only their groups, and unrelated files are ignored', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.admin.createPartitions('t', 2)
@@ -340,7 +340,7 @@ test("a corrupt manifest loses only its partition, corrupt committed offsets onl
   })
 })
 
-test("objects without a manifest are reported as a loss, unless their deleted topic is being purged", async () => {
+test('objects without a manifest are reported as a loss, unless their deleted topic is being purged', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.admin.createPartitions('t', 2)
@@ -366,7 +366,7 @@ test("objects without a manifest are reported as a loss, unless their deleted to
   })
 })
 
-test("produce limits do not block a restore, and records keep their original append timestamps", async () => {
+test('produce limits do not block a restore, and records keep their original append timestamps', async () => {
   let times: readonly number[] = []
   const timesIn = async (stage: TieredStage): Promise<readonly number[]> => {
     await using consumer = stage.client.consumer({ from: 'earliest' })

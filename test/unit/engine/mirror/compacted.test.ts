@@ -5,7 +5,7 @@ import { offset } from '../../../../src/base/id.ts'
 import { offsetsOf } from '../broker/stage.ts'
 import { besideKafka, type MirrorStage } from './stage.ts'
 
-test("Kafka clients see an aborted transaction only while its marker exists, so that they do not skip the producer’s next one", async () => {
+test('Kafka clients see an aborted transaction only while its marker exists, so that they do not skip the producer’s next one', async () => {
   await besideKafka(
     1,
     async (stage) => {
@@ -25,7 +25,10 @@ test("Kafka clients see an aborted transaction only while its marker exists, so 
       }
       await stage.start()
       await stage.reaches('caught-up')
-      const { topicId, partition } = present(stage.brokers.replica(1, 'orders'), 'the mirror partition')
+      const { topicId, partition } = present(
+        stage.brokers.replica(1, 'orders'),
+        'the mirror partition',
+      )
       const fetch = async () => {
         const partitions = [{ topicId, partition, fetchOffset: offset(0), bytesMax: 100_000 }]
         const request = { waitMsMax: 0, bytesMin: 0, bytesMax: 100_000, partitions }
@@ -58,7 +61,7 @@ function leaveGap(stage: MirrorStage, topic: string): void {
   stage.fill(stage.log(topic), 1)
 }
 
-test("a compacted mirror that lagged for longer than delete.retention.ms stops at a gap, and only at a gap", async () => {
+test('a compacted mirror that lagged for longer than delete.retention.ms stops at a gap, and only at a gap', async () => {
   await besideKafka(1, async (stage) => {
     for (const name of ['orders', 'no-gap']) stage.kafka.create(name, 1, keeping)
     stage.kafka.create('patient', 1, { ...keeping, 'delete.retention.ms': String(10 * keptMs) })
@@ -79,7 +82,7 @@ test("a compacted mirror that lagged for longer than delete.retention.ms stops a
   })
 })
 
-test("a compacted mirror that keeps up accepts gaps at any age, also under a new leader", async () => {
+test('a compacted mirror that keeps up accepts gaps at any age, also under a new leader', async () => {
   await besideKafka(1, async (stage) => {
     const { brokers } = stage
     stage.kafka.create('orders', 1, keeping)
@@ -103,7 +106,7 @@ test.each([
   // A suspended host sees a jump like this when it resumes.
   { jumpMs: 24 * hourMs, awayMs: keptMs / 10, state: 'stopped' },
 ] as const)(
-  "a compacted mirror is $state at a gap after a source outage of $awayMs ms with a clock jump of $jumpMs ms",
+  'a compacted mirror is $state at a gap after a source outage of $awayMs ms with a clock jump of $jumpMs ms',
   async ({ jumpMs, awayMs, state }) => {
     await besideKafka(1, async (stage) => {
       const { brokers, kafka } = stage
@@ -122,7 +125,7 @@ test.each([
   },
 )
 
-test("after the clock is set back, a new leader of a compacted mirror still knows how long it has lagged", async () => {
+test('after the clock is set back, a new leader of a compacted mirror still knows how long it has lagged', async () => {
   await besideKafka(1, async (stage) => {
     const { brokers } = stage
     stage.kafka.create('orders', 1, keeping)

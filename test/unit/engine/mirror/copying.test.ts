@@ -9,7 +9,7 @@ test.each([
   ['Kafka 4.3', false],
   ['Kafka 2.4', true],
 ])(
-  "every replica has the batches of %s at the same offsets, with their gaps, timestamps, codec and transactions",
+  'every replica has the batches of %s at the same offsets, with their gaps, timestamps, codec and transactions',
   async (_, isOld) => {
     await besideKafka(3, async (stage) => {
       stage.kafka.isOld = isOld
@@ -43,7 +43,7 @@ test.each([
   },
 )
 
-test("a prefetched response is dropped when the previous one is corrupt, so that no gap appears", async () => {
+test('a prefetched response is dropped when the previous one is corrupt, so that no gap appears', async () => {
   await besideKafka(1, async (stage) => {
     stage.kafka.partitionBytesMax = 200
     stage.kafka.chances.flip = 0.3
@@ -54,7 +54,7 @@ test("a prefetched response is dropped when the previous one is corrupt, so that
   })
 })
 
-test("a partition whose records were all deleted resumes at the source’s end offset, and so does its group", async () => {
+test('a partition whose records were all deleted resumes at the source’s end offset, and so does its group', async () => {
   await besideKafka(1, async (stage) => {
     stage.fill(stage.log(), 9)
     stage.log().dropTo(9)
@@ -69,7 +69,7 @@ test("a partition whose records were all deleted resumes at the source’s end o
   })
 })
 
-test("a mirror topic rejects produces, transactions, record deletion and new partitions", async () => {
+test('a mirror topic rejects produces, transactions, record deletion and new partitions', async () => {
   await besideKafka(1, async (stage) => {
     const { client } = stage
     stage.fill(stage.log(), 3)
@@ -133,7 +133,7 @@ const misdeeds: readonly (readonly [string, (stage: MirrorStage) => void, RegExp
 ]
 
 test.each(misdeeds)(
-  "a source that %s stops the partition with that reason, also under a new leader, until it is restarted",
+  'a source that %s stops the partition with that reason, also under a new leader, until it is restarted',
   async (_, misdeed, why) => {
     await besideKafka(3, async (stage) => {
       stage.fill(stage.log(), 5)
@@ -161,7 +161,7 @@ test.each(misdeeds)(
   },
 )
 
-test("an unreachable, missing, corrupt or wrong source is reported, and mirroring resumes afterwards", async () => {
+test('an unreachable, missing, corrupt or wrong source is reported, and mirroring resumes afterwards', async () => {
   await besideKafka(1, async (stage) => {
     const { kafka } = stage
     const topic = kafka.create('orders', 1)
@@ -193,7 +193,7 @@ test("an unreachable, missing, corrupt or wrong source is reported, and mirrorin
   })
 })
 
-test("new topics, partitions and configs are mirrored, and a local config change stays until the source changes that config", async () => {
+test('new topics, partitions and configs are mirrored, and a local config change stays until the source changes that config', async () => {
   const settings = { 'log.retention.ms': '1000' }
   await besideKafka(
     1,
@@ -243,7 +243,7 @@ test("new topics, partitions and configs are mirrored, and a local config change
   )
 })
 
-test("an invalid start request is rejected and stores nothing", async () => {
+test('an invalid start request is rejected and stores nothing', async () => {
   await besideKafka(1, async (stage) => {
     stage.log('orders')
     stage.log('taken')
@@ -274,7 +274,7 @@ test("an invalid start request is rejected and stores nothing", async () => {
   })
 })
 
-test("starting a mirror reports each pattern that matches nothing yet", async () => {
+test('starting a mirror reports each pattern that matches nothing yet', async () => {
   await besideKafka(1, async (stage) => {
     for (const name of ['orders', 'orders.secret', '__own']) stage.log(name)
     for (const group of ['billing', 'audit']) stage.kafka.commit(group, 'orders-0', 0)
@@ -292,7 +292,7 @@ test("starting a mirror reports each pattern that matches nothing yet", async ()
   })
 })
 
-test("the bandwidth limit applies to all brokers together", async () => {
+test('the bandwidth limit applies to all brokers together', async () => {
   await besideKafka(3, async (stage) => {
     for (const log of stage.kafka.create('orders', 3).logs)
       for (let count = 0; count < 100; count++)
@@ -310,7 +310,7 @@ test("the bandwidth limit applies to all brokers together", async () => {
   })
 })
 
-test("ACLs follow the source except for cluster ACLs, and users are listed by name", async () => {
+test('ACLs follow the source except for cluster ACLs, and users are listed by name', async () => {
   const settings = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',
@@ -358,7 +358,7 @@ test("ACLs follow the source except for cluster ACLs, and users are listed by na
   )
 })
 
-test("the source’s TLS key is never shown and is erased when the mirror stops, and a new start resumes mirroring", async () => {
+test('the source’s TLS key is never shown and is erased when the mirror stops, and a new start resumes mirroring', async () => {
   await besideKafka(1, async (stage) => {
     stage.fill(stage.log(), 2)
     await stage.start({ tls: { key: 'MARKED', passphrase: 'MARKED' } })
@@ -387,7 +387,7 @@ test("the source’s TLS key is never shown and is erased when the mirror stops,
   })
 })
 
-test("records that the source accepted are mirrored, even if they exceed the size or timestamp limits for producers", async () => {
+test('records that the source accepted are mirrored, even if they exceed the size or timestamp limits for producers', async () => {
   await besideKafka(3, async (stage) => {
     const limits = {
       'max.message.bytes': '1000',
@@ -404,7 +404,7 @@ test("records that the source accepted are mirrored, even if they exceed the siz
   })
 })
 
-test("hundreds of groups are mirrored, and an unavailable source broker delays only its own groups", async () => {
+test('hundreds of groups are mirrored, and an unavailable source broker delays only its own groups', async () => {
   await besideKafka(1, async (stage) => {
     stage.fill(stage.log(), 3)
     const groups = Array.from({ length: 450 }, (_, index) => `group-${index}`)

@@ -18,7 +18,7 @@ async function moveGroups(stage: MirrorStage, to: number | 'none'): Promise<void
     await stage.eventually(async () => (await stage.offsetOf(group)) === to)
 }
 
-test("a redelivered mirror commit never changes an offset", async () => {
+test('a redelivered mirror commit never changes an offset', async () => {
   await besideKafka(
     3,
     async (stage) => {
@@ -55,7 +55,7 @@ test("a redelivered mirror commit never changes an offset", async () => {
   )
 })
 
-test("an offset that an operator set locally survives a restart, until the source’s offset changes", async () => {
+test('an offset that an operator set locally survives a restart, until the source’s offset changes', async () => {
   await besideKafka(1, async (stage) => {
     const { brokers } = stage
     stage.fill(stage.log(), 10)

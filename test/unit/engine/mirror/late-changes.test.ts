@@ -235,7 +235,7 @@ const cases = [
 ]
 
 test.each(cases)(
-  "changes %s the cutover, with %s, are copied or reported",
+  'changes %s the cutover, with %s, are copied or reported',
   async (moment, _, interrupt) => {
     await besideKafka(
       3,

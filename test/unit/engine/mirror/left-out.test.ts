@@ -66,7 +66,7 @@ const causes: Readonly<Record<string, readonly [(stage: MirrorStage) => unknown,
   ],
 }
 
-test("each item that a mirror skips is reported in its status, and logged once", async () => {
+test('each item that a mirror skips is reported in its status, and logged once', async () => {
   await besideKafka(
     1,
     async (stage) => {

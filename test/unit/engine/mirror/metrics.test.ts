@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { besideKafka } from './stage.ts'
 
-test("metrics show a mirror partition’s lag and whether it is waiting or stopped, and a promoted topic has none", async () => {
+test('metrics show a mirror partition’s lag and whether it is waiting or stopped, and a promoted topic has none', async () => {
   await besideKafka(1, async (stage) => {
     const shows = async (wanted: string): Promise<string> =>
       stage.eventually(async () => {

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { promotionLines } from '../../../../src/app/cli/commands/migration/mirror-report.ts'
 import { besideKafka } from './stage.ts'
 
-test("a promotion without differences reports that nothing was left behind, and omits resolved problems", async () => {
+test('a promotion without differences reports that nothing was left behind, and omits resolved problems', async () => {
   await besideKafka(1, async (stage) => {
     const { kafka } = stage
     stage.fill(stage.log(), 3)
@@ -47,7 +47,7 @@ test('a setting beyond this cluster’s limit gets the nearest valid value, and 
 })
 
 test.each(['gone', 'reachable', 'stopped'] as const)(
-  "a forced promotion lists the topics that were never created here, also after a restart (source: %s)",
+  'a forced promotion lists the topics that were never created here, also after a restart (source: %s)',
   async (state) => {
     await besideKafka(1, async (stage) => {
       const { kafka, brokers, mirrors } = stage
@@ -71,7 +71,7 @@ test.each(['gone', 'reachable', 'stopped'] as const)(
   },
 )
 
-test("all differences of many topics and groups are counted, and their reports are deleted with the mirror", async () => {
+test('all differences of many topics and groups are counted, and their reports are deleted with the mirror', async () => {
   await besideKafka(1, async (stage) => {
     const { kafka, brokers, mirrors } = stage
     const names = Array.from({ length: 25 }, (_, index) => `topic-${index}`)

@@ -10,7 +10,7 @@ import { replicasOf } from '../../../../src/sim/mirror/copy-rules.ts'
 import { storeSettings, tiered } from '../tiered/tiered-stage.ts'
 import { besideKafka } from './stage.ts'
 
-test("a new producer that reuses a source producer ID loses no record, under any leader and after a restart", async () => {
+test('a new producer that reuses a source producer ID loses no record, under any leader and after a restart', async () => {
   await besideKafka(3, async (stage) => {
     const { brokers } = stage
     const ids = [0, 1, 2]
@@ -51,7 +51,7 @@ test("a new producer that reuses a source producer ID loses no record, under any
   })
 })
 
-test("a promotion waits for open transactions, active producers and pending transactional offsets", async () => {
+test('a promotion waits for open transactions, active producers and pending transactional offsets', async () => {
   await besideKafka(1, async (stage) => {
     const log = stage.log()
     const producer = { id: 7, epoch: 0 }
@@ -81,7 +81,7 @@ test("a promotion waits for open transactions, active producers and pending tran
   })
 })
 
-test("a forced promotion aborts open transactions, lists torn ones, and reports where keys may be missing", async () => {
+test('a forced promotion aborts open transactions, lists torn ones, and reports where keys may be missing', async () => {
   await besideKafka(1, async (stage) => {
     const { kafka } = stage
     kafka.create('orders', 1, { 'cleanup.policy': 'compact' })
@@ -124,7 +124,7 @@ test("a forced promotion aborts open transactions, lists torn ones, and reports 
   })
 })
 
-test("a torn transaction is listed even if its commit marker is only in tiered storage", async () => {
+test('a torn transaction is listed even if its commit marker is only in tiered storage', async () => {
   await besideKafka(
     1,
     async (stage) => {
@@ -148,7 +148,7 @@ test("a torn transaction is listed even if its commit marker is only in tiered s
   )
 })
 
-test("a lagging compacted topic is promoted only by force, and the missing offsets are reported", async () => {
+test('a lagging compacted topic is promoted only by force, and the missing offsets are reported', async () => {
   await besideKafka(1, async (stage) => {
     stage.kafka.create('orders', 1, { 'cleanup.policy': 'compact' })
     stage.fill(stage.log(), 50)
@@ -164,7 +164,7 @@ test("a lagging compacted topic is promoted only by force, and the missing offse
   })
 })
 
-test("committed offsets follow the source without their epoch, also backwards, except for a group that has migrated", async () => {
+test('committed offsets follow the source without their epoch, also backwards, except for a group that has migrated', async () => {
   await besideKafka(1, async (stage) => {
     const { kafka, client } = stage
     const at = async (group: string, wanted: number): Promise<unknown> =>
@@ -199,7 +199,7 @@ test("committed offsets follow the source without their epoch, also backwards, e
   })
 })
 
-test("a mirror commit that arrives after the promotion does not rewind a group", async () => {
+test('a mirror commit that arrives after the promotion does not rewind a group', async () => {
   await besideKafka(
     3,
     async (stage) => {
@@ -228,7 +228,7 @@ test("a mirror commit that arrives after the promotion does not rewind a group",
   )
 })
 
-test("topics can be promoted individually, and a promoted topic that is deleted is not mirrored again", async () => {
+test('topics can be promoted individually, and a promoted topic that is deleted is not mirrored again', async () => {
   await besideKafka(1, async (stage) => {
     for (const name of ['orders', 'audit']) stage.fill(stage.log(name), 1)
     await stage.start()
@@ -247,7 +247,7 @@ test("topics can be promoted individually, and a promoted topic that is deleted 
   })
 })
 
-test("a follower keeps no state for the committed transactions that it has replayed", async () => {
+test('a follower keeps no state for the committed transactions that it has replayed', async () => {
   await besideKafka(3, async (stage) => {
     const producer = { id: 7, epoch: 0 }
     const transact = async (count: number): Promise<void> => {

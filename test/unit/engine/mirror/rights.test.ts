@@ -20,7 +20,7 @@ async function entriesAt({ brokers, client }: MirrorStage): Promise<readonly str
   return all.map(({ principal, name }) => `${principal} ${name}`).toSorted()
 }
 
-test("the source neither adds nor removes ACLs of a promoted topic", async () => {
+test('the source neither adds nor removes ACLs of a promoted topic', async () => {
   await besideKafka(
     1,
     async (stage) => {
@@ -36,7 +36,7 @@ test("the source neither adds nor removes ACLs of a promoted topic", async () =>
   )
 })
 
-test("users of a promoted topic keep their group and transactional ID ACLs, while those of other users follow the source", async () => {
+test('users of a promoted topic keep their group and transactional ID ACLs, while those of other users follow the source', async () => {
   const on = (resourceType: Acl['resourceType'], acl: Acl): Acl => ({ ...acl, resourceType })
   await besideKafka(
     1,
@@ -69,7 +69,7 @@ test("users of a promoted topic keep their group and transactional ID ACLs, whil
   )
 })
 
-test("a mirror topic keeps its ACLs when the source topic is deleted", async () => {
+test('a mirror topic keeps its ACLs when the source topic is deleted', async () => {
   await besideKafka(
     1,
     async (stage) => {
@@ -83,7 +83,7 @@ test("a mirror topic keeps its ACLs when the source topic is deleted", async () 
   )
 })
 
-test("a new source topic grants no permissions on a local topic with the same name", async () => {
+test('a new source topic grants no permissions on a local topic with the same name', async () => {
   await besideKafka(
     1,
     async (stage) => {

@@ -86,7 +86,9 @@ export class MirrorStage {
       if (found !== false && found !== undefined) return found
       await this.brokers.sleep(200)
     }
-    throw new Error(`Timed out waiting for a condition. Mirrors: ${JSON.stringify(await this.mirrors.list())}`)
+    throw new Error(
+      `Timed out waiting for a condition. Mirrors: ${JSON.stringify(await this.mirrors.list())}`,
+    )
   }
 
   /** Lists how the replicas of a partition differ from the source's log. */

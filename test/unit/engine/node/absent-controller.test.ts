@@ -1,4 +1,7 @@
-/** Old knowledge is never the present: a node that is left without a majority names no controller, however the others went. */
+/**
+ * Tests that a node without a quorum majority reports no controller instead of a stale one, however the other voters
+ * failed.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { onCluster } from '../client/cluster.ts'
@@ -7,36 +10,39 @@ test.each([
   { how: 'kill', isSplit: false },
   { how: 'power-loss', isSplit: false },
   { how: 'power-loss', isSplit: true },
-] as const)('after $how of two controllers, split roles: $isSplit', async ({ how, isSplit }) => {
-  await onCluster(
-    isSplit ? 1 : 3,
-    async ({ cluster, newClient, sleep }) => {
-      const voters = cluster.nodes.slice(-3)
-      const spared = present(
-        voters.find(({ node }) => node?.status().quorum.isLeader === false),
-        'a follower',
-      )
-      const asked = isSplit ? present(cluster.nodes[0], 'the broker') : spared
-      await using client = newClient({ bootstrap: [`${asked.host}:7092`] })
-      /** The controller as the JSON API, the metrics and the commands get it. */
-      const named = async (): Promise<readonly unknown[]> => {
-        const metrics = await asked.node?.metrics()
-        const gauge = metrics?.find(({ name }) => name.endsWith('raftmetrics_current_leader'))
-        const leaderId = asked.node?.status().quorum.leaderId ?? -1
-        const { controllerId = -1 } = await client.admin.describeCluster()
-        return [leaderId, gauge?.samples[0]?.value, controllerId]
-      }
-      const others = voters.filter((one) => one !== spared)
-      for (const node of others) cluster.stop(node, how)
-      await sleep(3000)
-      for (let count = 0; count < 40; count++) {
-        expect(await named()).toEqual([-1, -1, -1])
-        await sleep(250)
-      }
-      for (const node of others) cluster.start(node)
-      await sleep(8000)
-      expect(await named()).not.toContain(-1)
-    },
-    { isSplit },
-  )
-})
+] as const)(
+  'a node reports no controller after $how of two controllers (split roles: $isSplit)',
+  async ({ how, isSplit }) => {
+    await onCluster(
+      isSplit ? 1 : 3,
+      async ({ cluster, newClient, sleep }) => {
+        const voters = cluster.nodes.slice(-3)
+        const spared = present(
+          voters.find(({ node }) => node?.status().quorum.isLeader === false),
+          'a follower',
+        )
+        const asked = isSplit ? present(cluster.nodes[0], 'the broker') : spared
+        await using client = newClient({ bootstrap: [`${asked.host}:7092`] })
+        /** The controller ID as the JSON API, the metrics and the CLI report it. */
+        const named = async (): Promise<readonly unknown[]> => {
+          const metrics = await asked.node?.metrics()
+          const gauge = metrics?.find(({ name }) => name.endsWith('raftmetrics_current_leader'))
+          const leaderId = asked.node?.status().quorum.leaderId ?? -1
+          const { controllerId = -1 } = await client.admin.describeCluster()
+          return [leaderId, gauge?.samples[0]?.value, controllerId]
+        }
+        const others = voters.filter((one) => one !== spared)
+        for (const node of others) cluster.stop(node, how)
+        await sleep(3000)
+        for (let count = 0; count < 40; count++) {
+          expect(await named()).toEqual([-1, -1, -1])
+          await sleep(250)
+        }
+        for (const node of others) cluster.start(node)
+        await sleep(8000)
+        expect(await named()).not.toContain(-1)
+      },
+      { isSplit },
+    )
+  },
+)

@@ -1,6 +1,7 @@
 /**
- * Authorization, auditing and quotas of every operation that gRPC and Kafka's protocol share, handled locally and forwarded to another
- * broker. Requests are generated from their shapes, so a new operation or a new field that names a resource is covered without a new row.
+ * Tests the authorization, auditing and quotas of every operation that gRPC and the Kafka protocol share, both handled
+ * locally and forwarded to another broker. Requests are generated from their shapes, so a new operation or resource
+ * field is covered automatically.
  */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
@@ -44,7 +45,7 @@ const image: MetadataImage = {
 const resourceField =
   /(?:^|\.)(?:\w*topics?|topicNames?|groupIds?|transactionalIds?|subject|names?|keys)$/i
 
-/** Fields that match by their name, and are not authorized as a resource. */
+/** Fields whose names match `resourceField`, but which are not authorized as resources. */
 const exceptions: Readonly<Record<string, string>> = {
   'register-schema schema.references.name': 'the name inside the schema',
   'look-up-schema schema.references.name': 'the name inside the schema',
@@ -58,7 +59,7 @@ const exceptions: Readonly<Record<string, string>> = {
   'describe-share-offsets topics': 'the response is filtered',
 }
 
-/** A value with every field set. Resource fields are `open`, except the one at `hiddenPath`. */
+/** Builds a value with every field set. Resource fields are `open`, except the one at `hiddenPath`. */
 function sample(kind: Kind, hiddenPath = '', path = '', found: string[] = []): unknown {
   const inner = (of: Kind, at = path): unknown => sample(of, hiddenPath, at, found)
   const name = path === hiddenPath ? 'hidden' : 'open'
@@ -75,7 +76,7 @@ function sample(kind: Kind, hiddenPath = '', path = '', found: string[] = []): u
     return inner(present(kind.kinds.find(({ is }) => is === 'list') ?? kind.kinds[0], 'a kind'))
   if (kind.is === 'shape')
     return Object.fromEntries(
-      // A schema with an ID of its own is an import, which needs only `alter` on the cluster.
+      // A schema with an explicit ID is an import, which needs only `alter` on the cluster.
       Object.entries(kind.fields)
         .filter(([key, of]) => key !== 'id' || !('isOptional' in of))
         .map(([key, of]) => [key, inner(of, path === '' ? key : `${path}.${key}`)]),
@@ -94,7 +95,7 @@ function sample(kind: Kind, hiddenPath = '', path = '', found: string[] = []): u
 
 const paths = ['local', 'forwarded'] as const
 
-/** A broker's real listener in front of handlers that record what reaches them. */
+/** Builds a broker's real listeners in front of handlers that record the requests that reach them. */
 async function broker(current = image): Promise<{
   readonly send: (
     path: (typeof paths)[number],
@@ -161,7 +162,7 @@ async function broker(current = image): Promise<{
   }
 }
 
-/** These list resources, and return only those that the caller may describe. */
+/** These APIs list resources, and return only those that the caller may describe. */
 const filtered: readonly ApiName[] = ['list-groups', 'list-transactions']
 
 test.each(paths)('without an ACL every %s operation is denied and audited', async (path) => {
@@ -176,7 +177,7 @@ test.each(paths)('without an ACL every %s operation is denied and audited', asyn
   expect(wrong).toEqual([])
 })
 
-/** Operations on the cluster name topics too, and need only their ACL on the cluster, as in Kafka. */
+/** Cluster operations may name topics too, but need only their cluster ACL, as in Kafka. */
 function isOnCluster(api: ApiName): boolean {
   const resources = new Set<string>()
   const access = {

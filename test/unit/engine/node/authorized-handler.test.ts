@@ -1,3 +1,4 @@
+/** Tests the authorization wrapper around request handlers. */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex, topicId } from '../../../../src/base/id.ts'
 import { PersistentMap } from '../../../../src/base/persistent-map.ts'
@@ -85,12 +86,12 @@ class Stage {
 
 const place = (id: keyof typeof ids): object => ({ topicId: ids[id], partition: partitionIndex(0) })
 
-test('without an authority everybody may do everything', () => {
+test('without an authorizer, the handler is not wrapped', () => {
   const handler: RequestHandler = { handle: async () => Promise.reject(new Error('never')) }
   expect(authorized(handler, undefined)).toBe(handler)
 })
 
-test('a produce writes what it may, and has an error for each other partition', async () => {
+test('a produce writes to the authorized partitions, and returns an error for each of the others', async () => {
   const written = { ...place('orders'), baseOffset: offset(7), logStartOffset: offset(0) }
   const stage = new Stage({ produce: { partitions: [written as never] } })
   stage.allow({})
@@ -103,7 +104,7 @@ test('a produce writes what it may, and has an error for each other partition', 
   expect(outcome).toMatchObject({ ok: true, value: { partitions: [refused, written, refused] } })
 })
 
-test('rights that are taken away end with the next request', async () => {
+test('a revoked permission applies to the next request', async () => {
   const stage = new Stage({ fetch: { partitions: [] } })
   const fetch = { waitMsMax: 0, bytesMin: 1, bytesMax: 1, isolation: 'committed' } as const
   const read = async (): Promise<unknown> =>
@@ -117,7 +118,7 @@ test('rights that are taken away end with the next request', async () => {
   expect(stage.asked).toHaveLength(1)
 })
 
-test('topics that a caller may not know of are in no list', async () => {
+test('topics that a caller may not describe are not listed', async () => {
   const topics = Object.entries(ids).map(([name, id]) => ({ name, id, partitions: [] }))
   const stage = new Stage({ metadata: { brokers: [], topics } as never })
   stage.allow({})
@@ -133,7 +134,7 @@ test('topics that a caller may not know of are in no list', async () => {
   ])
 })
 
-test('what nodes do needs a right that only super users have', async () => {
+test('inter-node APIs need a permission that only super users have', async () => {
   const stage = new Stage()
   stage.allow({ resourceType: 'cluster', name: 'kafka-cluster', operation: 'alter' })
   const apis = ['vote', 'quorum-fetch', 'register-broker', 'replica-fetch', 'alter-partition']
@@ -145,7 +146,7 @@ test('what nodes do needs a right that only super users have', async () => {
   }
 })
 
-test('a caller is told which of its rights are missing, and nobody is asked to do anything', async () => {
+test('check-rights reports the caller’s missing permissions without calling the handler', async () => {
   const stage = new Stage({ 'check-rights': { results: [{}] } })
   stage.allow({})
   const write = { operation: 'write', resourceType: 'topic', name: 'orders' } as const
@@ -163,7 +164,7 @@ test('a caller is told which of its rights are missing, and nobody is asked to d
   })
 })
 
-test('a node that starts refuses until it knows the lists, but for super users', async () => {
+test('a starting node rejects all callers but super users until it has loaded the ACLs', async () => {
   const stage = new Stage()
   stage.isReady = false
   expect(await stage.ask('describe-features', {})).toMatchObject({ code: 'NOT_READY' })

@@ -1,9 +1,10 @@
+/** Tests when a restarted broker reports that it has caught up. */
 import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/id.ts'
 import { CatchUp } from '../../../../src/engine/node/catch-up.ts'
 import { Clerk } from '../../../golden/controller/clerk.ts'
 
-test('a broker that comes back is ready once it is in sync wherever it can be, or after ten minutes', () => {
+test('a restarted broker is ready once it is in the ISR of every partition that has a leader, or after ten minutes', () => {
   let nowMs = 0
   const clock = { nowMs: () => nowMs } as ConstructorParameters<typeof CatchUp>[0]
   const clerk = new Clerk()
@@ -16,7 +17,7 @@ test('a broker that comes back is ready once it is in sync wherever it can be, o
   clerk.fence(3)
   const back = new CatchUp(clock)
   expect(back.whyNot(clerk.image(), nodeId(1))).toMatch(/the leaders of 1 partitions/)
-  // Nobody leads the partition from which broker 3 could catch up.
+  // Broker 3's partition has no leader to catch up from.
   expect(new CatchUp(clock).whyNot(clerk.image(), nodeId(3))).toBeUndefined()
   nowMs = 10 * 60_000
   expect(back.whyNot(clerk.image(), nodeId(1))).toBeUndefined()

@@ -1,4 +1,4 @@
-/** Quotas on a clock that a test moves. */
+/** Tests client quotas with a manual clock. */
 import { expect, test } from 'vitest'
 import { type RequestContext } from '../../../../src/core/api/request-context.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
@@ -18,7 +18,9 @@ const client = (name: string): ConfigResource => ({ type: 'client', name })
 
 type Asked = Partial<RequestContext> & { readonly costMs?: number }
 
-/** A node whose clients have quotas, and the pauses that they were asked for, or that an answer waited. */
+/**
+ * Sets up a node with client quotas. `pauses` records both the throttle times sent to clients and the response delays.
+ */
 function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) {
   const clerk = new Clerk()
   clerk.bringUp(1)
@@ -67,7 +69,7 @@ function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) 
   return { time, pauses, change, handled, ask, pause: (ms: number) => ms > 0 && pauses.push(ms) }
 }
 
-test('a producer over its quota pauses until its bytes are paid for, and may send a second’s worth after a rest', async () => {
+test('a producer over its quota is throttled until its bytes are paid off, and may burst one second of quota after idling', async () => {
   const { ask, pauses, pause, time } = quotas([client('a'), 'producer_byte_rate', '1000'])
   await ask('produce', { pause })
   await ask('produce', { pause })
@@ -76,24 +78,24 @@ test('a producer over its quota pauses until its bytes are paid for, and may sen
   expect(pauses).toEqual([2 * second, 5 * second, 2 * second])
 })
 
-test('a client that cannot be told to pause gets its answer late, but before it gives up', async () => {
+test('a client that cannot be told to pause gets a delayed response, but before its deadline', async () => {
   const { ask, pauses, time } = quotas([client(''), 'consumer_byte_rate', '100'])
   await ask('fetch', { clientId: 'anybody' })
   await ask('fetch', { clientId: 'anybody', deadlineAtMs: time.nowMs + 6 * second })
   expect(pauses).toEqual([5 * second, 3 * second])
 })
 
-test('a producer that escapes its pauses by new connections gets late answers once it owes 15 s', async () => {
+test('a producer that evades throttling by reconnecting gets delayed responses once it is 15 s over its quota', async () => {
   const { ask, pauses } = quotas([client('a'), 'producer_byte_rate', '500'])
   const escape = (): void => undefined
   for (let count = 0; count < 4; count++) await ask('produce', { pause: escape })
   expect(pauses).toEqual([2 * second, 8 * second])
 })
 
-test('a consumer gets a second’s worth at a time, and nothing while it owes more than a pause makes up for', async () => {
+test('a fetch returns at most one second of quota, and nothing while the consumer is over the debt limit', async () => {
   const { ask, handled, pause, time } = quotas([client('a'), 'consumer_byte_rate', '10'])
   const request = { bytesMax: 1_000_000 }
-  await ask('fetch', {}, request) // a batch of 600 bytes goes whole
+  await ask('fetch', {}, request) // a batch of 600 bytes is returned in full
   expect(await ask('fetch', {}, request)).toMatchObject({ code: 'THROTTLED' })
   expect(await ask('fetch', { pause }, request)).toEqual({ ok: true, value: { partitions: [] } })
   expect(handled).toEqual([{ api: 'fetch', request: { bytesMax: 10 } }])
@@ -111,7 +113,7 @@ test.each([
     Promise.all(Array.from({ length: 50 }, async () => ask(api, {}, request)))
   expect((await flood()).at(-1)).toMatchObject({ code: 'THROTTLED' })
   expect(handled).toHaveLength(6)
-  // A rejected request costs nothing, so 30 s pay for ten more.
+  // A rejected request is not charged, so 30 s of quota pay for ten more.
   for (let round = 0; round < 10; round++) {
     time.nowMs += 3 * second
     await flood()
@@ -130,7 +132,7 @@ test('a share consumer that is far over its quota can acknowledge, but acquires 
   ])
 })
 
-test('clients without a quota, and brokers that copy, never pause; who only says that it is a broker does', async () => {
+test('clients without a quota and brokers are never throttled, but a client that poses as a broker is', async () => {
   const { ask, pauses } = quotas([client('a'), 'producer_byte_rate', '1'])
   const broker = { brokerId: 2 } as unknown as NonNullable<RequestContext['broker']>
   await ask('produce', { clientId: 'b' })
@@ -141,7 +143,7 @@ test('clients without a quota, and brokers that copy, never pause; who only says
   expect(pauses).toHaveLength(1)
 })
 
-test('a quota that changes holds from the next request on', async () => {
+test('a changed quota applies from the next request', async () => {
   const { ask, pauses, change } = quotas()
   await ask('produce', {})
   change(client('a'), 'producer_byte_rate', '1000')
@@ -151,7 +153,7 @@ test('a quota that changes holds from the next request on', async () => {
   expect(pauses).toEqual([2 * second])
 })
 
-test('all client ids of a user share the user’s quota, and have one each where the quota is for both', async () => {
+test('a user quota is shared by all its client IDs, and a user and client quota applies to each separately', async () => {
   const { ask, pauses } = quotas(
     [user('ann'), 'producer_byte_rate', '1000'],
     [user('bob', ''), 'producer_byte_rate', '1000'],
@@ -161,7 +163,7 @@ test('all client ids of a user share the user’s quota, and have one each where
   expect(pauses).toEqual([2 * second, 5 * second, 2 * second, 2 * second])
 })
 
-test('the time that a node works on requests of a user is bounded, and no pause for it is longer than a second', async () => {
+test('request_percentage limits a user’s request time, and throttles for at most a second', async () => {
   const { ask, pauses, pause } = quotas([user('ann'), 'request_percentage', '10'])
   await ask('metadata', { pause, costMs: 50 })
   await ask('metadata', { pause, costMs: 100 })
@@ -174,7 +176,7 @@ const topics = (...names: readonly string[]): object => ({
   validateOnly: false,
 })
 
-test('changes of topics beyond the quota are refused one by one, and the client hears when to come back', async () => {
+test('topic mutations beyond the quota are rejected individually, with a throttle time', async () => {
   const { ask, pauses, pause, handled, time } = quotas([
     user('ann'),
     'controller_mutation_rate',
@@ -195,7 +197,7 @@ test('changes of topics beyond the quota are refused one by one, and the client 
   expect(handled).toHaveLength(3)
 })
 
-test('an old client that cannot be refused has all topics made, and pauses then; one without pauses is refused as a whole', async () => {
+test('an old client has all topics created and is then throttled, and a client that cannot pause has its entire request rejected', async () => {
   const { ask, pauses, pause, handled } = quotas([user('ann'), 'controller_mutation_rate', '1'])
   const many = topics(...Array.from({ length: 10 }, (_, index) => `t${index}`))
   await ask('create-topics', { pause }, { ...many, pausesAfterwards: true })

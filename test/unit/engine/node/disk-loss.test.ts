@@ -1,4 +1,7 @@
-/** Elections after disks are lost, on three brokers with three separate controllers. The partition has replicas 3, 2, 1. */
+/**
+ * Tests leader elections after disk loss, on three brokers and three separate controllers. The partition has replicas
+ * 3, 2 and 1.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
@@ -18,7 +21,7 @@ class Outage {
     return present(this.stage.cluster.nodes[id - 1], 'a node')
   }
 
-  /** As the active controller has it. */
+  /** Returns the partition as the active controller sees it. */
   partition() {
     const active = this.stage.cluster.nodes.find(
       ({ node }) => node?.status().isActiveController === true,
@@ -27,7 +30,9 @@ class Outage {
     return [...(image?.topics.values() ?? [])].find(({ name }) => name === 't')?.partitions[0]
   }
 
-  /** Stops the brokers in this order. Each has one record more than the one before, and only the last is in the ELR. */
+  /**
+   * Stops the brokers in this order. Each has one more record than the previous one, and only the last is in the ELR.
+   */
   async stopInOrder(...ids: readonly number[]) {
     const config = { 'min.insync.replicas': '1' }
     await this.client.admin.createTopic('t', { assignments: [[3, 2, 1]], config })
@@ -137,7 +142,7 @@ for (const [way, elect] of Object.entries(ways)) {
       await outage.stopInOrder(3, 2, 1)
       await outage.replace(2, 3)
       await outage.start(2, 3)
-      // The controller must remember the loss through another registration.
+      // The controller must remember the disk loss across another registration.
       outage.stage.cluster.stop(outage.node(3), 'kill')
       await outage.start(3)
       await elect(outage)
@@ -160,7 +165,7 @@ for (const [way, elect] of Object.entries(ways)) {
   })
 }
 
-test('a forced election gives up the log of an offline replica', async () => {
+test('a forced election discards the log of an offline replica', async () => {
   await inOutage(async (outage) => {
     await outage.stopInOrder(3, 2, 1)
     await outage.replace(3)
@@ -199,7 +204,7 @@ test('after a recovery an out-of-sync survivor leads, and is listed, when the ot
   await inOutage(async (outage) => {
     await outage.stopInOrder(1, 2, 3)
     expect(await outage.recover([1, 2, 3])).toMatchObject({ lostPartitions: [{ topic: 't' }] })
-    // A second run corrects the first.
+    // A second recovery corrects the first.
     expect(await outage.recover([2, 3])).toMatchObject({
       lostPartitions: [],
       incompletePartitions: [{ topic: 't', partition: 0 }],
@@ -210,7 +215,7 @@ test('after a recovery an out-of-sync survivor leads, and is listed, when the ot
   })
 })
 
-test('after a recovery the election waits for an in-sync survivor that starts last, whatever the topic allows', async () => {
+test('after a recovery the election waits for an in-sync survivor that starts last, even with unclean elections enabled', async () => {
   await inOutage(async (outage) => {
     await outage.stopInOrder(3, 2, 1)
     await outage.recover()

@@ -1,4 +1,4 @@
-/** The limits on strings and costly entries, which a node applies to the requests of every protocol. */
+/** Tests the limits on strings and expensive entries, which a node applies to the requests of every protocol. */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { partitionIndex } from '../../../../src/base/id.ts'
@@ -12,7 +12,7 @@ import { onBrokers } from '../broker/stage.ts'
 const tooLong = 'é'.repeat(16_384)
 const longest = `${'é'.repeat(16_383)}a`
 
-/** These store nothing that a Kafka response contains. */
+/** These APIs store nothing that a Kafka response can contain. */
 function acceptsAnyString(api: ApiName): boolean {
   const { isRead, service } = operationOf(api)
   const removes = /^delete-|^leave-group$|^abort-transaction$|^(claim|reset)-share-state$/.test(api)
@@ -46,7 +46,7 @@ const withOwnError = [
 ]
 
 test.each(strings.filter(({ name }) => !withOwnError.includes(name)))(
-  '$name takes 32,767 bytes of valid Unicode and no more',
+  '$name accepts at most 32,767 bytes of valid Unicode',
   ({ api, requestWith }) => {
     expect(rejectStrings(api, requestWith(longest))).toBeUndefined()
     expect(rejectStrings(api, requestWith(tooLong))?.message).toContain('longer than 32767 bytes')
@@ -148,7 +148,7 @@ test('a small request cannot build a huge response or a huge batch of metadata r
   })
 })
 
-test('the subscriptions inside a JoinGroup request have an item limit together', async () => {
+test('the subscriptions inside a JoinGroup request share one item limit', async () => {
   // Version 0, then 393,216 empty topic names and empty user data.
   const metadata = concatBytes([Uint8Array.of(0, 0, 0, 6, 0, 0), new Uint8Array(2 * 393_216 + 4)])
   await onBrokers(1, async (stage) => {

@@ -1,3 +1,4 @@
+/** Tests how listeners and advertised addresses are derived from a node's settings. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
@@ -22,7 +23,7 @@ test('a node opens the listeners of its roles and no others', () => {
   expect(names('controller')).toEqual(['CONTROLLER'])
 })
 
-test('others are told the bound port, or the advertised address', () => {
+test('a listener advertises its bound port, or its configured address', () => {
   const plain = settingsWith({ listeners: 'CLIENT://[::1]:0,CONTROLLER://h:7093' })
   const [client] = planListeners(plain)
   const bound = { listener: 'CLIENT', host: '::1', port: 4444 }
@@ -35,7 +36,7 @@ test('others are told the bound port, or the advertised address', () => {
   expect(outside && advertise(outside, bound)).toEqual({ ...bound, host: 'me.example' })
 })
 
-test('settings may name a listener in another case, and others are told it as listeners has it', () => {
+test('settings may spell a listener name in any case, and it is advertised as spelled in listeners', () => {
   const spelt = (name: string): fc.Arbitrary<string> => fc.mixedCase(fc.constant(name))
   const names = fc.tuple(spelt('inside'), spelt('quorum'))
   fc.assert(
@@ -69,7 +70,7 @@ test.each([
   ['CLIENT,controller', alone, 'broker,broker'],
   ['CLIENT,controller', { ...alone, 'controller.listener.names': 'CONTROLLER' }, 'broker,broker'],
   ['CLIENT,a,B', { 'controller.listener.names': 'A,B' }, 'broker,broker,controller'],
-])('%s with %j are all opened, for %s, with a remark', (names, more, roles) => {
+])('listeners %s with %j are all opened, for roles %s, with a warning', (names, more, roles) => {
   const listeners = names.replaceAll(/\w+/g, '$&://h:0')
   const values = { listeners, ...more }
   const planned = planListeners(settingsWith(values))
@@ -83,22 +84,25 @@ test.each([
 test.each([
   ['CLIENT://h:1', ['exact']],
   ['client://h:1,CLIENT://h:2', ['small', 'exact']],
-])('of two advertised addresses, each of %s gets the one that is spelt like it', (own, hosts) => {
-  const settings = settingsWith({
-    ...alone,
-    listeners: own,
-    'advertised.listeners': 'client://small:1,CLIENT://exact:2',
-  })
-  expect(planListeners(settings).map(({ advertised }) => advertised?.host)).toEqual(hosts)
-  expect(settings['inter.broker.listener.name']).toBe('CLIENT')
-})
+])(
+  'of two advertised addresses, each listener in %s gets the one with the same case',
+  (own, hosts) => {
+    const settings = settingsWith({
+      ...alone,
+      listeners: own,
+      'advertised.listeners': 'client://small:1,CLIENT://exact:2',
+    })
+    expect(planListeners(settings).map(({ advertised }) => advertised?.host)).toEqual(hosts)
+    expect(settings['inter.broker.listener.name']).toBe('CLIENT')
+  },
+)
 
 test.each([
   ['CLIENT,client', { Client: 'required' }, 'required,required'],
   ['A-B', { a_b: 'required' }, 'required'],
   ['A-B,A_B', { 'a-b': 'required', a_b: 'none' }, 'required,none'],
   ['A-B,A_B', { a_b: 'none' }, 'requested,none'],
-])('the listeners %s with ssl.client.auth of %j have %s', (names, own, wanted) => {
+])('listeners %s with ssl.client.auth overrides %j get %s', (names, own, wanted) => {
   const keyed = Object.entries(own).map(
     ([name, value]) => [`listener.name.${name}.ssl.client.auth`, value] as const,
   )
@@ -111,7 +115,7 @@ test.each([
   expect(found.join()).toBe(wanted)
 })
 
-test('listeners that cannot work are refused with what is wrong', () => {
+test('invalid listeners are rejected with the reason', () => {
   const messageOf = (values: Readonly<Record<string, string>>): string => {
     try {
       planListeners(settingsWith(values))
@@ -138,7 +142,7 @@ test('roles are broker, controller, or both', () => {
   expect(() => rolesOf(settingsWith({ 'process.roles': 'janitor' }))).toThrow('process.roles')
 })
 
-test('any listener reads back, and so does its address in a list of bootstrap servers', () => {
+test('any listener round-trips, and so does its address in a bootstrap list', () => {
   const endpoint = fc.record({
     listener: fc.stringMatching(/^L[A-Z0-9_-]{0,8}$/),
     host: fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6(), fc.constantFrom('fe80::1%eth0', 'my_host')),

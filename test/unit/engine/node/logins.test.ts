@@ -1,3 +1,4 @@
+/** Tests SASL authentication of users and nodes by `NodeAuthenticator`. */
 import { expect, test } from 'vitest'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
@@ -10,7 +11,7 @@ import { NodeLogins } from '../../../../src/engine/node/logins.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { type Login, type LoginStep } from '../../../../src/engine/ports/logins.ts'
 
-/** Does not wait. */
+/** A clock whose timers fire immediately. */
 const clock = {
   nowMs: () => 0,
   wallMs: () => 0,
@@ -41,7 +42,7 @@ async function loginsWith(
   })
 }
 
-/** Logs in by SCRAM as callers over gRPC do. */
+/** Authenticates with SCRAM as gRPC clients do. */
 async function scram(logins: NodeLogins, username: string, password: string): Promise<string> {
   let login: Login | undefined
   let principal: string | undefined
@@ -64,7 +65,7 @@ async function plain(logins: NodeLogins, text: string): Promise<string> {
   return outcome.value.principal ?? ''
 }
 
-test('a user logs in by the mechanism for which it has a password, and by PLAIN', async () => {
+test('a user authenticates with the SCRAM mechanism of its credentials, and with PLAIN', async () => {
   const logins = await loginsWith()
   expect(await scram(logins, 'ann', 'ann’s')).toBe('User:ann')
   expect(await scram(logins, 'ann', 'other')).toBe('SASL_AUTHENTICATION_FAILED')
@@ -77,7 +78,7 @@ test('a user logs in by the mechanism for which it has a password, and by PLAIN'
   expect(await plain(logins, `\0ann\0${'x'.repeat(9000)}`)).toBe('SASL_AUTHENTICATION_FAILED')
 })
 
-test('nodes know each other before there are users, and whatever password the log has', async () => {
+test('nodes authenticate to each other before users are loaded, and regardless of the password in the metadata log', async () => {
   for (const logins of [await loginsWith(), await loginsWith(false)]) {
     expect(await scram(logins, 'node', 'in the file')).toBe('User:node')
     expect(await scram(logins, 'node', 'in the log')).toBe('User:node')
@@ -87,7 +88,7 @@ test('nodes know each other before there are users, and whatever password the lo
   expect(await scram(await loginsWith(false), 'ann', 'ann’s')).toBe('NOT_READY')
 })
 
-test('the password of the nodes is hashed once, however many log in under their name', async () => {
+test('the inter-node password is hashed once, however many clients authenticate under that name', async () => {
   let hashedCount = 0
   const counting: typeof systemPasswords = {
     ...systemPasswords,
@@ -103,7 +104,7 @@ test('the password of the nodes is hashed once, however many log in under their 
   expect(hashedCount).toBe(2) // one for each mechanism
 })
 
-test('where the settings allow access tokens alone, no password counts but that of the nodes', async () => {
+test('if only access tokens are enabled, only the inter-node password is accepted', async () => {
   const logins = await loginsWith(true, systemPasswords, ['OAUTHBEARER'])
   expect(await scram(logins, 'ann', 'ann’s')).toBe('SASL_AUTHENTICATION_FAILED')
   expect(await logins.beginByPassword().answer(utf8('\0ann\0ann’s'))).toMatchObject({

@@ -1,3 +1,4 @@
+/** Tests which requests, denials and failed authentications a node writes to the audit log. */
 import { expect, test } from 'vitest'
 import { brokerEpoch, incarnationId, nodeId } from '../../../../src/base/id.ts'
 import { Authorizer } from '../../../../src/core/access/authorizer.ts'
@@ -30,7 +31,9 @@ const caller = {
   deadlineAtMs: 0,
 }
 
-/** A node without the role broker, where nobody but User:node has any right: its lines go to its log. */
+/**
+ * Sets up a controller-only node on which only User:node has any permission. Its audit entries go to the process log.
+ */
 function controller(): {
   readonly audit: NodeAudit
   readonly authority: Authority
@@ -59,16 +62,16 @@ function controller(): {
 
 test.each<[string, Partial<RequestContext>, readonly boolean[]]>([
   ['a user', {}, [false]],
-  ['a user who says that it is a broker', { broker }, [false]],
+  ['a user who poses as a broker', { broker }, [false]],
   ['a super user', { principal: 'User:node' }, [true]],
-  ['a broker, which has told of it itself', { principal: 'User:node', broker }, []],
-])('the lines for a change that is asked for by %s', async (_who, context, areAllowed) => {
+  ['a broker, which has already audited it', { principal: 'User:node', broker }, []],
+])('audits a change requested by %s as expected', async (_who, context, areAllowed) => {
   const { handler, lines } = controller()
   await handler.handle('unregister-broker', { brokerId: nodeId(3) }, { ...caller, ...context })
   expect(lines).toMatchObject(areAllowed.map((isAllowed) => ({ isAllowed, host: caller.peer })))
 })
 
-test('a Kafka request that names a missing topic without the right is a line, though no handler sees it', () => {
+test('a Kafka request for a missing topic without permission is audited, although no handler sees it', () => {
   const { audit, authority, lines } = controller()
   const none = { idOf: () => undefined, nameOf: () => undefined }
   const names = topicsSeenBy(none, authority, audit.refusedLookUp)(caller)
@@ -78,7 +81,7 @@ test('a Kafka request that names a missing topic without the right is a line, th
   expect(lines).toMatchObject([{ isAllowed: false, host: caller.peer, resource: 'topic pay' }])
 })
 
-test('a flood of anonymous HTTP denials is limited, and the next record counts those left out', () => {
+test('a flood of anonymous HTTP denials is rate-limited, and the next entry counts the skipped ones', () => {
   const { audit, lines } = controller()
   const denial = { route: 'GET /subjects', reason: 'no credentials' }
   for (let count = 0; count < 50_000; count++)
@@ -90,7 +93,7 @@ test('a flood of anonymous HTTP denials is limited, and the next record counts t
   expect(JSON.stringify(lines)).toMatch(/\(\d+ earlier denials not recorded\)/)
 })
 
-test('a login that fails is a line', async () => {
+test('a failed authentication is audited', async () => {
   const { audit, lines } = controller()
   const wrong = { ok: false, code: 'SASL_AUTHENTICATION_FAILED', message: 'wrong' } as const
   const begin = () => ({ answer: async () => Promise.resolve(wrong) })
@@ -101,7 +104,7 @@ test('a login that fails is a line', async () => {
   ])
 })
 
-test('refusals suggest the rights that are still missing, each once and on one line', async () => {
+test('denials yield one single-line suggestion for each ACL that is still missing', async () => {
   const { handler, lines } = controller()
   const groupIds = ['readers', "it's; mine", 'readers', 'granted', 'denied', '*', 'two\nlines']
   await handler.handle('delete-groups', { groupIds }, caller)

@@ -1,3 +1,4 @@
+/** Tests the validation of a node's security settings at startup. */
 import { expect, test } from 'vitest'
 import { type Settings } from '../../../../src/core/config/settings.ts'
 import { nodeSecurity } from '../../../../src/engine/node/node-security.ts'
@@ -12,7 +13,10 @@ const sasl = {
   'sasl.jaas.config': 'X required username="node" password="a \\"b\\"";',
 }
 
-/** Why a node with these settings does not start; undefined when it does. `said` gets the fields of its log lines. */
+/**
+ * Returns why a node with these settings does not start, or undefined if it does. `logged` receives the fields of its
+ * log entries.
+ */
 function refusalOf(changes: Partial<Settings>, said: unknown[] = []): string | undefined {
   try {
     const settings = settingsWith(changes)
@@ -25,7 +29,7 @@ function refusalOf(changes: Partial<Settings>, said: unknown[] = []): string | u
   }
 }
 
-test('a node whose requests others would refuse does not start, and says what to change', () => {
+test('a node whose requests other nodes would reject does not start, and reports what to change', () => {
   expect(refusalOf({})).toBeUndefined()
   expect(refusalOf(authorizer)).toMatch(/CLIENT \(PLAINTEXT\) they are User:ANONYMOUS: map it/)
   expect(refusalOf({ ...authorizer, ...sasl })).toMatch(/add User:node to super.users/)
@@ -63,7 +67,7 @@ test.each([
   },
 )
 
-test.each(['user:ops', 'Group:ops'])('the super user %s is refused', (name) => {
+test.each(['user:ops', 'Group:ops'])('the super user %s is rejected', (name) => {
   const settings = { ...authorizer, ...sasl, 'super.users': `User:node;${name}` }
   expect(refusalOf(settings)).toContain('must be User:NAME')
 })

@@ -1,10 +1,11 @@
+/** Tests quorum recovery from a single surviving controller. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { recoverQuorum, type LastCopy } from '../../../../src/engine/node/recover-quorum.ts'
 import { type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
 import { onCluster, type Stage } from '../client/cluster.ts'
 
-/** Recovers the quorum from the disk of a node that is stopped. */
+/** Recovers the quorum from the disk of a stopped node. */
 async function recover(
   { machine, settings }: ClusterNode,
   isWanted = true,
@@ -42,14 +43,14 @@ async function valuesOf(stage: Stage, topic: string): Promise<readonly string[]>
   return values
 }
 
-// Snapshots that the others took later hold what the recovered quorum does not have.
+// Snapshots that the other nodes take later contain records that the recovered quorum lacks.
 const snapshotsAllTheTime = {
   'metadata.log.max.record.bytes.between.snapshots': '100',
   'metadata.max.retention.bytes': '0',
 }
 
 for (const isCut of [false, true])
-  test(`one controller of three goes on alone with what it knew, and brokers that knew more follow it, ${isCut ? 'with' : 'without'} snapshots`, async () => {
+  test(`one of three controllers recovers the quorum from its own log, and brokers with newer metadata follow it, ${isCut ? 'with' : 'without'} snapshots`, async () => {
     await onCluster(
       2,
       async (stage) => {

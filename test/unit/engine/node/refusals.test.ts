@@ -1,4 +1,4 @@
-/** Whoever is refused hears it, nodes too: a loop that asks again says why within seconds, in the words that it was given. */
+/** Tests that a node whose internal requests keep being rejected logs the peer's reason within seconds. */
 import { expect, test } from 'vitest'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { type ErrorCode, refuse } from '../../../../src/core/api/error-code.ts'
@@ -16,9 +16,9 @@ const codes: readonly ErrorCode[] = [
 
 interface Loop {
   readonly api: ApiName
-  /** Gives the loop something to ask for. The topic `t` is on brokers 1 and 2, and `u` on broker 2. */
+  /** Gives the retry loop something to request. Topic `t` is on brokers 1 and 2, and `u` is on broker 2. */
   readonly begin?: (stage: BrokerStage, client: ClusterClient) => unknown
-  /** The request is answered, with an error for each partition. */
+  /** The request succeeds, but with an error for each partition. */
   readonly isEach?: true
 }
 
@@ -27,7 +27,7 @@ function restart(stage: BrokerStage): void {
   stage.cluster.start(stage.node(2))
 }
 
-/** The call ends with its client. */
+/** The send is abandoned when its client closes. */
 function send(_: BrokerStage, client: ClusterClient): void {
   client
     .producer()
@@ -37,10 +37,10 @@ function send(_: BrokerStage, client: ClusterClient): void {
 
 const loops: Readonly<Record<string, Loop>> = {
   registration: { api: 'register-broker', begin: restart },
-  'a follower of the quorum': { api: 'quorum-fetch' },
+  'a quorum follower': { api: 'quorum-fetch' },
   heartbeats: { api: 'broker-heartbeat' },
-  'changes of the ISR': { api: 'alter-partition', begin: restart },
-  'producer ids': { api: 'allocate-producer-ids', begin: send },
+  'ISR changes': { api: 'alter-partition', begin: restart },
+  'producer IDs': { api: 'allocate-producer-ids', begin: send },
   'a follower': { api: 'replica-fetch', begin: send },
   'a follower, by partition': { api: 'replica-fetch', begin: send, isEach: true },
   markers: {
@@ -58,7 +58,7 @@ const loops: Readonly<Record<string, Loop>> = {
 
 test.each(
   Object.entries(loops).flatMap(([name, loop]) => codes.map((code) => ({ name, code, ...loop }))),
-)('$name, refused with $code', async ({ api, code, begin, isEach }) => {
+)('$name: repeated rejections with $code are logged', async ({ api, code, begin, isEach }) => {
   let now: (() => number) | undefined
   let refusedAtMs: number | undefined
   const between: Between = async (asked, ask, request) => {
@@ -94,7 +94,7 @@ test.each(
         return warnings.size
       }
       expect(await countAfter(1000)).toBe(0)
-      // Each of the three brokers says it once at most.
+      // Each of the three brokers logs it at most once.
       expect(await countAfter(3000)).toBeOneOf([1, 2, 3])
       await client.close({ timeoutMs: 0 }).catch(() => undefined)
     },
@@ -103,7 +103,10 @@ test.each(
   )
 })
 
-/** How a node of the quorum refuses others, and words of the warning; none for the answers that every election brings. */
+/**
+ * The errors that a voter may return, and the text of the warning. There is no warning for errors that occur in every
+ * election.
+ */
 const ofQuorum: readonly (readonly [code: ErrorCode | 'rejected', words: string | undefined])[] = [
   ['INCONSISTENT_CLUSTER_ID', 'belongs to another cluster'],
   ['INCONSISTENT_VOTER_SET', 'not the voter'],
@@ -113,36 +116,39 @@ const ofQuorum: readonly (readonly [code: ErrorCode | 'rejected', words: string 
   ['FENCED_LEADER_EPOCH', undefined],
 ]
 
-test.each(ofQuorum)('a voter that is refused with %s says so once', async (code, said) => {
-  let isRefusing = false
-  const between: Between = async (api, ask) => {
-    if (!isRefusing || api !== 'vote') return ask()
-    if (code === 'rejected') throw new TransportFault(code, words)
-    return { ok: true, value: { error: code, leader: { epoch: 0 }, isGranted: false } }
-  }
-  await onBrokers(
-    3,
-    async (stage) => {
-      isRefusing = true
-      for (const id of [1, 2]) stage.cluster.stop(stage.node(id), 'kill')
-      const warnings = new Set<object>()
-      const after = async (ms: number): Promise<readonly object[]> => {
-        const untilMs = stage.nowMs() + ms
-        await stage.until(() => {
-          for (const { level, fields } of stage.cluster.telemetry.lines())
-            if (level === 'warn' && fields['request'] === 'vote') warnings.add(fields)
-          return stage.nowMs() >= untilMs
-        })
-        return [...warnings]
-      }
-      expect(await after(1900)).toEqual([])
-      const reason: unknown = expect.stringContaining(said ?? '')
-      const subject: unknown = expect.stringMatching(/:\d+$/)
-      expect(await after(10_000)).toMatchObject(
-        said === undefined ? [] : [{ code, reason, subject }],
-      )
-    },
-    {},
-    (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, between) }),
-  )
-})
+test.each(ofQuorum)(
+  'a voter that is rejected with %s logs at most one warning',
+  async (code, said) => {
+    let isRefusing = false
+    const between: Between = async (api, ask) => {
+      if (!isRefusing || api !== 'vote') return ask()
+      if (code === 'rejected') throw new TransportFault(code, words)
+      return { ok: true, value: { error: code, leader: { epoch: 0 }, isGranted: false } }
+    }
+    await onBrokers(
+      3,
+      async (stage) => {
+        isRefusing = true
+        for (const id of [1, 2]) stage.cluster.stop(stage.node(id), 'kill')
+        const warnings = new Set<object>()
+        const after = async (ms: number): Promise<readonly object[]> => {
+          const untilMs = stage.nowMs() + ms
+          await stage.until(() => {
+            for (const { level, fields } of stage.cluster.telemetry.lines())
+              if (level === 'warn' && fields['request'] === 'vote') warnings.add(fields)
+            return stage.nowMs() >= untilMs
+          })
+          return [...warnings]
+        }
+        expect(await after(1900)).toEqual([])
+        const reason: unknown = expect.stringContaining(said ?? '')
+        const subject: unknown = expect.stringMatching(/:\d+$/)
+        expect(await after(10_000)).toMatchObject(
+          said === undefined ? [] : [{ code, reason, subject }],
+        )
+      },
+      {},
+      (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, between) }),
+    )
+  },
+)

@@ -1,4 +1,7 @@
-/** Rights and the audit on simulated brokers: every way to join a group, and every way to have a topic made. */
+/**
+ * Tests authorization and auditing on simulated brokers, for every way to join a group and every way to auto-create a
+ * topic.
+ */
 import { expect, test } from 'vitest'
 import { type ApiName, type Apis } from '../../../../src/core/api/apis.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
@@ -151,12 +154,15 @@ const ways: Readonly<Record<string, Join>> = {
     await stage.sleep(100)
     const again = await joinClassic(ann, groupId, topic, first.ok ? first.value.memberId : '')
     expect((await second).ok).toBe(true)
-    expect(stage.nowMs() - fromMs, 'the other waits for nobody who was refused').toBeLessThan(1000)
+    expect(
+      stage.nowMs() - fromMs,
+      'the other member does not wait for a denied member',
+    ).toBeLessThan(1000)
     return again
   },
 }
 
-test('a member gets no topic that it may not read, in whichever way it joins', async () => {
+test('a member is assigned no topic that it may not read, however it joins', async () => {
   await onSecured(async (users) => {
     for (const [way, join] of Object.entries(ways)) {
       expect(await join(users, `${way} 1`, 'open'), way).toMatchObject({ ok: true })
@@ -171,7 +177,7 @@ test('a member gets no topic that it may not read, in whichever way it joins', a
   })
 })
 
-test('classic members of one user join as in Kafka, though they may not read a topic', async () => {
+test('classic members of one user can join as in Kafka, even if they may not read a topic', async () => {
   await onSecured(async ({ stage, ann }) => {
     const first = await joinClassic(ann, 'g', 'pay')
     const second = joinClassic(ann, 'g', 'pay')
@@ -181,7 +187,7 @@ test('classic members of one user join as in Kafka, though they may not read a t
   })
 })
 
-test('a topic that is made by its use is a line of the audit, once, and so is one that is hidden', async () => {
+test('an auto-created topic is audited once, and so is a lookup of a hidden topic', async () => {
   await onSecured(async ({ stage, ann, lines }) => {
     for (const name of ['own-1', 'own-1', 'hidden']) await ann('metadata', { topics: [name] })
     await joinStreams(ann, 'g', {
@@ -198,7 +204,7 @@ test('a topic that is made by its use is a line of the audit, once, and so is on
   })
 })
 
-test('a topic that is not made by its use for lack of the right is a line of the audit', async () => {
+test('an auto-creation that is denied is audited', async () => {
   await onSecured(async ({ bob, lines }) => {
     await bob('metadata', { topics: ['open', 'looked-up'], createsNothing: true })
     await bob('metadata', { topics: ['open', 'used'] })
@@ -207,11 +213,11 @@ test('a topic that is not made by its use for lack of the right is a line of the
   })
 })
 
-test('a topic that may not be made keeps no other one of its request from being made', async () => {
+test('a denied auto-creation does not block the other topics in the request', async () => {
   await onSecured(async ({ stage, ann }) => {
     await stage.ask(1, 'create-acls', { acls: [entry('ann', 'describe', 'absent')] })
     await stage.sleep(1000)
-    for (const round of ['makes it', 'finds it']) {
+    for (const round of ['first request', 'second request']) {
       const outcome = await ann('metadata', { topics: ['absent', 'own-1', 'hidden', 'open'] })
       const fates = outcome.ok && outcome.value.topics.map(({ name, error }) => [name, error?.code])
       expect(fates, round).toEqual([

@@ -1,3 +1,4 @@
+/** Tests formatting, starting and stopping a node, including startup failures and full disks. */
 import { expect, test } from 'vitest'
 import { clusterId, directoryId, nodeId } from '../../../../src/base/id.ts'
 import { present } from '../../../../src/base/assert.ts'
@@ -23,7 +24,7 @@ const host = openSimHost()
 const clusterA = clusterId('A'.repeat(22))
 const clusterB = clusterId('B'.repeat(22))
 
-/** Machines on one network; each start of one gives fresh ports. */
+/** Simulated hosts on one network. Each start of a host returns fresh ports. */
 class Yard {
   readonly scheduler = new SimScheduler({ seed: 'start', host })
   readonly network = new SimNetwork(
@@ -115,7 +116,7 @@ async function onYard(work: (yard: Yard) => Promise<void>): Promise<void> {
   await yard.scheduler.run(async () => work(yard), { virtualMsMax: 120_000 })
 }
 
-test('a formatted node starts, is ready, says so, and stops cleanly', async () => {
+test('a formatted node starts, reports that it is ready, and stops cleanly', async () => {
   await onYard(async (yard) => {
     const settings = settingsOf('one', 1)
     await format(yard, 'one', settings)
@@ -134,7 +135,7 @@ test('a formatted node starts, is ready, says so, and stops cleanly', async () =
   })
 })
 
-test('a controller that is older than its cluster ends, and says which version is wanted', async () => {
+test('a controller that does not support the cluster’s metadata.version stops and reports the version', async () => {
   await onYard(async (yard) => {
     const settings = settingsOf('one', 1, { 'process.roles': 'controller' })
     await format(yard, 'one', settings)
@@ -158,7 +159,7 @@ test('a controller that is older than its cluster ends, and says which version i
   })
 })
 
-test('a controller that has lost how it voted is refused, and one that has moved says where it is looked for', async () => {
+test('a controller that lost its election state does not start, and one that changed address reports its recorded address', async () => {
   await onYard(async (yard) => {
     const names = ['one', 'two', 'three']
     const voters = names.map((host, index) => ({
@@ -192,7 +193,7 @@ test('a controller that has lost how it voted is refused, and one that has moved
   })
 })
 
-test('each thing that keeps a node from starting has its code', async () => {
+test('each startup failure has its own code', async () => {
   await onYard(async (yard) => {
     const settings = settingsOf('one', 1)
     expect(await codeOf(start(yard, 'one', settings))).toBe('NOT_FORMATTED')
@@ -211,13 +212,13 @@ test('each thing that keeps a node from starting has its code', async () => {
   })
 })
 
-test('a controller that is not among the initial ones is not formatted', async () => {
+test('formatting fails for a controller that is not an initial controller', async () => {
   await onYard(async (yard) => {
     expect(await codeOf(format(yard, 'two', settingsOf('two', 2)))).toBe('INVALID_CONFIG')
   })
 })
 
-test('a port in use is told by its listener, and nothing is left open', async () => {
+test('a port in use fails the start and leaves nothing open', async () => {
   await onYard(async (yard) => {
     const settings = settingsOf('one', 1, {
       listeners: 'CLIENT://one:7092,CONTROLLER://one:7092',
@@ -233,7 +234,7 @@ test('a port in use is told by its listener, and nothing is left open', async ()
   })
 })
 
-test('a second node with the same id is refused while the first is alive', async () => {
+test('a second node with the same ID is rejected while the first is alive', async () => {
   await onYard(async (yard) => {
     const first = settingsOf('one', 1)
     await format(yard, 'one', first)
@@ -249,7 +250,7 @@ test('a second node with the same id is refused while the first is alive', async
   })
 })
 
-test('a broker with a new disk waits for the end of its former session, however late there is a controller', async () => {
+test('a broker with a new disk waits for its previous session to expire, however late the controller starts', async () => {
   await onYard(async (yard) => {
     const listeners = 'CONTROLLER://one:7093'
     const controller = settingsOf('one', 1, { 'process.roles': 'controller', listeners })
@@ -279,7 +280,7 @@ test('a broker with a new disk waits for the end of its former session, however 
   })
 })
 
-test('a node that the controller refuses says why, with the name that it has there', async () => {
+test('a node that the controller denies reports the reason and its principal', async () => {
   await onYard(async (yard) => {
     const settings = settingsOf('one', 1, {
       'listener.security.protocol.map': 'CLIENT:SSL,CONTROLLER:SSL',
@@ -305,7 +306,7 @@ test('a node that the controller refuses says why, with the name that it has the
   })
 })
 
-test('a node on a full disk waits, and serves by itself when there is room', async () => {
+test('a node on a full disk waits, and starts serving once there is free space', async () => {
   await onYard(async (yard) => {
     const settings = settingsOf('one', 1)
     await format(yard, 'one', settings)
@@ -328,7 +329,7 @@ test('a node on a full disk waits, and serves by itself when there is room', asy
   })
 })
 
-test('a node that waits for room can be told to stop', async () => {
+test('a node that is waiting for free space can be stopped', async () => {
   await onYard(async (yard) => {
     const settings = settingsOf('one', 1)
     await format(yard, 'one', settings)
@@ -353,7 +354,7 @@ test.each([
   { full: '/data', before: ['full'], state: 'starting', dirs: '/data' },
   { full: '/more', before: ['online', 'full'], state: 'running', dirs: '/data,/more' },
 ])(
-  'a log directory that was full at the start of $dirs joins when there is room',
+  'a log directory of $dirs that was full at startup comes online once it has free space',
   async ({ full, before, state, dirs }) => {
     await onYard(async (yard) => {
       const settings = settingsOf('one', 1, { 'log.dirs': dirs })
@@ -378,7 +379,7 @@ test.each([
   },
 )
 
-test('a log directory that was full at the start and then fails takes nothing else with it', async () => {
+test('a log directory that was full at startup and then fails does not affect the rest of the node', async () => {
   await onYard(async (yard) => {
     const settings = settingsOf('one', 1, { 'log.dirs': '/data,/more' })
     await format(yard, 'one', settings)
@@ -410,7 +411,7 @@ test('a log directory that was full at the start and then fails takes nothing el
   })
 })
 
-test('when a node ends for a failed write of metadata, a restart is told not to trust the page cache', async () => {
+test('a failed metadata write marks the directory as failed before the node exits, so a restart distrusts the page cache', async () => {
   await onYard(async (yard) => {
     const settings = settingsOf('one', 1)
     await format(yard, 'one', settings)

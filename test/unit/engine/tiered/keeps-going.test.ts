@@ -12,7 +12,7 @@ async function problemOf(stage: TieredStage): Promise<string | undefined> {
 }
 
 test.each(['gone', 'damaged'])(
-  "uploads continue after a restart when the newest object is %s",
+  'uploads continue after a restart when the newest object is %s',
   async (how) => {
     await onTiers(1, async (stage) => {
       await stage.create([1])
@@ -31,7 +31,7 @@ test.each(['gone', 'damaged'])(
   },
 )
 
-test("a store that rejects deletes is reported without slowing uploads, and its orphans are deleted once it recovers", async () => {
+test('a store that rejects deletes is reported without slowing uploads, and its orphans are deleted once it recovers', async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -56,7 +56,7 @@ test("a store that rejects deletes is reported without slowing uploads, and its 
   )
 })
 
-test("uploads stalled by a mistyped rate limit resume when it is removed", async () => {
+test('uploads stalled by a mistyped rate limit resume when it is removed', async () => {
   await onTiers(1, async (stage) => {
     const limit = async (value?: string) =>
       stage.admin.alterConfig(
@@ -73,7 +73,7 @@ test("uploads stalled by a mistyped rate limit resume when it is removed", async
   })
 })
 
-test("a record with a timestamp years in the future expires from the brokers and the store like any other", async () => {
+test('a record with a timestamp years in the future expires from the brokers and the store like any other', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1], {
       'local.retention.bytes': '-2',
@@ -92,7 +92,7 @@ test.each([
   ['uploads are off', 'true'],
   ['uploads are on', 'false'],
 ])(
-  "records written after a full deletion while %s are uploaded, and read from the correct offset",
+  'records written after a full deletion while %s are uploaded, and read from the correct offset',
   async (_, isOff) => {
     await onTiers(1, async (stage) => {
       await stage.create([1])
@@ -119,7 +119,7 @@ test.each([
   },
 )
 
-test("any number of partitions with failing uploads do not block the uploads of others", async () => {
+test('any number of partitions with failing uploads do not block the uploads of others', async () => {
   await onTiers(1, async (stage) => {
     stage.store.faults = ({ key }) => (/\/[1-9]\/.*\.records$/.test(key) ? 'hung' : undefined)
     await stage.create([1])
@@ -132,7 +132,7 @@ test("any number of partitions with failing uploads do not block the uploads of 
   })
 })
 
-test("a consumer makes progress when every store response takes longer than the fetch wait", async () => {
+test('a consumer makes progress when every store response takes longer than the fetch wait', async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -146,7 +146,7 @@ test("a consumer makes progress when every store response takes longer than the 
   )
 })
 
-test("a timestamp search over old records and new markers gives the same result as on local disk", async () => {
+test('a timestamp search over old records and new markers gives the same result as on local disk', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1], { 'retention.ms': '-1' })
     const producer = stage.client.producer({ transactionalId: 'import' })

@@ -31,7 +31,7 @@ function producersOf(stage: TieredStage, id: number): readonly unknown[] | undef
     .toSorted((one, other) => one.producerId - other.producerId)
 }
 
-test("a new leader first writes its epoch to the manifest, and the old leader’s late write leaves no orphans", async () => {
+test('a new leader first writes its epoch to the manifest, and the old leader’s late write leaves no orphans', async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 5)
@@ -59,7 +59,7 @@ test("a new leader first writes its epoch to the manifest, and the old leader’
   })
 })
 
-test("a leader that does not know it is deposed deletes no object of its successor", async () => {
+test('a leader that does not know it is deposed deletes no object of its successor', async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 1)
@@ -88,7 +88,7 @@ test("a leader that does not know it is deposed deletes no object of its success
   })
 })
 
-test("an object whose manifest write was lost is uploaded again without new records, and the orphan is deleted", async () => {
+test('an object whose manifest write was lost is uploaded again without new records, and the orphan is deleted', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.on.until(() => stage.manifest() !== undefined)
@@ -104,7 +104,7 @@ test("an object whose manifest write was lost is uploaded again without new reco
   })
 })
 
-test("a node does not start on a store that ignores write conditions, but starts on an unreachable store", async () => {
+test('a node does not start on a store that ignores write conditions, but starts on an unreachable store', async () => {
   await onTiers(1, async (stage) => {
     const { cluster } = stage.on
     const node = stage.node(1)
@@ -134,7 +134,7 @@ test("a node does not start on a store that ignores write conditions, but starts
   })
 })
 
-test("during a store outage records stay on disk up to the reserve, doctor reports the hours left, and uploads resume afterwards", async () => {
+test('during a store outage records stay on disk up to the reserve, doctor reports the hours left, and uploads resume afterwards', async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -171,7 +171,7 @@ test("during a store outage records stay on disk up to the reserve, doctor repor
   )
 })
 
-test("a new replica copies only local records, and knows the producers of remote records when it leads", async () => {
+test('a new replica copies only local records, and knows the producers of remote records when it leads', async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1])
     await stage.send(0, 30)
@@ -188,7 +188,7 @@ test("a new replica copies only local records, and knows the producers of remote
   })
 })
 
-test("retention.bytes counts each record once under any leader, and an object leaves the manifest first and the store after a delay", async () => {
+test('retention.bytes counts each record once under any leader, and an object leaves the manifest first and the store after a delay', async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3], { 'local.retention.bytes': '-2', 'retention.bytes': '20000' })
     await stage.send(0, 50)
@@ -207,7 +207,7 @@ test("retention.bytes counts each record once under any leader, and an object le
   })
 })
 
-test("retention.ms deletes remote records, and a record deletion survives a failover", async () => {
+test('retention.ms deletes remote records, and a record deletion survives a failover', async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 20)
@@ -221,7 +221,7 @@ test("retention.ms deletes remote records, and a record deletion survives a fail
   })
 })
 
-test("after an unclean election the leader’s history wins, and the lost history is preserved for a limited time", async () => {
+test('after an unclean election the leader’s history wins, and the lost history is preserved for a limited time', async () => {
   await onTiers(
     3,
     async (stage) => {
@@ -261,7 +261,7 @@ async function leaveBehind(stage: TieredStage): Promise<void> {
   await stage.leftBrokers([1], 10)
 }
 
-test("a deletion in a lost history removes no records of the new one, even if its first leader never reached the store", async () => {
+test('a deletion in a lost history removes no records of the new one, even if its first leader never reached the store', async () => {
   await onTiers(3, async (stage) => {
     await leaveBehind(stage)
     await stage.admin.deleteRecords('t', [{ partition: 0, before: 8 }])
@@ -278,7 +278,7 @@ test("a deletion in a lost history removes no records of the new one, even if it
 })
 
 test.each([10, 12])(
-  "a replica whose lost history ended at %i restarts with the producer state of the winning history",
+  'a replica whose lost history ended at %i restarts with the producer state of the winning history',
   async (end) => {
     await onTiers(3, async (stage) => {
       await leaveBehind(stage)
@@ -321,7 +321,7 @@ test('a manifest stays small however many objects there are, and a new leader fi
   )
 })
 
-test("an unreadable manifest is not overwritten, and causes no deletion", async () => {
+test('an unreadable manifest is not overwritten, and causes no deletion', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)
@@ -341,7 +341,7 @@ test.each([
   ['its manifest, and the leader restarts', 'manifest.json', true],
   ['everything, like an unmounted directory', '', false],
   ['everything, and the leader restarts on it', '', true],
-])("nothing is reset or swept in a store that lacks %s", async (_, end, isRestarted) => {
+])('nothing is reset or swept in a store that lacks %s', async (_, end, isRestarted) => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)
@@ -377,7 +377,7 @@ function restartOn(
   return before
 }
 
-test("a store that ends below the local start offset keeps its records, and uploads resume once the missing objects are copied in", async () => {
+test('a store that ends below the local start offset keeps its records, and uploads resume once the missing objects are copied in', async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -402,7 +402,7 @@ test("a store that ends below the local start offset keeps its records, and uplo
   )
 })
 
-test("the begin-anew marker that doctor names resets a partition on an empty store, and is then removed", async () => {
+test('the begin-anew marker that doctor names resets a partition on an empty store, and is then removed', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)

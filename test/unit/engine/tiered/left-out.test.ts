@@ -51,7 +51,7 @@ const causes: Readonly<Record<string, Cause>> = {
   },
 }
 
-test.each(Object.entries(causes))("%s: it is logged once", async (_, cause) => {
+test.each(Object.entries(causes))('%s: it is logged once', async (_, cause) => {
   const { replicas, leaveOut, reason } = cause
   await onTiers(2 * replicas.length - 1, async (stage) => {
     await stage.create(replicas, {

@@ -5,7 +5,7 @@ import { epoch, offset, partitionIndex } from '../../../../src/base/id.ts'
 import { batchOf, offsetsOf, onBrokers } from '../broker/stage.ts'
 import { numbers, onTiers, storeSettings, tiered } from './tiered-stage.ts'
 
-test("clients see the log start offset, not the local start offset, and can read everything from there", async () => {
+test('clients see the log start offset, not the local start offset, and can read everything from there', async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -40,7 +40,7 @@ test("clients see the log start offset, not the local start offset, and can read
   )
 })
 
-test("a fetch returns local records immediately while the store hangs", async () => {
+test('a fetch returns local records immediately while the store hangs', async () => {
   await onBrokers(
     1,
     async (stage) => {
@@ -71,7 +71,7 @@ test("a fetch returns local records immediately while the store hangs", async ()
   )
 })
 
-test("aborted records stay hidden after a restart, even if their transaction spans many objects", async () => {
+test('aborted records stay hidden after a restart, even if their transaction spans many objects', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     const [kept, lost] = ['kept', 'lost'].map((transactionalId) =>
@@ -97,7 +97,7 @@ test("aborted records stay hidden after a restart, even if their transaction spa
   })
 })
 
-test("a timestamp search finds the same record as in a local topic, wherever the start offsets are", async () => {
+test('a timestamp search finds the same record as in a local topic, wherever the start offsets are', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.admin.createTopic('plain', { partitions: 1 })
@@ -127,7 +127,7 @@ test("a timestamp search finds the same record as in a local topic, wherever the
   })
 })
 
-test("a new leader that cannot reach the store never reports remote records as deleted", async () => {
+test('a new leader that cannot reach the store never reports remote records as deleted', async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 20)
@@ -145,7 +145,7 @@ test("a new leader that cannot reach the store never reports remote records as d
   })
 })
 
-test("a new leader reads from a store that rejects writes", async () => {
+test('a new leader reads from a store that rejects writes', async () => {
   await onTiers(3, async (stage) => {
     await stage.create([1, 2, 3])
     await stage.send(0, 5)
@@ -157,7 +157,7 @@ test("a new leader reads from a store that rejects writes", async () => {
   })
 })
 
-test("the end offset of an epoch is known when only the store has its records", async () => {
+test('the end offset of an epoch is known when only the store has its records', async () => {
   await onBrokers(
     3,
     async (stage) => {
@@ -185,7 +185,7 @@ test.each([
     /\.records in sim:\/\/bucket cannot be used: offsets 0 to \d+ have a wrong checksum/,
   ],
 ])(
-  "a consumer is told which object %s, gets no wrong data, and resumes when the object is restored",
+  'a consumer is told which object %s, gets no wrong data, and resumes when the object is restored',
   async (how, said) => {
     await onTiers(1, async (stage) => {
       await stage.create([1])
@@ -208,7 +208,7 @@ test.each([
   },
 )
 
-test("many consumers at different offsets make progress with a small cache, which never exceeds its limit", async () => {
+test('many consumers at different offsets make progress with a small cache, which never exceeds its limit', async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -234,24 +234,27 @@ test("many consumers at different offsets make progress with a small cache, whic
   )
 })
 
-test.each(['copy', 'fetch'])("remote.log.manager.%s.max.bytes.per.second is enforced", async (way) => {
-  await onTiers(
-    1,
-    async (stage) => {
-      await stage.create([1])
-      const beganAtMs = stage.on.nowMs()
-      await stage.send(0, 100)
-      await stage.leftBrokers([1], 100)
-      expect(await stage.values()).toHaveLength(100)
-      // The records total 31 kB, and the last object is not delayed.
-      expect(stage.on.nowMs() - beganAtMs).toBeGreaterThan(8000)
-      expect(stage.on.nowMs() - beganAtMs).toBeLessThan(16_000)
-    },
-    { [`remote.log.manager.${way}.max.bytes.per.second`]: '3000' },
-  )
-})
+test.each(['copy', 'fetch'])(
+  'remote.log.manager.%s.max.bytes.per.second is enforced',
+  async (way) => {
+    await onTiers(
+      1,
+      async (stage) => {
+        await stage.create([1])
+        const beganAtMs = stage.on.nowMs()
+        await stage.send(0, 100)
+        await stage.leftBrokers([1], 100)
+        expect(await stage.values()).toHaveLength(100)
+        // The records total 31 kB, and the last object is not delayed.
+        expect(stage.on.nowMs() - beganAtMs).toBeGreaterThan(8000)
+        expect(stage.on.nowMs() - beganAtMs).toBeLessThan(16_000)
+      },
+      { [`remote.log.manager.${way}.max.bytes.per.second`]: '3000' },
+    )
+  },
+)
 
-test("a timestamp search or deletion on a hanging store fails with the reason before its deadline, and leaves no requests queued", async () => {
+test('a timestamp search or deletion on a hanging store fails with the reason before its deadline, and leaves no requests queued', async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -281,7 +284,7 @@ test("a timestamp search or deletion on a hanging store fails with the reason be
   )
 })
 
-test("one fetch returns remote records of many partitions, including a batch larger than the cache and the response limit", async () => {
+test('one fetch returns remote records of many partitions, including a batch larger than the cache and the response limit', async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -305,7 +308,7 @@ test("one fetch returns remote records of many partitions, including a batch lar
   )
 })
 
-test("queue workers receive records that only the store has", async () => {
+test('queue workers receive records that only the store has', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 30)

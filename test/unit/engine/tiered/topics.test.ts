@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { checkObjectStore } from '../../../../src/app/doctor/check-object-store.ts'
 import { numbers, onTiers, tiered } from './tiered-stage.ts'
 
-test("a topic without remote.storage.enable sends no store request, and ignores local.retention", async () => {
+test('a topic without remote.storage.enable sends no store request, and ignores local.retention', async () => {
   await onTiers(1, async (stage) => {
     const requests: unknown[] = []
     stage.store.faults = (request) => {
@@ -21,7 +21,7 @@ test("a topic without remote.storage.enable sends no store request, and ignores 
   })
 })
 
-test("a cluster without a store accepts a tiered topic and keeps its records locally, and doctor reports the missing store", async () => {
+test('a cluster without a store accepts a tiered topic and keeps its records locally, and doctor reports the missing store', async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -42,7 +42,7 @@ test("a cluster without a store accepts a tiered topic and keeps its records loc
   )
 })
 
-test("conflicting configs are rejected for both new and existing topics", async () => {
+test('conflicting configs are rejected for both new and existing topics', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     const refused = [
@@ -72,7 +72,7 @@ test("conflicting configs are rejected for both new and existing topics", async 
   })
 })
 
-test("a topic with records can enable tiered storage, pause uploads, disable it and enable it again", async () => {
+test('a topic with records can enable tiered storage, pause uploads, disable it and enable it again', async () => {
   await onTiers(1, async (stage) => {
     await stage.admin.createTopic('t', { partitions: 1 })
     await stage.send(0, 10)
@@ -94,7 +94,7 @@ test("a topic with records can enable tiered storage, pause uploads, disable it 
   })
 })
 
-test("records deleted while tiered storage was disabled and the store unreachable stay deleted when it is re-enabled", async () => {
+test('records deleted while tiered storage was disabled and the store unreachable stay deleted when it is re-enabled', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1], { 'local.retention.bytes': '-2' })
     await stage.send(0, 10)
@@ -113,7 +113,7 @@ test("records deleted while tiered storage was disabled and the store unreachabl
   })
 })
 
-test("only a deleted topic’s objects are purged after the delay, even if all nodes restart in the meantime", async () => {
+test('only a deleted topic’s objects are purged after the delay, even if all nodes restart in the meantime', async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -149,7 +149,7 @@ test("only a deleted topic’s objects are purged after the delay, even if all n
   )
 })
 
-test("the newest records are uploaded after the upload interval, however few they are, and not earlier", async () => {
+test('the newest records are uploaded after the upload interval, however few they are, and not earlier', async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -166,7 +166,7 @@ test("the newest records are uploaded after the upload interval, however few the
   )
 })
 
-test("a topic that disables and re-enables tiered storage keeps its local records", async () => {
+test('a topic that disables and re-enables tiered storage keeps its local records', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)
@@ -183,7 +183,7 @@ test("a topic that disables and re-enables tiered storage keeps its local record
   })
 })
 
-test("a topic that disables tiered storage leaves no objects, even if all its configs are removed at once", async () => {
+test('a topic that disables tiered storage leaves no objects, even if all its configs are removed at once', async () => {
   await onTiers(
     1,
     async (stage) => {
@@ -217,7 +217,7 @@ test("a topic that disables tiered storage leaves no objects, even if all its co
   )
 })
 
-test("an empty cleanup.policy keeps all remote records, regardless of retention", async () => {
+test('an empty cleanup.policy keeps all remote records, regardless of retention', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1], { 'cleanup.policy': '', 'retention.ms': '1', 'retention.bytes': '1' })
     await stage.send(0, 5)
@@ -227,7 +227,7 @@ test("an empty cleanup.policy keeps all remote records, regardless of retention"
   })
 })
 
-test("a cluster or broker default cannot make a tiered topic compacted", async () => {
+test('a cluster or broker default cannot make a tiered topic compacted', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     const compact = { 'log.cleanup.policy': 'compact' }

@@ -159,7 +159,7 @@ test('a broker with the wrong store does not take over a topic that enabled tier
   })
 })
 
-test("a broker without its store deletes nothing until the operator discards the remote records", async () => {
+test('a broker without its store deletes nothing until the operator discards the remote records', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
     await stage.send(0, 5)
