@@ -46,7 +46,7 @@ export const tieredMutants: readonly Mutant[] = [
     ...found,
     name: 'a leader trusts its manifest after a write without an answer',
     file: 'src/engine/tiered/manifest-keeper.ts',
-    find: 'this.#written = undefined // the outcome may stay unknown',
+    find: 'this.#written = undefined // the outcome of the write may remain unknown',
     replacement: '',
   },
   {
