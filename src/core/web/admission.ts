@@ -1,38 +1,39 @@
 /**
- * Decides who is let in at the HTTP port, from where a request comes and what its headers say of the page that sent it.
- * `edge/http` asks before it looks at a login or reads a body. Health and metrics do not pass here.
+ * Admission control for the HTTP port, based on a request's source address and on the headers that identify the page
+ * that sent it. `edge/http` runs these checks before it authenticates the caller or reads the body. Health and metrics
+ * requests bypass them.
  */
 
-/** An answer that is no success. `code` is for programs, `message` for people. */
+/** An HTTP error response. `code` is machine-readable, and `message` is for users. */
 export interface WebRefusal {
   readonly status: number
   readonly code: string
   readonly message: string
 }
 
-/** The rules of one node, from its settings. */
+/** A node's admission rules, derived from its settings. */
 export interface DoorRules {
-  /** Callers show a password or an access token. */
+  /** Callers must present a password or an access token. */
   readonly needsLogin: boolean
-  /** Callers show a certificate. */
+  /** Callers must present a client certificate. */
   readonly needsCertificate: boolean
-  /** `http.anonymous.enable`, while a client listener takes unauthenticated clients too. */
+  /** `http.anonymous.enable` is set, and a client listener also accepts unauthenticated clients. */
   readonly allowsAnonymous: boolean
-  /** The node has a certificate, so its port speaks TLS too. */
+  /** The node has a certificate, so the port also accepts TLS. */
   readonly hasTls: boolean
   /** `http.remote.access.enable`. */
   readonly opensToOthers: boolean
   /** `http.plaintext.login.enable`. */
   readonly takesPlainLogins: boolean
-  /** Names of this node, in small letters; `*` stands for any. */
+  /** The node's host names, in lowercase. `*` matches any name. */
   readonly hostNames: readonly string[]
 }
 
-/** The facts of one request. Headers that it lacks are ''. */
+/** The properties of a request that admission depends on. A missing header is ''. */
 export interface Visit {
   readonly host: string
   readonly origin: string
-  /** `Sec-Fetch-Site` and `Sec-Fetch-Dest`, which browsers set and pages cannot. */
+  /** `Sec-Fetch-Site` and `Sec-Fetch-Dest`, which browsers set and scripts cannot forge. */
   readonly fetchSite: string
   readonly fetchDest: string
   /** See `local-caller.ts`. */
@@ -41,13 +42,13 @@ export interface Visit {
   readonly hasCertificate: boolean
 }
 
-/** Nobody on the internet can own a name that ends so, nor one without a dot. */
+/** Names without a dot, or with one of these suffixes, cannot be registered on the public internet. */
 const privateName = /^[^.]+$|\.(?:localhost|internal|svc|cluster\.local)$/
 const address = /^(?:\d{1,3}(?:\.\d{1,3}){3}|\[[\da-f:.]+\])$/
 
 /**
- * Refuses what a browser asks for somebody else's page. With `isPage`, a link from elsewhere may open it in a window of its own: the
- * linking page sees nothing of that.
+ * Denies DNS rebinding, cross-origin requests and framing. With `isPage`, a link on another site may open the page as a
+ * top-level document, because the linking site cannot read it.
  */
 export function refusalOfPage(
   rules: DoorRules,
@@ -56,7 +57,7 @@ export function refusalOfPage(
 ): WebRefusal | undefined {
   const host = visit.host.toLowerCase()
   const name = host.replace(/\.?(?::\d+)?$/, '')
-  // A stranger's name that points here (DNS rebinding) has no certificate that this node could show.
+  // TLS rules out DNS rebinding, because this node has no certificate for an attacker's host name.
   const isOwnName =
     visit.isEncrypted ||
     address.test(name) ||
@@ -69,7 +70,7 @@ export function refusalOfPage(
     )
   if (isPage && visit.fetchDest === 'document') return undefined
   const isFramed = ['iframe', 'frame', 'embed', 'object'].includes(visit.fetchDest)
-  // A proxy may write another Host, so the browser's own word counts first.
+  // A proxy may rewrite Host, so the browser's Sec-Fetch-Site takes precedence.
   const isOwnPage =
     visit.fetchSite === ''
       ? visit.origin === '' || visit.origin.toLowerCase().replace(/^https?:\/\//, '') === host
@@ -78,12 +79,18 @@ export function refusalOfPage(
   return forbidden('FOREIGN_PAGE', 'Requests from other origins and from frames are not allowed.')
 }
 
-/** The rules for a request without credentials: with `http.anonymous.enable`, those of a cluster without authentication. */
+/**
+ * Returns the rules for a request without credentials. With `http.anonymous.enable`, they are those of a cluster
+ * without authentication.
+ */
 export function anonymousRules(rules: DoorRules): DoorRules {
   return rules.allowsAnonymous ? { ...rules, needsLogin: false, needsCertificate: false } : rules
 }
 
-/** Denies a request for a local-only route that comes from another host or through a proxy. No credentials replace this check. */
+/**
+ * Denies a request for a local-only route that comes from another host or through a proxy. Credentials do not override
+ * this check.
+ */
 export function refusalOfRemote(visit: Visit): WebRefusal | undefined {
   if (visit.isLocal) return undefined
   return forbidden(
@@ -92,7 +99,10 @@ export function refusalOfRemote(visit: Visit): WebRefusal | undefined {
   )
 }
 
-/** Refuses a caller whom no password would help. `isInvited`: it has the printed key, or asks for what is open to all machines. */
+/**
+ * Denies a caller regardless of its password. `isExempt` means that the caller has the key printed at startup, or
+ * requests a route that is open to all hosts.
+ */
 export function refusalOfCaller(
   rules: DoorRules,
   visit: Visit,

@@ -1,9 +1,12 @@
-/** Writes the `sluice` command that does what a change of the API does, so that a shell gives it the same words again. */
+/** Formats the `sluice` command that is equivalent to a change made through the JSON API, quoted for a POSIX shell. */
 
-/** An option is left out when it is undefined or false, has no value when it is true, and repeats for a list. */
+/** An option is omitted if it is undefined or false, is a bare flag if it is true, and is repeated for a list. */
 type Options = Readonly<Record<string, string | number | boolean | undefined | readonly string[]>>
 
-/** `commandLine('topic create', ['orders'], { partitions: 6 })` is the command that makes that topic. */
+/**
+ * For example, `commandLine('topic create', ['orders'], { partitions: 6 })` returns
+ * `sluice topic create orders --partitions 6`.
+ */
 export function commandLine(
   command: string,
   values: readonly string[],
@@ -16,14 +19,14 @@ export function commandLine(
       String(one),
     ])
   })
-  // Behind `--` a name that begins with a hyphen is no option.
+  // After `--`, a name that starts with a hyphen is not parsed as an option.
   const words = values.some((value) => value.startsWith('-'))
     ? [...flags, '--', ...values]
     : [...values, ...flags]
   return ['sluice', command, ...words.map(shellWord)].join(' ')
 }
 
-/** A word as a POSIX shell takes it. */
+/** Quotes a word for a POSIX shell if necessary. */
 export function shellWord(word: string): string {
   return /^[\w.:@%+,/-][\w.:@%+,/=-]*$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
 }

@@ -1,13 +1,14 @@
 /**
- * Numbers over time, in bounded memory: the last day by minutes, and the last quarter of an hour by five seconds. A series is a ring of
- * averages. Series that were never anything but zero take no room, and those that were zero for a day give theirs back.
+ * In-memory time series for the console's charts: the last day at 1-minute resolution, and the last 15 minutes at
+ * 5-second resolution. Each series is a ring buffer of time-weighted averages. A series uses no memory until it is
+ * non-zero, and is evicted after it has been zero for a day.
  */
 
 export type HistoryRange = 'day' | 'recent'
 
-/** The points of one series, the oldest first; null for times at which nothing was added. */
+/** The points of a series, oldest first. A point is null if there is no sample for its time. */
 export interface HistoryPoints {
-  /** On the clock of `add`. */
+  /** On the same clock as the arguments of `add`. */
   readonly startMs: number
   readonly stepMs: number
   readonly points: readonly (number | null)[]
@@ -22,23 +23,26 @@ type Ring = (typeof rings)[HistoryRange]
 const slotCount = rings.day.slotCount + rings.recent.slotCount
 const dayMs = rings.day.stepMs * rings.day.slotCount
 
-/** 2700 series of 1620 slots of 4 bytes are 17.5 MB, which leaves room below 20 for their names. */
+/** 2700 series of 1620 4-byte slots take 17.5 MB, so the total including their names stays below 20 MB. */
 export const seriesCountMax = 2700
 
 interface Series {
-  /** By slot, the sum of value × ms. */
+  /** The sum of value × ms for each slot. */
   readonly sums: Float32Array
   activeAtMs: number
 }
 
 export class DayHistory {
   readonly #series = new Map<string, Series>()
-  /** By slot, the ms for which values were added. */
+  /** For each slot, how many ms of it are covered by samples. */
   readonly #coveredMs = new Float32Array(slotCount)
-  /** By slot, which step since the clock began it holds. */
+  /** For each slot, the number of the time step that it holds, counted from the clock's origin. */
   readonly #steps = new Float64Array(slotCount).fill(NaN)
 
-  /** Says that the series had these values from one time to another, and all others 0. Times never go back. */
+  /**
+   * Records that the given series had these values from `fromMs` to `toMs`, and that all others were 0. Times must not
+   * go backwards.
+   */
   add(fromMs: number, toMs: number, values: ReadonlyMap<string, number>): void {
     for (const [name, { activeAtMs }] of this.#series)
       if (toMs - activeAtMs > dayMs) this.#series.delete(name)
@@ -60,17 +64,16 @@ export class DayHistory {
     }
   }
 
-  /** False for a series that may have been left out for want of room. */
+  /** Returns false if the series may have been dropped because of `seriesCountMax`. */
   isKept(name: string): boolean {
     return this.#series.has(name) || this.#series.size < seriesCountMax
   }
 
-  /** The names of all series. */
   names(): readonly string[] {
     return [...this.#series.keys()]
   }
 
-  /** The sum of some series. */
+  /** Returns the sum of the named series. */
   read(names: readonly string[], range: HistoryRange, nowMs: number): HistoryPoints {
     const ring = rings[range]
     const first = Math.floor(nowMs / ring.stepMs) - ring.slotCount + 1
@@ -84,7 +87,7 @@ export class DayHistory {
     return { startMs: first * ring.stepMs, stepMs: ring.stepMs, points }
   }
 
-  /** The last quarter of an hour in 30 points, for a sparkline; none for series that were always 0. */
+  /** Returns the last 15 minutes as up to 30 points for a sparkline. Empty if the series were always 0. */
   trend(names: readonly string[], nowMs: number): readonly number[] {
     const all = this.#found(names)
     const ring = rings.recent
@@ -109,7 +112,7 @@ export class DayHistory {
     return series
   }
 
-  /** The slot of a step, emptied if it held an earlier one. */
+  /** Returns the slot index of a step, and clears the slot if it held an earlier step. */
   #claim(ring: Ring, step: number): number {
     const index = indexOf(ring, step)
     if (this.#steps[index] === step) return index
@@ -124,7 +127,7 @@ function sumAt(all: readonly Series[], index: number): number {
   return all.reduce((sum, { sums }) => sum + (sums[index] ?? 0), 0)
 }
 
-/** Steps before the clock began are negative. */
+/** Also handles negative steps, which precede the clock's origin. */
 function indexOf({ slotCount: count, firstIndex }: Ring, step: number): number {
   return firstIndex + (((step % count) + count) % count)
 }

@@ -1,6 +1,7 @@
 /**
- * The JSON API as one table: a row says what an endpoint takes and gives. From it follow the checks of requests, the types of the
- * handlers (`app/web/api`) and of the pages, and the OpenAPI document. Paths are below `/api/v1`.
+ * The table of JSON API endpoints, with the request and response schema of each. Request validation, the types of the
+ * handlers (`app/web/api`) and the console, and the OpenAPI document are derived from it. Paths are relative to
+ * `/api/v1`.
  */
 import {
   anything,
@@ -22,10 +23,13 @@ import * as views from './views.ts'
 
 export interface Endpoint {
   readonly summary: string
-  /** The parameters of the URL for GET, else the body. */
+  /** The query parameters for GET, and the body for other methods. */
   readonly takes: Schema
   readonly gives: Schema
-  /** `records`: it shows what records hold; `change`: it changes something, or with `?dryRun=true` says what it would. */
+  /**
+   * A `records` endpoint exposes record contents. A `change` endpoint mutates state, and previews the change with
+   * `?dryRun=true`.
+   */
   readonly kind: 'plain' | 'records' | 'change'
 }
 
@@ -90,9 +94,9 @@ const newRecord = object(
     partition: said('Default: chosen by key, as in Kafka.', index),
     timestampMs: said('Default: now.', whole),
     topic: said('Ignored, so that a record can be sent as it was read.', text),
-    offset: said('Ignored too.', whole),
-    readableKey: said('Ignored too.', anything),
-    readableValue: said('Ignored too.', anything),
+    offset: said('Ignored, like topic.', whole),
+    readableKey: said('Ignored, like topic.', anything),
+    readableValue: said('Ignored, like topic.', anything),
   },
 )
 
@@ -145,7 +149,7 @@ export const endpoints = {
     views.treeView,
   ),
   'GET /why': plain(
-    'Recent events and their causes, oldest first, for one resource or the whole cluster',
+    'Recent events and their causes, oldest first, for one resource or the entire cluster',
     object({}, { type: views.subjectType, name: text }),
     object({
       events: list(views.eventView),
@@ -248,12 +252,12 @@ export const endpoints = {
   ),
 } as const satisfies Readonly<Record<string, Endpoint>>
 
-/** Method and path. */
+/** An HTTP method and a path, such as `GET /topics`. */
 export type EndpointName = keyof typeof endpoints
 export type Takes<E extends EndpointName> = Json<(typeof endpoints)[E]['takes']>
 export type Gives<E extends EndpointName> = Json<(typeof endpoints)[E]['gives']>
 
-/** The endpoints that change something. */
+/** The endpoints that mutate state. */
 export type ChangeName = {
   [E in EndpointName]: (typeof endpoints)[E]['kind'] extends 'change' ? E : never
 }[EndpointName]

@@ -1,6 +1,7 @@
 /**
- * Says once what the JSON of the API holds. Each value here is a JSON Schema as OpenAPI takes it; its TypeScript type and the check of
- * what arrives follow from it. `core/api/shape.ts` does the same for the wire, which has neither null nor words for readers.
+ * Builders for the JSON Schemas of the HTTP API, and a validator for them. Each schema is valid in OpenAPI, and also
+ * determines a TypeScript type. `core/api/shape.ts` does the same for RPC messages, which have neither null nor
+ * descriptions.
  */
 import { nearestWord } from '../config/nearest.ts'
 
@@ -17,7 +18,7 @@ interface SchemaForm {
   readonly anyOf?: readonly Schema[]
 }
 
-/** The compiler finds `T` in the field `values`, which no schema has when the program runs. */
+/** `values` is a phantom field that carries `T` for the compiler and never exists at run time. */
 export type Schema<T = unknown> = SchemaForm & { readonly values?: T }
 
 /** The type of a schema's values. */
@@ -61,7 +62,7 @@ export function nullable<T>(schema: Schema<T>): Schema<T | null> {
   return either<T, null>(schema, { type: 'null' })
 }
 
-/** An object with fields that it always has, and others that it may have. */
+/** An object with required and optional fields. */
 export function object<const R extends Properties>(
   required: R,
 ): Schema<Flat<{ readonly [N in keyof R]: Json<R[N]> }>>
@@ -77,12 +78,15 @@ export function object(required: Properties, optional: Properties = {}): Schema 
   }
 }
 
-/** The same schema, with a sentence for readers. */
+/** Adds a description, which appears in the OpenAPI document. */
 export function said<T>(description: string, schema: Schema<T>): Schema<T> {
   return { ...schema, description }
 }
 
-/** A sentence on the first place where a value is not as its schema says; undefined when it is. `path` names the value. */
+/**
+ * Returns a message for the first violation of the schema, or undefined if the value is valid. `path` names the value
+ * in the message.
+ */
 export function wrongWith(schema: Schema, value: unknown, path: string): string | undefined {
   const forms = schema.anyOf ?? [schema]
   const form = forms.find((each) => hasType(each, value))
@@ -153,7 +157,7 @@ function expected({ type, enum: words, minimum, maximum, required = [] }: Schema
   return names[type ?? 'null']
 }
 
-/** The parameters of a URL as the object that its schema describes: texts become numbers and truth values where it says so. */
+/** Converts URL query parameters to an object, and parses those that the schema declares as integers or booleans. */
 export function queryObject(
   { properties = {} }: Schema,
   parameters: Iterable<readonly [string, string]>,

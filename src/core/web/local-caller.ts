@@ -1,15 +1,16 @@
 /**
- * The one definition of a local caller: a program on the node's host that connects directly. Every route of the HTTP port uses it.
+ * Defines a local caller for all routes of the HTTP port: a program on the node's host that connects directly.
  *
- * A proxy on the same host is recognized by its headers or by the Host header that it passes on. A proxy that adds no header and
- * rewrites Host cannot be recognized, so being local never replaces authentication and never gives access to a secret.
+ * A proxy on the same host is detected by the headers that it adds, or by the Host header that it forwards. A proxy
+ * that adds no header and rewrites Host is undetectable. Being local therefore never replaces authentication, and never
+ * grants access to a secret.
  */
 
 export interface HttpConnection {
   readonly remoteAddress: string
   readonly localAddress: string
   readonly localPort: number
-  /** In lower case. */
+  /** In lowercase. */
   readonly headerNames: readonly string[]
   /** The Host header. */
   readonly host: string
@@ -31,11 +32,11 @@ export function isLocalCaller(connection: HttpConnection): boolean {
   )
 }
 
-/** Whether the Host header names this port, and not a proxy in front of it. */
+/** Returns true if the Host header names this port rather than a proxy in front of it. */
 function isAddressedDirectly({ host, localAddress, localPort }: HttpConnection): boolean {
   const [, bracketed, plain, port] = /^(?:\[(.+)\]|([^:]+?)\.?)(?::(\d+))?$/.exec(host) ?? []
   const name = unmapped((bracketed ?? plain ?? '').toLowerCase())
-  // With any port, for `ssh -L` and `kubectl port-forward`.
+  // A loopback name may have any port, to allow `ssh -L` and `kubectl port-forward`.
   if (loopbackAddress.test(name) || /^(?:(?:.+\.)?localhost|0\.0\.0\.0|::)$/.test(name)) return true
   const isOwnPort = port === undefined ? [80, 443].includes(localPort) : Number(port) === localPort
   return isOwnPort && name !== '' && (!ipAddress.test(name) || name === unmapped(localAddress))

@@ -1,9 +1,9 @@
 /**
- * The offsets of a topic that are still to be read, and their form as a cursor: `0:10-20,3:0-7`. A caller holds it between the steps of a search, so a
- * node remembers nothing, and any node can go on.
+ * The offset ranges that a record search has yet to scan, and their encoding as a cursor such as `0:10-20,3:0-7`. The
+ * client holds the cursor between steps, so nodes keep no search state and any node can resume the search.
  */
 
-/** The offsets of a partition from one on, and before another. */
+/** The half-open range [from, to) in one partition. */
 export interface OffsetRange {
   readonly partition: number
   readonly from: number
@@ -14,7 +14,7 @@ export function cursorOf(ranges: readonly OffsetRange[]): string {
   return ranges.map(({ partition, from, to }) => `${partition}:${from}-${to}`).join(',')
 }
 
-/** Undefined for a text that is no cursor of a topic with so many partitions. */
+/** Returns undefined if the string is not a valid cursor for a topic with this partition count. */
 export function rangesIn(
   cursor: string,
   partitionCount: number,

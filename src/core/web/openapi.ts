@@ -1,4 +1,4 @@
-/** Writes the table of endpoints as an OpenAPI 3.1 document. */
+/** Generates the OpenAPI 3.1 document from the endpoint table. */
 import { type Endpoint, endpoints } from './endpoints.ts'
 import { flag, type Schema, text } from './json-schema.ts'
 import { errorView } from './views.ts'

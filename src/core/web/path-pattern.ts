@@ -1,8 +1,8 @@
-/** Matches the path of a request against that of a route, `/topics/{topic}/records`. */
+/** Matches a request path against a route pattern such as `/topics/{topic}/records`. */
 
 /**
- * The decoded values of the pattern's names; undefined when the path is another one, or has a `%` that encodes nothing. A value may hold
- * any character, also a slash as `%2F`. A slash at the end counts for nothing.
+ * Returns the decoded path parameters, or undefined if the path does not match or has invalid percent-encoding. A
+ * parameter may contain any character, including a slash as `%2F`. A trailing slash is ignored.
  */
 export function matchPath(pattern: string, path: string): Record<string, string> | undefined {
   const wanted = pattern.split('/')

@@ -1,13 +1,13 @@
 /**
- * The small language in which records are searched: terms that must all hold. It has no patterns and no loops, so a term costs at most a
- * pass over the record.
+ * The record search language: a list of terms that must all match. It has no regular expressions or loops, so a term
+ * costs at most one pass over the record.
  *
- *     tea  "green tea"     in the key, the value or a header, in any case
- *     key:an   key=ann     a field contains it, or is it; also !=, <, <=, >, >=
- *     value.order.total>9  a place in a value or key that is JSON; an array counts by each of its items, or by index
- *     header.trace=x1      a header by name; header:x1 is any header
- *     is:json              also is:text, is:binary and is:tombstone, of the value
- *     -key=ann             the opposite of any term
+ *     tea  "green tea"     substring of the key, the value or a header, ignoring case
+ *     key:an   key=ann     a field contains or equals the operand; also !=, <, <=, >, >=
+ *     value.order.total>9  a path in a JSON key or value; an array matches by any element, or by index
+ *     header.trace=x1      a header by name; header:x1 searches all headers
+ *     is:json              the type of the value; also is:text, is:binary and is:tombstone
+ *     -key=ann             negates any term
  */
 import { MalformedBytesError, textOf } from '../../base/bytes.ts'
 import { type Outcome, refuse } from '../api/error-code.ts'
@@ -15,11 +15,11 @@ import { type RecordView } from '../record/batch-reader.ts'
 
 type Operator = ':' | '=' | '<' | '<=' | '>' | '>='
 
-/** Plain data, so that it can be sent to a thread. */
+/** A parsed search term. It is plain data, so that it can be sent to a worker thread. */
 export interface Term {
   readonly isNegated: boolean
   readonly field: 'any' | 'key' | 'value' | 'header' | 'is'
-  /** Behind the field's first dot; '' for the field as a whole. */
+  /** The part after the field name's first dot, or '' for the entire field. */
   readonly path: string
   readonly operator: Operator
   readonly operand: string
@@ -33,7 +33,7 @@ const sorts = ['json', 'text', 'binary', 'tombstone']
 const termForm =
   /\s*(-(?=\S))?(?:(key|value|header|is)(?:\.([^\s:=!<>"]+))?(!=|<=|>=|[:=<>]))?(?:"((?:[^"\\]|\\.)*)"(?=\s|$)|(\S*))\s*/y
 
-/** The terms of a text; none for an empty one. */
+/** Parses a search string. An empty string has no terms. */
 export function parseFilter(text: string): Outcome<readonly Term[]> {
   if (text.length > lengthMax) return wrong(`A search can have at most ${lengthMax} characters.`)
   const terms: Term[] = []
@@ -60,7 +60,7 @@ export function parseFilter(text: string): Outcome<readonly Term[]> {
   return { ok: true, value: terms }
 }
 
-/** Whether all terms hold for a record. */
+/** Returns true if the record matches all terms. */
 export function matches(terms: readonly Term[], record: SearchedRecord): boolean {
   if (terms.length === 0) return true
   const key = new DecodedField(record.key())
@@ -84,7 +84,7 @@ export function matches(terms: readonly Term[], record: SearchedRecord): boolean
   return terms.every((term) => holds(term) !== term.isNegated)
 }
 
-/** A key, a value or a header, which is decoded once however many terms look at it. */
+/** A key, value or header that is decoded lazily, and at most once for all terms. */
 class DecodedField {
   readonly #bytes: Uint8Array | undefined
   #text: string | undefined
@@ -95,7 +95,9 @@ class DecodedField {
     this.#bytes = bytes
   }
 
-  /** Bytes that are no UTF-8 give their ASCII characters, so words in Avro or Protobuf are found too. */
+  /**
+   * If the bytes are not UTF-8, returns their ASCII characters, so that words in Avro or Protobuf data are found too.
+   */
   text(): string | undefined {
     const bytes = this.#bytes
     if (bytes === undefined || this.#text !== undefined) return this.#text
@@ -109,7 +111,7 @@ class DecodedField {
     return this.#text
   }
 
-  /** Undefined for what is no JSON. */
+  /** Returns undefined if the field is not JSON. */
   json(): unknown {
     try {
       this.#parsed ??= { json: JSON.parse(this.text() ?? '') }
@@ -137,14 +139,18 @@ function holdsInJson(term: Term, field: DecodedField): boolean {
   return found.flat().some((each) => {
     if (typeof each === 'object' && each !== null) return false
     if (typeof each !== 'number' || term.operator !== '=') return compares(term, String(each))
-    // Ids beyond 2^53 that differ in their last digits are one number to JavaScript.
+    // IDs beyond 2^53 that differ only in their last digits parse to the same number, so the digits must also appear in
+    // the source.
     const isExact =
       Math.abs(each) <= Number.MAX_SAFE_INTEGER || field.text()?.includes(term.operand) === true
     return each === numberOf(term.operand) && isExact
   })
 }
 
-/** Numbers are ordered as numbers, other texts (such as times in ISO 8601) by their characters. */
+/**
+ * Compares numerically if the operand is a number. Other strings, such as ISO 8601 times, are compared
+ * lexicographically.
+ */
 function compares({ operator, operand }: Term, text: string | undefined): boolean {
   if (text === undefined) return false
   if (operator === ':') return text.toLowerCase().includes(operand.toLowerCase())

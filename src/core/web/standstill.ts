@@ -1,25 +1,33 @@
-/** Says why a group does not get on, from what can be seen of it from outside: its members, its offsets and those of its partitions. */
+/**
+ * Diagnoses why a consumer group is stuck, using only what is visible from outside the group: its members, its
+ * committed offsets and the partitions' end offsets.
+ */
 import { type Standstill } from './views.ts'
 
-/** A group in one partition. */
+/** A group's progress in one partition. */
 export interface Progress {
   readonly topic: string
   readonly partition: number
-  /** The next record that the group has to deal with. */
+  /** The next offset that the group must process. */
   readonly offset: number
-  /** Undefined while no leader says where the partition ends. */
+  /** The end offset. Undefined if no leader has reported it. */
   readonly end: number | undefined
   readonly lastStableOffset: number | undefined
-  /** The client id of the member that has the partition. */
+  /** Client ID of the member that the partition is assigned to. */
   readonly owner: string | undefined
-  /** For so long the offset has stayed while records waited. */
+  /** How long the offset has not advanced despite lag. */
   readonly stillMs: number
 }
 
-/** Kafka's clients commit every five seconds: a group that missed two turns is not merely between commits. */
+/**
+ * Kafka clients auto-commit every 5 s by default, so a group that has missed two commits is not merely between commits.
+ */
 export const stillMsMax = 12_000
 
-/** The likeliest reason, with the partition that shows it best; undefined for a group that gets on, or has nothing to do. */
+/**
+ * Returns the most likely cause and the partition that shows it best. Returns undefined if the group is making progress
+ * or has no lag.
+ */
 export function standstillOf(
   { state, memberCount }: { readonly state: string; readonly memberCount: number },
   partitions: readonly Progress[],

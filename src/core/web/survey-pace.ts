@@ -1,29 +1,32 @@
 /**
- * Decides how often a broker surveys the cluster for its history. Each broker keeps a history of its own and each survey
- * looks at everything, so at one pace the work of all would grow with brokers times partitions.
+ * Decides how often a broker polls the cluster's status for its history charts. Every broker keeps its own history and
+ * every poll covers the entire cluster, so a fixed interval would make the total load grow with brokers × partitions.
  */
 
-/** The shortest pause between two surveys that nobody asked for. */
+/** Minimum interval between background polls. */
 export const surveyPauseMsMin = 60_000
 
-/** Partitions and groups that all brokers together look at in a minute, while nobody looks at a console. */
+/** Budget of partitions and groups that all brokers together poll per minute while no console is in use. */
 const lookCountMax = 3000
-/** A broker whose console was used keeps a finer history for an hour. */
+/** After its console is used, a broker keeps a finer history for this long. */
 const watchedMs = 3_600_000
-/** In that hour it pauses at least 50 times as long as a survey takes. */
+/** During that time, it may shorten its interval to this multiple of a poll's duration. */
 const restShare = 50
 
 export interface SurveyFacts {
   readonly brokerCount: number
-  /** Partitions and groups of the cluster. */
+  /** Number of partitions and groups in the cluster. */
   readonly itemCount: number
-  /** How long the last survey took. */
+  /** Duration of the last poll. */
   readonly tookMs: number
-  /** Since the last request that needed a survey; `Infinity` when there was none. */
+  /** Time since the last API request that needed a poll, or `Infinity` if there was none. */
   readonly unwatchedMs: number
 }
 
-/** The pause between two surveys. Without a viewer, three brokers with 10 000 partitions pause for ten minutes. */
+/**
+ * Returns the interval between polls. For example, three brokers with 10,000 partitions and no console user poll every
+ * ten minutes.
+ */
 export function surveyPauseMs(facts: SurveyFacts): number {
   const { brokerCount, itemCount, tookMs, unwatchedMs } = facts
   const sharedMs = (surveyPauseMsMin * brokerCount * itemCount) / lookCountMax

@@ -1,6 +1,6 @@
 /**
- * The things that the JSON API tells of, each as a schema with its type. Keys are those of the command line's `--json` where it has the
- * thing; null stands for what is not known, or what the caller may not know.
+ * The response schemas of the JSON API, and their TypeScript types. Keys match the CLI's `--json` output where the CLI
+ * has the same resource. Null means that a value is unknown or that the caller is not authorized to see it.
  */
 import { operationNames, patternTypes, permissions, resourceTypes } from '../security/acl.ts'
 import {
@@ -159,7 +159,7 @@ export const recordView = object(
       list(text),
     ),
     truncated: said(
-      'Only on a record that is too large to show whole: its full sizes. Key, value and headers are then only the first part. Read the whole record with a consumer.',
+      'Present only if the record is too large to show in full: its original sizes. The key, value and headers are then truncated. Use a consumer to read the entire record.',
       object({ keyBytes: whole, valueBytes: whole, headerCount: whole }),
     ),
   },
@@ -371,7 +371,7 @@ export const aclView = object({
   host: text,
 })
 
-/** An empty text stands for all who have no quota of their own. */
+/** A quota entity. An empty string selects the default for entities without their own quota. */
 export const quotaOwner = { user: text, clientId: text, ip: text }
 
 export const quotaView = object({ quotas: dictionary(real) }, quotaOwner)

@@ -1,10 +1,10 @@
-/** Numbers over a day, in bounded memory. */
+/** Tests of the in-memory time series behind the console's charts. */
 import { expect, test } from 'vitest'
 import { DayHistory, seriesCountMax } from '../../../../src/core/web/day-history.ts'
 
 const [minute, day] = [60_000, 86_400_000]
 
-test('a point is the average over its time, and null where nothing was added', () => {
+test("a point is the time-weighted average of its step, or null without samples", () => {
   const history = new DayHistory()
   history.add(0, 30_000, new Map([['a', 10]]))
   history.add(30_000, 90_000, new Map([['a', 20]]))
@@ -17,14 +17,14 @@ test('a point is the average over its time, and null where nothing was added', (
   expect(history.trend(['a'], 119_000)).toEqual([10, 20, 20, 0])
 })
 
-test('several series are read as their sum, without the others', () => {
+test("reading several series returns the sum of only those series", () => {
   const history = new DayHistory()
   history.add(0, minute, new Map(Object.entries({ a: 1, b: 2, c: 4 })))
   expect(history.read(['a', 'c', 'never'], 'day', 0).points.at(-1)).toBe(5)
   expect(history.trend(['a', 'b'], 59_000)).toEqual([3, 3])
 })
 
-test('what was a day ago is not taken for today', () => {
+test("a slot from the previous day is not reported as current", () => {
   const history = new DayHistory()
   history.add(0, minute, new Map([['a', 5]]))
   expect(new Set(history.read(['a'], 'day', day + 5 * minute).points)).toEqual(new Set([null]))
@@ -32,7 +32,7 @@ test('what was a day ago is not taken for today', () => {
   expect(history.read(['a'], 'day', day).points.at(-1)).toBe(7)
 })
 
-test('series beyond the bound are not kept, until others have been 0 for a day', () => {
+test("series beyond the limit are dropped until others have been 0 for a day", () => {
   const history = new DayHistory()
   history.add(
     0,
@@ -46,6 +46,6 @@ test('series beyond the bound are not kept, until others have been 0 for a day',
   expect(history.read([late], 'day', day + minute).points.at(-1)).toBe(3)
   const slotCount =
     history.read([late], 'day', 0).points.length + history.read([late], 'recent', 0).points.length
-  // With a name of 250 characters and 500 bytes of objects each.
+  // Allows 250 bytes for the name and 500 bytes of object overhead per series.
   expect(seriesCountMax * (slotCount * 4 + 750)).toBeLessThan(20_000_000)
 })

@@ -1,3 +1,4 @@
+/** Tests which HTTP connections count as local, including those through a proxy on the same host. */
 import { expect, test } from 'vitest'
 import { type HttpConnection, isLocalCaller } from '../../../../src/core/web/local-caller.ts'
 
@@ -20,7 +21,7 @@ test.each<[Partial<HttpConnection>, boolean]>([
   [{ ...ownAddress, host: '10.0.0.1:7080' }, true],
   [{ remoteAddress: '10.0.0.2', localAddress: '10.0.0.1' }, false],
   [{ remoteAddress: '', localAddress: '' }, false],
-  // Proxies on the same host that add no header and pass Host on.
+  // Proxies on the same host that add no header but forward Host.
   [{ host: 'sluice.example.com' }, false],
   [{ host: 'broker-1:8080' }, false],
   [{ host: '10.0.0.1:7080' }, false],

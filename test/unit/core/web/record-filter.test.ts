@@ -1,4 +1,4 @@
-/** The language in which records are searched. */
+/** Tests of the record search language. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -54,7 +54,7 @@ test.each([
   expect(finds(text)).toBe(isFound)
 })
 
-test('values that are no JSON, no text or not there are searched as far as they go', () => {
+test("non-JSON, binary, empty and null values can be searched", () => {
   const avro = Uint8Array.of(0, 255, 6, 116, 101, 97)
   expect([finds('tea is:binary', avro), finds('value.item=tea', avro)]).toEqual([true, false])
   expect([finds('-is:json', '{"a":'), finds('is:tombstone', null)]).toEqual([true, true])
@@ -67,11 +67,11 @@ test.each([
   ['value.total > 100', 'without spaces'],
   ['is:avro', 'takes json, text'],
   ['a '.repeat(17), 'at most 16 terms'],
-])('%s is refused', (text, why) => {
+])("%s is rejected", (text, why) => {
   expect(finds(text)).toContain(why)
 })
 
-test('any text is a search or is refused, and any word in quotes finds itself', () => {
+test("any string is either parsed or rejected, and any quoted value matches itself", () => {
   const piece = fc.constantFrom(
     'key',
     'value',

@@ -1,4 +1,4 @@
-/** Why a group does not get on. */
+/** Tests the diagnosis of stuck consumer groups. */
 import { expect, test } from 'vitest'
 import { type Progress, standstillOf, stillMsMax } from '../../../../src/core/web/standstill.ts'
 
@@ -26,7 +26,7 @@ test.each([
   expect(standstillOf({ state, memberCount }, [{ ...stuck, ...facts }])?.cause).toBe(cause)
 })
 
-test('of several partitions that stand, the one furthest behind is named', () => {
+test("the stuck partition with the largest lag is reported", () => {
   const partitions = [
     stuck,
     { ...stuck, partition: 1, offset: 2 },
