@@ -1,4 +1,7 @@
-/** A leader's change of its ISR. Sources: KIP-497, KIP-841, KIP-903, KIP-966. */
+/**
+ * AlterPartition: a partition leader proposes an ISR change to the controller. See KIP-497, KIP-841, KIP-903 and
+ * KIP-966.
+ */
 import {
   brokerEpoch,
   epoch,
@@ -15,7 +18,9 @@ import {
   type Value,
 } from './shape.ts'
 
-/** The ISR that a leader proposes, each member with the broker epoch of the fetches it saw. */
+/**
+ * The ISR that a leader proposes. Each member has the broker epoch that the leader saw in its fetch requests (KIP-903).
+ */
 export const partitionAlteration = shape({
   topicId,
   partition,
@@ -23,24 +28,28 @@ export const partitionAlteration = shape({
   partitionEpoch,
   newIsr: list(shape({ brokerId: nodeId, brokerEpoch })),
   /**
-   * The leader's own log failed or is corrupt, or no follower gets records from it: elect another (or the same under a
-   * higher epoch), and take it out of the ISR when another can lead.
+   * The leader resigns because its log has failed or is corrupt, or because no follower can fetch from it. The
+   * controller elects another leader, or the same one at a higher epoch, and removes it from the ISR if another replica
+   * can lead.
    */
   resigns: flag,
   /**
-   * With `resigns`: the leader's log has all that is committed, though its disk may be full. It may lead again later,
-   * by the ELR. Absent from brokers that do not tell: then the log counts as unclean.
+   * Only with `resigns`: the leader's log has all committed records, although its disk may be full, so it may be
+   * elected again from the ELR. Older brokers omit the field, and their log is then treated as unclean.
    */
   hasAll: optional(mark),
-  /** A member of ISR or ELR that turned out to lack committed records: its bytes were damaged. It may lead no more. */
+  /** An ISR or ELR member that has lost committed records to corruption. It is no longer eligible to lead. */
   lacking: optional(nodeId),
 })
 export type PartitionAlteration = Value<typeof partitionAlteration>
 
 export const alterPartition = {
-  /** Several partitions of one leader. */
+  /** Changes for several partitions with the same leader. */
   request: shape({ brokerId: nodeId, brokerEpoch, partitions: list(partitionAlteration) }),
-  /** In the request's order; the new state, which the leader adopts only from the committed image. */
+  /**
+   * The new partition states, in request order. The leader applies them only when they appear in the committed metadata
+   * image.
+   */
   response: shape({
     partitions: list(
       shape({

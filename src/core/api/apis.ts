@@ -1,6 +1,6 @@
 /**
- * Every operation between processes: its name, and the shapes of its request and its response. Transports and
- * handlers are written over this table, and the wire follows from it.
+ * The table of all inter-process operations, with the request and response shapes of each. Transports and handlers are
+ * typed over this table, and the gRPC mapping is derived from it.
  */
 import { alterPartition } from './alter-partition.ts'
 import { brokerHeartbeat } from './broker-heartbeat.ts'
@@ -85,7 +85,6 @@ import {
 import { type Kind, type Value } from './shape.ts'
 import { schemaApis } from './schemas.ts'
 
-/** By operation. */
 export const apis = {
   produce,
   fetch,
@@ -170,7 +169,7 @@ export const apis = {
 /** Name of an operation. */
 export type ApiName = keyof typeof apis
 
-/** Request and response by operation. */
+/** The request and response types of each operation. */
 export type Apis = {
   readonly [A in ApiName]: {
     readonly request: Value<(typeof apis)[A]['request']>

@@ -1,4 +1,4 @@
-/** A broker's sign of life, on a stream of its own. Source: KIP-631 BrokerHeartbeat. */
+/** BrokerHeartbeat (KIP-631): a broker keeps its session with the controller alive, over a dedicated stream. */
 import {
   brokerEpoch,
   count,
@@ -17,17 +17,20 @@ import {
   type Value,
 } from './shape.ts'
 
-/** Where a replica of this broker lives. Source: KIP-858 AssignReplicasToDirs. */
+/** The log directory that holds one of this broker's replicas, as in Kafka's AssignReplicasToDirs (KIP-858). */
 export const movedReplica = shape({
   topicId,
   partition,
   directoryId,
-  /** The state of the partition that the broker saw. A report on an older state is ignored. Older releases omit it. */
+  /**
+   * The partition epoch that the broker saw. The controller ignores a report with an older epoch. Older releases omit
+   * it.
+   */
   partitionEpoch: optional(partitionEpoch),
 })
 export type MovedReplica = Value<typeof movedReplica>
 
-/** Where this broker's log of a partition without a leader ends. Source: KIP-966 GetReplicaLogInfo. */
+/** The end of this broker's log for a leaderless partition, as in Kafka's GetReplicaLogInfo (KIP-966). */
 const leaderlessLog = shape({
   topicId,
   partition,
@@ -43,30 +46,31 @@ export type LeaderlessLog = Value<typeof leaderlessLog>
 
 export const brokerHeartbeat = {
   /**
-   * A broker sends the next heartbeat as soon as the last one is answered, or something changed. The controller
-   * holds the answer back meanwhile: the open request is the sign of life, and its loss is noticed at once.
+   * A long poll. The broker sends the next heartbeat as soon as it has the previous response, or when its state
+   * changes. The controller delays the response, so the open request proves liveness and its loss is detected
+   * immediately.
    */
   request: shape({
     brokerId: nodeId,
     brokerEpoch,
-    /** How far the broker has applied the metadata log. */
+    /** The offset up to which the broker has applied the metadata log. */
     metadataOffset: offset,
     wantsFence: flag,
     wantsShutdown: flag,
-    /** How long the controller may hold the answer while it has nothing to say; 0: not at all. */
+    /** Maximum time that the controller may delay the response if nothing changes. With 0, it responds immediately. */
     waitMsMax: count,
     /** Directories that went offline since registration. */
     offlineDirectoryIds: list(directoryId),
-    /** Replicas that moved: they live in another directory than the metadata says. */
+    /** Replicas that are in a different directory than the metadata records. */
     movedReplicas: list(movedReplica),
     /** Replicas of partitions without a leader. Absent only in the heartbeats of older releases. */
     leaderless: optional(shape({ logs: list(leaderlessLog) })),
   }),
-  /** How the controller sees the broker now. */
+  /** The broker's current state according to the controller. */
   response: shape({
     isCaughtUp: flag,
     isFenced: flag,
-    /** All leadership has been moved away: the broker may stop. */
+    /** The broker no longer leads any partition and may shut down. */
     mayShutdown: flag,
   }),
 }

@@ -1,7 +1,7 @@
 /**
- * The classic group protocol: members join, the coordinator picks a leader among them, and the leader
- * assigns. What members say of themselves and what they are assigned are bytes that only they read,
- * so any kind of client can form a group. Source: Kafka JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
+ * The classic group protocol: Kafka's JoinGroup, SyncGroup, Heartbeat and LeaveGroup. Members join, the coordinator
+ * picks one as the group leader, and the leader computes the assignment. Member metadata and assignments are opaque
+ * bytes, so any kind of client can form a group.
  */
 import {
   bytes,
@@ -16,42 +16,45 @@ import {
   whole,
 } from './shape.ts'
 
-/** An assignment strategy that a member supports, and what it says of itself to the others under it. */
+/** An assignment strategy that a member supports, with the member's metadata for that strategy. */
 export const classicProtocol = shape({ name: text, metadata: bytes })
 export type ClassicProtocol = Value<typeof classicProtocol>
 
 export const joinGroup = {
-  /** Answered when all members have joined, or the time for that is over. */
+  /** The coordinator responds when all members have joined or the rebalance timeout expires. */
   request: shape({
     groupId: text,
-    /** '' at first: the coordinator makes one. */
+    /** Empty on the first join. The coordinator then generates an ID. */
     memberId: text,
     instanceId: optional(text),
     sessionTimeoutMs: whole,
     rebalanceTimeoutMs: whole,
-    /** Kind of members: `consumer`, `connect` … */
+    /** The kind of client, such as `consumer` or `connect`. */
     protocolType: text,
-    /** In the member's order of preference, the best first. */
+    /** Ordered by the member's preference, most preferred first. */
     protocols: list(classicProtocol),
-    /** For the coordinator's log. */
+    /** Why the member is joining. The coordinator logs it. */
     reason: optional(text),
-    /** A first join is refused with MEMBER_ID_REQUIRED and the new id, so that lost answers leave no ghosts (KIP-394). */
+    /**
+     * Rejects a first join with MEMBER_ID_REQUIRED and a new ID, so that a lost response leaves no orphaned member
+     * (KIP-394).
+     */
     isMemberIdRequired: flag,
     /** The client understands `isAssignmentSkipped` (KIP-814). */
     canSkipAssignment: flag,
   }),
-  /** A generation of the group. */
+  /** The generation that the member has joined. */
   response: shape({
-    /** MEMBER_ID_REQUIRED comes with the id to join with; every other refusal has no answer of this type. */
+    /** Only MEMBER_ID_REQUIRED, with the ID to use in `memberId`. Any other error rejects the entire request. */
     error: optional(error),
     memberId: text,
     generation: whole,
     protocolType: text,
     protocol: text,
     leaderId: text,
-    /** The leader has nothing to assign: a static member is back. */
+    /** The leader must skip the assignment, because it is a static member that has rejoined (KIP-814). */
     isAssignmentSkipped: flag,
-    /** Everybody, for the leader; nobody, for the others. */
+    /** All members in the leader's response, and empty in the followers' responses. */
     members: list(shape({ memberId: text, instanceId: optional(text), metadata: bytes })),
   }),
 }
@@ -59,39 +62,38 @@ export type JoinGroupRequest = Value<typeof joinGroup.request>
 export type JoinGroupResponse = Value<typeof joinGroup.response>
 
 export const syncGroup = {
-  /** The leader brings everybody's assignment; the others bring none and wait for theirs. */
+  /** The leader sends the assignments of all members. Followers send none and wait for theirs. */
   request: shape({
     groupId: text,
     memberId: text,
     instanceId: optional(text),
     generation: whole,
-    /** Checked when present. */
+    /** Validated against the group if present. */
     protocolType: optional(text),
     protocol: optional(text),
     assignments: list(shape({ memberId: text, assignment: bytes })),
   }),
-  /** One member's assignment. */
+  /** The requesting member's assignment. */
   response: shape({ protocolType: text, protocol: text, assignment: bytes }),
 }
 export type SyncGroupRequest = Value<typeof syncGroup.request>
 export type SyncGroupResponse = Value<typeof syncGroup.response>
 
 export const heartbeat = {
-  /** A sign of life. REBALANCE_IN_PROGRESS means: join again. */
+  /** Keeps the member's session alive. REBALANCE_IN_PROGRESS means that the member must rejoin. */
   request: shape({ groupId: text, memberId: text, instanceId: optional(text), generation: whole }),
-  /** The heartbeat was taken; nothing else is to be said. */
   response: nothing,
 }
 export type HeartbeatRequest = Value<typeof heartbeat.request>
 export type HeartbeatResponse = Value<typeof heartbeat.response>
 
 export const leaveGroup = {
-  /** Members that leave at once; a static one may be named by its instance id alone. */
+  /** Removes members immediately. A static member may be identified by its instance ID alone. */
   request: shape({
     groupId: text,
     members: list(shape({ memberId: text, instanceId: optional(text), reason: optional(text) })),
   }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({
     members: list(shape({ memberId: text, instanceId: optional(text), error: optional(error) })),
   }),

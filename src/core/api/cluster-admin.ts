@@ -1,7 +1,7 @@
 /**
- * Changes to topics and configs. Any broker takes them and forwards them to the active controller;
- * a controller's own listener takes them directly. Sources: Kafka CreateTopics, DeleteTopics,
- * CreatePartitions, IncrementalAlterConfigs, DescribeConfigs, ElectLeaders.
+ * Topic and configuration administration: Kafka's CreateTopics, DeleteTopics, CreatePartitions,
+ * IncrementalAlterConfigs, DescribeConfigs and ElectLeaders. Any broker accepts these requests and forwards changes to
+ * the active controller, which also accepts them on its own listener.
  */
 import {
   count,
@@ -22,32 +22,32 @@ import {
   word,
 } from './shape.ts'
 
-/** A topic to create. Absent numbers take the cluster's defaults; `assignments` excludes both. */
+/** A topic to create. Omitted counts use the cluster's defaults. `assignments` cannot be combined with either count. */
 export const newTopic = shape({
   name: text,
   partitionCount: optional(count),
   replicationFactor: optional(count),
-  /** Replicas of partition 0, 1, …; the first of each is the preferred leader. */
+  /** The replicas of each partition, by partition index. The first replica is the preferred leader. */
   assignments: some(list(nodeId)),
   configs: dictionary(text),
 })
 export type NewTopic = Value<typeof newTopic>
 
 /**
- * The client does not know that it may be refused for its quota of changes, as newer ones are: all is done, and it pauses
- * afterwards.
+ * Set for older Kafka clients that do not understand THROTTLING_QUOTA_EXCEEDED (KIP-599). Their request is executed
+ * even if it exceeds the controller mutation quota, and they are throttled afterwards.
  */
 const pausesAfterwards = kafkaOnly(mark)
 
 export const createTopics = {
-  /** All or nothing per topic. */
+  /** Each topic is created atomically. */
   request: shape({
     topics: list(newTopic),
-    /** Checks everything, changes nothing. */
+    /** Validates the request without applying it. */
     validateOnly: flag,
     pausesAfterwards,
   }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({
     topics: list(
       shape({
@@ -66,7 +66,7 @@ export type CreateTopicsResponse = Value<typeof createTopics.response>
 export const deleteTopics = {
   /** Deletes topics by name. */
   request: shape({ names: list(text), pausesAfterwards }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({ topics: list(shape({ name: text, error: optional(error) })) }),
 }
 export type DeleteTopicsRequest = Value<typeof deleteTopics.request>
@@ -79,20 +79,21 @@ export const createPartitions = {
     validateOnly: flag,
     pausesAfterwards,
   }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({ topics: list(shape({ name: text, error: optional(error) })) }),
 }
 export type CreatePartitionsRequest = Value<typeof createPartitions.request>
 export type CreatePartitionsResponse = Value<typeof createPartitions.response>
 
 /**
- * A topic or a share group by name, a broker by id, `cluster` (name '') for all brokers' default, or somebody whose configs are quotas: a client by its
- * client id, a user, or an address (name '': all that have none of their own).
+ * The resource that a configuration belongs to. Topics and share groups are identified by name, and brokers by ID.
+ * `cluster`, with the name '', holds the defaults for all brokers. `client`, `user` and `ip` are quota entities, for
+ * which the name '' selects the default entity.
  */
 export const configResource = shape({
   type: word(['topic', 'broker', 'cluster', 'client', 'user', 'ip', 'group']),
   name: text,
-  /** Only with a user: the quotas apply to this user with this client ID ('' for any). */
+  /** Only for a user: the quotas apply to this user with this client ID ('' for any). */
   clientId: optional(text),
 })
 /**
@@ -103,7 +104,7 @@ export const configResource = shape({
 export type ConfigResource = Value<typeof configResource>
 
 export const alterConfigs = {
-  /** Sets (`value`) or unsets (absent) keys; all or nothing per resource. */
+  /** Sets each key to `value`, or deletes it if `value` is absent. The changes to one resource are atomic. */
   request: shape({
     resources: list(
       shape({
@@ -113,13 +114,13 @@ export const alterConfigs = {
     ),
     validateOnly: flag,
   }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({ resources: list(shape({ resource: configResource, error: optional(error) })) }),
 }
 export type AlterConfigsRequest = Value<typeof alterConfigs.request>
 export type AlterConfigsResponse = Value<typeof alterConfigs.response>
 
-/** Where a value comes from. */
+/** The level at which a value is set, like Kafka's `ConfigSource`. */
 const configSource = word([
   'client',
   'user',
@@ -132,28 +133,28 @@ const configSource = word([
   'default',
 ])
 
-/** One setting as it is in force. */
+/** A setting with its effective value. */
 export const configEntry = shape({
   key: text,
   value: text,
   source: configSource,
   isReadOnly: flag,
   doc: text,
-  /** Every value that is given for it, the one in force first. Told to Kafka's clients alone. */
+  /** All values that are set for the key, the effective one first. Returned only to Kafka clients. */
   synonyms: kafkaOnly(list(shape({ key: text, value: text, source: configSource }))),
 })
 export type ConfigEntry = Value<typeof configEntry>
 
 export const describeConfigs = {
-  /** Asks for the effective values of resources. */
+  /** Requests the effective configuration of each resource. */
   request: shape({
     resources: list(configResource),
-    /** Describes every client that has quotas too, after the resources named. */
+    /** Also describes every client that has quotas, after the named resources. */
     allClients: optional(mark),
-    /** The same for everybody who has quotas: users, clients and addresses. */
+    /** Also describes every user, client and IP address that has quotas. */
     allQuotas: optional(mark),
   }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({
     resources: list(
       shape({ resource: configResource, error: optional(error), entries: list(configEntry) }),
@@ -164,15 +165,17 @@ export type DescribeConfigsRequest = Value<typeof describeConfigs.request>
 export type DescribeConfigsResponse = Value<typeof describeConfigs.response>
 
 export const electLeaders = {
-  /** Moves leadership to the preferred replica; absent partitions: all. */
+  /** Transfers leadership to the preferred replica. Applies to all partitions if `partitions` is absent. */
   request: shape({
     partitions: optional(list(shape({ topic: text, partition }))),
-    /** Elects the live replica with the most complete log where there is no leader. Committed records may be lost. */
+    /**
+     * For a leaderless partition, elects the live replica with the most complete log. Committed records may be lost.
+     */
     isUnclean: optional(mark),
     /** With `isUnclean`: elects even an empty replica on a replaced disk while other replicas are offline. */
     isForced: optional(mark),
   }),
-  /** Partitions where something was asked for or changed. */
+  /** The partitions that were requested or whose leader changed. */
   response: shape({ partitions: list(shape({ topic: text, partition, error: optional(error) })) }),
 }
 export type ElectLeadersRequest = Value<typeof electLeaders.request>

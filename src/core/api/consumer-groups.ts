@@ -1,7 +1,7 @@
 /**
- * Consumer groups whose coordinator assigns the partitions (KIP-848): one heartbeat joins, confirms
- * what was let go of, brings the newest assignment and leaves. And what there is to say about groups
- * of every type. Asked of the group's coordinator, which `find-coordinator` names.
+ * Consumer groups with server-side assignment (KIP-848), in which a single heartbeat API joins, acknowledges revoked
+ * partitions, returns the latest assignment and leaves. This file also has the operations that list, describe and
+ * delete groups of every type. Requests go to the group coordinator, which `find-coordinator` returns.
  */
 import { memberHeartbeat } from './member-heartbeat.ts'
 import {
@@ -29,15 +29,15 @@ export const topicPartitionList = shape({ topicId, partitions: list(partition) }
 export type TopicPartitionList = Value<typeof topicPartitionList>
 
 export const findCoordinator = {
-  /** Asks who coordinates these groups, or these transactional ids. Any broker knows. */
+  /** Looks up the coordinators of groups or transactional IDs. Any broker can respond. */
   request: shape({ type: word(['group', 'transaction']), keys: list(text) }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({
     coordinators: list(
       shape({
         key: text,
         error: optional(error),
-        /** Where it is reached is in the metadata. Absent with an error. */
+        /** The coordinator, whose endpoints are in the metadata. Absent on error. */
         nodeId: optional(nodeId),
       }),
     ),
@@ -46,49 +46,59 @@ export const findCoordinator = {
 export type FindCoordinatorRequest = Value<typeof findCoordinator.request>
 export type FindCoordinatorResponse = Value<typeof findCoordinator.response>
 
-/** The member epoch of one who joins. */
+/** The member epoch that a member sends to join. */
 export const joiningEpoch = 0
 
-/** The member epoch of one who leaves. */
+/** The member epoch that a member sends to leave. */
 export const leavingEpoch = -1
 
-/** The member epoch of a static member that leaves for less than its session: its partitions wait for it. */
+/**
+ * The member epoch that a static member sends to leave temporarily. Its partitions are reserved until its session
+ * expires.
+ */
 export const pausingEpoch = -2
 
 export const consumerGroupHeartbeat = {
-  /** A sign of life of a member of a consumer group. */
+  /** Kafka's ConsumerGroupHeartbeat. */
   request: shape({
     ...memberHeartbeat.fields,
     topicNames: optional(list(text)),
-    /** Topics whose whole name matches this RE2 expression, besides those named; '' for none. */
+    /** Also subscribes to topics whose entire name matches this RE2 expression. '' means no pattern. */
     topicPattern: optional(text),
-    /** `uniform` or `range`; '' leaves it to the group. */
+    /** `uniform` or `range`. With '', the group's assignor is used. */
     assignor: optional(text),
-    /** All that the member owns now. Present when it joins and whenever it has let go of something. */
+    /** All partitions that the member owns. Present when it joins and whenever it has revoked a partition. */
     owned: optional(list(topicPartitionList)),
     /**
-     * The answer may wait so long for a change that concerns the member. While it waits, the connection is the
-     * sign of life: a member whose process dies is removed within a second.
+     * Maximum time that the coordinator may delay the response until a change affects the member. Meanwhile the
+     * connection proves liveness: a member whose process dies is removed within a second.
      */
     waitMsMax: optional(count),
-    /** Counts the member's heartbeats. One that arrives after a newer one is refused: what it owns is not true any more. */
+    /**
+     * Sequence number of the heartbeat. A heartbeat that arrives after a newer one is rejected, because its `owned` is
+     * stale.
+     */
     reportNumber: optional(count),
-    /** The last `repeatFor` that the member was told, 0 before the first. Absent: the member is never asked to repeat. */
+    /**
+     * The last `repeatFor` that the member received, or 0 before the first. If absent, the coordinator never returns
+     * `repeatFor`.
+     */
     coordinatorEpoch: optional(count),
   }),
-  /** The member's epoch and, when they changed, its partitions. */
+  /** The member's epoch, and its assignment if that has changed. */
   response: shape({
     memberId: text,
     memberEpoch: whole,
-    /** Pause before the next heartbeat: 0 after one that was allowed to wait. */
+    /** Delay before the next heartbeat. It is 0 after a long poll. */
     heartbeatIntervalMs: count,
-    /** All partitions that the member may own; absent when nothing changed. It must let go of any others. */
+    /** All partitions that the member may own. It must revoke any others. Absent if the assignment is unchanged. */
     assignment: optional(list(topicPartitionList)),
-    /** How long the member may be silent before others get its partitions. */
+    /** Time without a heartbeat after which the member's partitions are reassigned. */
     sessionTimeoutMs: optional(count),
     /**
-     * Nothing was done, and the other fields say nothing: the heartbeat may be older than what an earlier coordinator has told
-     * the member. It is to be made anew, with this as its `coordinatorEpoch`.
+     * If set, the heartbeat was not processed and the other fields are meaningless, because the heartbeat may predate a
+     * response from a previous coordinator. The member must build a new heartbeat with this value as its
+     * `coordinatorEpoch`.
      */
     repeatFor: optional(count),
   }),
@@ -96,7 +106,10 @@ export const consumerGroupHeartbeat = {
 export type ConsumerGroupHeartbeatRequest = Value<typeof consumerGroupHeartbeat.request>
 export type ConsumerGroupHeartbeatResponse = Value<typeof consumerGroupHeartbeat.response>
 
-/** `classic`: members assign the partitions among themselves. `streams`: members share out tasks. `share`: they share out records. */
+/**
+ * In a `classic` group the members compute the assignment. A `streams` group distributes tasks, and a `share` group
+ * distributes records.
+ */
 export const groupType = word(['consumer', 'classic', 'streams', 'share'])
 /**
  * The protocol of a group.
@@ -105,7 +118,6 @@ export const groupType = word(['consumer', 'classic', 'streams', 'share'])
  */
 export type GroupType = Value<typeof groupType>
 
-/** Every state. */
 export const groupStates = [
   'Empty',
   'PreparingRebalance',
@@ -118,8 +130,9 @@ export const groupStates = [
 ] as const
 
 /**
- * Kafka's names: of a classic group PreparingRebalance and CompletingRebalance, of the others Assigning and
- * Reconciling, and NotReady of a streams group whose topics are missing or do not fit.
+ * Kafka's group states. PreparingRebalance and CompletingRebalance apply to classic groups, and Assigning and
+ * Reconciling to the other types. NotReady applies to a streams group whose topics are missing or incorrectly
+ * partitioned.
  */
 export const groupState = word(groupStates)
 /**
@@ -129,86 +142,87 @@ export const groupState = word(groupStates)
  */
 export type GroupState = Value<typeof groupState>
 
-/** One group in a list. */
 export const listedGroup = shape({
   groupId: text,
   type: groupType,
   state: groupState,
-  /** `consumer` for groups of consumers, `streams` and `share` for those groups; '' for one that only has offsets. */
+  /** `consumer`, `streams` or `share` for those groups, and '' for a group that only has committed offsets. */
   protocolType: text,
 })
 export type ListedGroup = Value<typeof listedGroup>
 
 export const listGroups = {
-  /** Groups of this coordinator; absent filters let everything through. */
+  /** Lists the groups of this coordinator. An absent filter matches every group. */
   request: shape({
     states: some(groupState),
     types: some(groupType),
-    /** Share groups are listed too. A client of an older build could not read an answer that has one. */
+    /** Includes share groups. Older clients cannot decode a response that contains one. */
     knowsShareGroups: optional(mark),
   }),
   response: shape({
-    /** Ordered by id. */
+    /** Sorted by group ID. */
     groups: list(listedGroup),
-    /** Brokers that a partition of `__consumer_offsets` without a leader waits for. No broker lists its groups. */
+    /**
+     * Brokers that a leaderless `__consumer_offsets` partition is waiting for. No broker lists the groups of that
+     * partition.
+     */
     awaitedBrokers: some(nodeId),
   }),
 }
 export type ListGroupsRequest = Value<typeof listGroups.request>
 export type ListGroupsResponse = Value<typeof listGroups.response>
 
-/** A member of a group. */
 export const describedMember = shape({
   memberId: text,
   instanceId: optional(text),
   rackId: optional(text),
   clientId: text,
   host: text,
-  /** The member's epoch; in a classic group the generation. */
+  /** The member epoch, or the generation in a classic group. */
   memberEpoch: whole,
-  /** True for one that joined by the classic protocol. */
+  /** The member joined with the classic protocol. */
   isClassic: flag,
   topicNames: list(text),
   topicPattern: optional(text),
   assignment: list(topicPartitionList),
-  /** The partitions that it will have once the group is stable. The same as `assignment` in a classic group. */
+  /** The partitions that the member will own once the group is stable. Equal to `assignment` in a classic group. */
   target: list(topicPartitionList),
-  /** The bytes of the classic protocol; absent for others. */
+  /** The opaque metadata and assignment. Present only for members that use the classic protocol. */
   classic: optional(shape({ metadata: bytes, assignment: bytes })),
-  /** Its process and its tasks; absent for others than members of streams groups. */
+  /** The member's process and tasks. Present only in streams groups. */
   streams: optional(describedStreamsMember),
 })
 export type DescribedMember = Value<typeof describedMember>
 
-/** A group, or why it cannot be described: GROUP_ID_NOT_FOUND. */
+/** A group's description, or an error such as GROUP_ID_NOT_FOUND. */
 export const describedGroup = shape({
   ...listedGroup.fields,
   error: optional(error),
-  /** Epoch of a consumer group, generation of a classic one. */
+  /** The group epoch, or the generation of a classic group. */
   epoch: whole,
-  /** Epoch of the newest assignment. */
+  /** Epoch of the latest target assignment. */
   assignmentEpoch: whole,
-  /** Assignor of the coordinator, or the protocol that the members agreed on. */
+  /** The server-side assignor, or the protocol that the members of a classic group selected. */
   assignor: text,
   members: list(describedMember),
-  /** The topology of a streams group; absent for others. */
+  /** Present only for streams groups. */
   topology: optional(topologySpec),
 })
 export type DescribedGroup = Value<typeof describedGroup>
 
 export const describeGroups = {
-  /** Groups by id, all of this coordinator. */
+  /** All groups must belong to this coordinator. */
   request: shape({ groupIds: list(text) }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({ groups: list(describedGroup) }),
 }
 export type DescribeGroupsRequest = Value<typeof describeGroups.request>
 export type DescribeGroupsResponse = Value<typeof describeGroups.response>
 
 export const deleteGroups = {
-  /** Forgets groups with all their offsets. */
+  /** Deletes groups and all their committed offsets. */
   request: shape({ groupIds: list(text) }),
-  /** In the request's order. NON_EMPTY_GROUP while it has members. */
+  /** In request order. A group that has members fails with NON_EMPTY_GROUP. */
   response: shape({ groups: list(shape({ groupId: text, error: optional(error) })) }),
 }
 export type DeleteGroupsRequest = Value<typeof deleteGroups.request>

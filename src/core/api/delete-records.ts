@@ -1,4 +1,4 @@
-/** Records deleted from the start of partitions, asked of their leaders. Source: Kafka DeleteRecords, KIP-107. */
+/** DeleteRecords (KIP-107): deletes records from the start of partitions. Requests go to the partition leaders. */
 import {
   count,
   either,
@@ -13,17 +13,20 @@ import {
   type Value,
 } from './shape.ts'
 
-/** Everything below an offset, or all that is committed (Kafka's offset -1). */
+/** Deletes either all records below an offset, or all committed records (Kafka's offset -1). */
 export const deletionBound = either(offset, exactly('high-watermark'))
 export type DeletionBound = Value<typeof deletionBound>
 
-/** The result in one partition. */
+/** The result for one partition. */
 export const deletedRecords = shape({
   topicId,
   partition,
-  /** `REQUEST_TIMED_OUT`: the leader has deleted them, a replica that may lead has not yet; it will. */
+  /**
+   * REQUEST_TIMED_OUT means that the leader has deleted the records, but a replica that is eligible to lead has not yet
+   * done so.
+   */
   error: optional(error),
-  /** No replica that may lead has anything below it. */
+  /** No replica that is eligible to lead has records below this offset. */
   lowWatermark: offset,
 })
 export type DeletedRecords = Value<typeof deletedRecords>
@@ -31,10 +34,10 @@ export type DeletedRecords = Value<typeof deletedRecords>
 export const deleteRecords = {
   request: shape({
     partitions: list(shape({ topicId, partition, before: deletionBound })),
-    /** How long to wait for the replicas that may lead. */
+    /** Maximum time to wait for the replicas that are eligible to lead. */
     waitMsMax: count,
   }),
-  /** One answer a partition, in order. */
+  /** One result per partition, in request order. */
   response: shape({ partitions: list(deletedRecords) }),
 }
 export type DeleteRecordsRequest = Value<typeof deleteRecords.request>

@@ -1,4 +1,4 @@
-/** The producers that partitions remember, asked of their replicas. Source: Kafka DescribeProducers (KIP-664). */
+/** DescribeProducers (KIP-664): returns the producer state of partitions. Any replica of a partition can respond. */
 import {
   count,
   error,
@@ -16,11 +16,11 @@ import {
 export const activeProducer = shape({
   producerId,
   producerEpoch,
-  /** Sequence number of its last record; absent when it is not known. */
+  /** Sequence number of the producer's last record, if known. */
   lastSequence: optional(count),
-  /** How long ago its last batch came. */
+  /** Time since the producer's last batch. */
   idleMs: count,
-  /** First offset of its open transaction: readers of committed records wait there. */
+  /** First offset of the producer's open transaction. `read_committed` consumers cannot read past it. */
   transactionStart: optional(offset),
 })
 export type ActiveProducer = Value<typeof activeProducer>
@@ -34,9 +34,9 @@ export const describedProducers = shape({
 export type DescribedProducers = Value<typeof describedProducers>
 
 export const describeProducers = {
-  /** Partitions with a replica on the broker that is asked. */
+  /** The receiving broker must have a replica of each partition. */
   request: shape({ partitions: list(shape({ topicId, partition })) }),
-  /** One answer a partition, in order. */
+  /** One result per partition, in request order. */
   response: shape({ partitions: list(describedProducers) }),
 }
 export type DescribeProducersRequest = Value<typeof describeProducers.request>

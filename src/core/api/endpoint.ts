@@ -1,10 +1,10 @@
-/** Where a listener of a node is reached. */
+/** The network address of one of a node's listeners. */
 import { count, shape, text, type Value } from './shape.ts'
 
 export const endpoint = shape({
-  /** Name of the listener, as in the setting `listeners`: `CLIENT`, `CONTROLLER`, … */
+  /** Listener name from the `listeners` setting, such as `CLIENT` or `CONTROLLER`. */
   listener: text,
-  /** Host name or address, IPv6 without brackets. */
+  /** Host name or IP address. IPv6 addresses have no brackets. */
   host: text,
   port: count,
 })

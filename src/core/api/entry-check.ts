@@ -1,22 +1,28 @@
 /**
- * Limits the requests whose entries cost much more than their decoding: those that make a metadata record of each entry, and those
- * that describe an entity for each. Without it, a small request that repeats one large topic or group would build a huge response.
+ * Limits the number of entries in requests whose entries cost far more to process than to decode: each entry either
+ * becomes a metadata record or describes an entity. Without these limits, a small request that repeats one large topic
+ * or group would produce a huge response.
  */
 import { type ApiName, type Apis } from './apis.ts'
 import { type ConfigResource } from './cluster-admin.ts'
 import { type Refusal, refuse } from './error-code.ts'
 import { type TopologySpec } from './streams-groups.ts'
 
-/** Entries of one administrative request. Kafka's controller has the same limit for the records of one operation. */
+/**
+ * Maximum entries in an administrative request. Kafka's controller has the same limit on the records of one operation.
+ */
 export const adminEntryCountMax = 10_000
 
-/** Groups or transactions that one request names. */
+/** Maximum group IDs or transactional IDs in a request. */
 export const idCountMax = 50_000
 
-/** Entries of one request that repeat an earlier entry. */
+/** Maximum duplicate entries in a request. */
 export const repeatedEntryCountMax = 100
 
-/** Protocols that a member of a classic group offers. The coordinator compares each with those of the other members. */
+/**
+ * Maximum protocols that a classic group member may offer. The coordinator compares each with those of the other
+ * members.
+ */
 export const protocolCountMax = 100
 
 type Check<A extends ApiName> = (request: Apis[A]['request']) => Refusal | undefined
@@ -39,7 +45,8 @@ const checks: { readonly [A in ApiName]?: Check<A> } = {
         ),
   'streams-group-heartbeat': ({ topology }) =>
     topology && rejectCount(sizeOf(topology), 'subtopologies and topics in its topology'),
-  // A group or client has settings even if it does not exist, so only topics are limited by what the cluster has.
+  // Groups and clients have settings even if they do not exist, so only topics are naturally limited by the cluster's
+  // contents.
   'describe-configs': ({ resources }) =>
     rejectCount(resources.filter(({ type }) => type !== 'topic').length, 'groups and clients') ??
     rejectRepeats(resources, resourceKeyOf),
@@ -52,7 +59,7 @@ const checks: { readonly [A in ApiName]?: Check<A> } = {
     partitions === 'all' ? undefined : rejectRepeats(partitions, partitionKeyOf),
 }
 
-/** The error for a request with too many costly entries; undefined for any other. */
+/** Returns an error if the request has too many expensive entries. */
 export function rejectEntries<A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
@@ -61,7 +68,7 @@ export function rejectEntries<A extends ApiName>(
   return check?.(request)
 }
 
-/** The error for a request that describes too many groups or transactions, or the same ones too often. */
+/** Returns an error if a describe request has too many IDs or too many duplicates. */
 export function rejectIds(ids: readonly string[]): Refusal | undefined {
   return rejectCount(ids.length, 'IDs', idCountMax) ?? rejectRepeats(ids, String)
 }
@@ -102,7 +109,7 @@ function sizeOf({ subtopologies }: TopologySpec): number {
   return count
 }
 
-/** Leaves out the fields that the type ignores. */
+/** Omits the fields that the resource type ignores. */
 function resourceKeyOf({ type, name, clientId = '' }: ConfigResource): string {
   if (type === 'cluster') return type
   return JSON.stringify([type, name, type === 'user' ? clientId : ''])

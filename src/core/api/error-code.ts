@@ -1,6 +1,7 @@
 /**
- * All error codes, with Kafka's names where Kafka has the error. Each code says whether the request was rejected or
- * its outcome is unknown, and whether a retry may succeed. The comment on a code is its entry in the error reference.
+ * All error codes, with Kafka's names where Kafka has the same error. Each code records whether the request was
+ * rejected or its outcome is unknown, and whether a retry may succeed. The comment on a code becomes its entry in the
+ * error reference (`scripts/docs/errors.ts`).
  */
 import { forSchemaErrors } from './schema-errors.ts'
 
@@ -215,15 +216,15 @@ export interface ItemError {
   readonly message: string
 }
 
-/** Every code, for tables at the edge. */
+/** All error codes, for the protocol mappings. */
 export const errorCodes = Object.keys(facts) as readonly ErrorCode[]
 
-/** Whether the request certainly did not happen (`refused`) or may have (`unknown`). */
+/** Returns `refused` if the request certainly had no effect, and `unknown` if it may have taken effect. */
 export function outcomeOf(code: ErrorCode): 'refused' | 'unknown' {
   return facts[code].outcome
 }
 
-/** Whether the same request may succeed later, after fresh metadata. */
+/** Returns true if the same request may succeed later, possibly after a metadata refresh. */
 export function isRetriable(code: ErrorCode): boolean {
   return facts[code].isRetriable
 }
@@ -232,14 +233,13 @@ export function isRetriable(code: ErrorCode): boolean {
 export interface Refusal {
   readonly ok: false
   readonly code: ErrorCode
-  /** One sentence for people: what, where, why, next step. */
+  /** A human-readable message: what failed, where, why, and what to do next. */
   readonly message: string
 }
 
-/** Success with its value, or a refusal. */
+/** Either a value or a rejection. */
 export type Outcome<T> = { readonly ok: true; readonly value: T } | Refusal
 
-/** A refusal with its sentence. */
 export function refuse(code: ErrorCode, message: string): Refusal {
   return { ok: false, code, message }
 }

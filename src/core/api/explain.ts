@@ -1,31 +1,33 @@
 /**
- * Explains the past of a topic, a broker, a group …: what happened lately, and why. Topics, brokers and the
- * controller are explained by any broker from the metadata log; groups and transactions by their coordinator,
- * which remembers what its log does not say.
+ * The `explain` operation, which returns the recent history of a resource with the reason for each event. Any broker
+ * explains topics, brokers and the controller from the metadata log. Groups and transactions are explained by their
+ * coordinator, which keeps in memory what its log does not record.
  */
 import { list, optional, shape, text, type Value, whole, word } from './shape.ts'
 
-/** The kinds of things whose past can be explained. */
+/** The resource types that have a history. */
 const explainedTypes = ['topic', 'broker', 'controller', 'group', 'transaction'] as const
 
-/** One thing that happened. */
+/** One event in a resource's history. */
 export const pastEvent = shape({
   atMs: whole,
-  /** Without a full stop, as `broker 3 leads orders-0 instead of broker 2`. */
+  /** What happened, without a final period. For example: `broker 3 leads orders-0 instead of broker 2`. */
   what: text,
-  /** Absent when nobody can say. */
+  /** The reason, if it is known. */
   why: optional(text),
 })
 export type PastEvent = Value<typeof pastEvent>
 
 export const explain = {
-  /** The thing to explain. */
   request: shape({
     type: word(explainedTypes),
     /** A topic name, group ID, broker ID or transactional ID; '' for the controller. */
     name: text,
   }),
-  /** The newest events, in order; none for a topic or broker that neither exists nor appears in the retained metadata log. */
+  /**
+   * The most recent events, in order. Empty for a topic or broker that neither exists nor appears in the retained
+   * metadata log.
+   */
   response: shape({ events: list(pastEvent) }),
 }
 /**

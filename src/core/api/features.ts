@@ -1,4 +1,4 @@
-/** Features whose levels the cluster agrees on. Sources: KIP-584, Kafka UpdateFeatures. */
+/** Describes and updates the cluster's finalized feature levels (KIP-584, Kafka's UpdateFeatures). */
 import {
   count,
   flag,
@@ -12,23 +12,22 @@ import {
   whole,
 } from './shape.ts'
 
-/** A feature with its level, and the levels that every broker supports. */
+/** A feature's finalized level, and the range of levels that every broker supports. */
 export const featureDescription = shape({
   name: text,
   level: whole,
   min: whole,
   max: whole,
-  /** The highest level that the node which answers supports; absent from builds that do not tell. */
+  /** The highest level that the responding node supports. Older releases omit it. */
   newest: optional(whole),
 })
 export type FeatureDescription = Value<typeof featureDescription>
 
 export const describeFeatures = {
-  /** Asks for the features of the cluster. */
   request: nothing,
-  /** The features as the broker that is asked knows them. */
+  /** The features in the responding broker's metadata image. */
   response: shape({
-    /** Offset of the metadata log up to which this is known. */
+    /** The metadata log offset of that image. */
     metadataOffset: offset,
     features: list(featureDescription),
   }),
@@ -36,21 +35,21 @@ export const describeFeatures = {
 export type DescribeFeaturesResponse = Value<typeof describeFeatures.response>
 
 export const updateFeatures = {
-  /** Sets the levels of features: all, or with a refusal none. */
+  /** Sets feature levels atomically: if one update is rejected, none is applied. */
   request: shape({
     updates: list(
       shape({
         name: text,
         level: whole,
-        /** Without it a lower level than the present one is refused. */
+        /** Allows a downgrade, which is otherwise rejected. */
         mayLower: flag,
       }),
     ),
     validateOnly: flag,
   }),
-  /** All are at the levels asked for. */
+  /** All features are now at the requested levels. */
   response: shape({
-    /** How many were at another level before. */
+    /** Number of features whose level changed. */
     changedCount: count,
   }),
 }

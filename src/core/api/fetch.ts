@@ -1,4 +1,7 @@
-/** Read committed batches from partition leaders. Source: Kafka Fetch v13 and later (topic ids, KIP-320 fencing). */
+/**
+ * Fetch: a consumer reads committed batches from partition leaders. Modeled on Kafka's Fetch v13 and later, with topic
+ * IDs and leader epoch fencing (KIP-320).
+ */
 import {
   count,
   epoch,
@@ -17,7 +20,7 @@ import {
   word,
 } from './shape.ts'
 
-/** `committed`: only below the last stable offset; `uncommitted`: below the high watermark. */
+/** `committed` reads up to the last stable offset, and `uncommitted` up to the high watermark. */
 export const isolation = word(['committed', 'uncommitted'])
 /**
  * Whether a consumer reads only committed transactional records.
@@ -26,21 +29,21 @@ export const isolation = word(['committed', 'uncommitted'])
  */
 export type Isolation = Value<typeof isolation>
 
-/** Where one partition is to be read. */
+/** The fetch position in one partition. */
 export const partitionFetch = shape({
   topicId,
   partition,
   fetchOffset: offset,
-  /** The leader epoch the client knows (KIP-320): another one is refused. Absent: not checked. */
+  /** The client's current leader epoch (KIP-320). If present, it must match the leader's. */
   leaderEpoch: optional(epoch),
-  /** Most bytes for this partition; the first batch comes whole whatever its size. */
+  /** Size limit for this partition. The first batch is returned in full even if it is larger. */
   bytesMax: count,
-  /** The records that were sent before had a wrong CRC: the leader has to check what its disk has. */
+  /** The records of the previous response failed their CRC check, so the leader must verify its data on disk. */
   isSuspect: optional(mark),
 })
 export type PartitionFetch = Value<typeof partitionFetch>
 
-/** The records and bounds of one partition. */
+/** The records and watermarks of one partition. */
 export const partitionFetched = shape({
   topicId,
   partition,
@@ -48,32 +51,35 @@ export const partitionFetched = shape({
   highWatermark: offset,
   lastStableOffset: offset,
   logStartOffset: offset,
-  /** Aborted transactions among the records, when the request says `skipsAborted`. */
+  /** The aborted transactions among the records. Present only if the request sets `skipsAborted`. */
   aborted: kafkaOnly(list(shape({ producerId, first: offset }))),
   /**
-   * Whole batches in offset order, as slices to be sent one after the other; the first may start before the
-   * fetch offset.
+   * Complete batches in offset order, as slices to be sent back to back. The first batch may start before the fetch
+   * offset.
    */
   records,
 })
 export type PartitionFetched = Value<typeof partitionFetched>
 
 export const fetch = {
-  /** A long poll: answered when `bytesMin` bytes are there or after `waitMsMax`. */
+  /** A long poll. The broker responds when `bytesMin` bytes are available, or after `waitMsMax`. */
   request: shape({
     waitMsMax: count,
     bytesMin: count,
-    /** Most bytes in the whole answer, the first batch excepted. */
+    /** Size limit for the entire response. The first batch may exceed it. */
     bytesMax: count,
     isolation,
     /**
-     * The reader leaves out aborted records by itself: it gets them, with the ranges. Others get empty batches
-     * in their place.
+     * The consumer filters out aborted records itself, so it receives them together with `aborted`. Other consumers
+     * receive empty batches in their place.
      */
     skipsAborted: kafkaOnly(mark),
     partitions: list(partitionFetch),
   }),
-  /** Partitions with news, without records where the answer had no room for them; the others are left out. */
+  /**
+   * Only partitions that have something new. A partition has no records if the response had already reached its size
+   * limit.
+   */
   response: shape({ partitions: list(partitionFetched) }),
 }
 export type FetchRequest = Value<typeof fetch.request>

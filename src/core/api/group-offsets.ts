@@ -1,7 +1,6 @@
 /**
- * The offsets from which groups go on reading: the one committed is the next to read. It belongs to a topic
- * id, so a topic that was deleted and made again has none. Source: Kafka OffsetCommit, OffsetFetch,
- * OffsetDelete.
+ * Committed offsets of groups: Kafka's OffsetCommit, OffsetFetch and OffsetDelete. A committed offset is the next
+ * offset to read. Offsets are stored by topic ID, so a recreated topic has none.
  */
 import {
   count,
@@ -24,53 +23,59 @@ import {
 } from './shape.ts'
 import { transactionOf } from './transactions.ts'
 
-/** The member that commits or asks. A caller without it is no member, which is allowed while the group has none. */
+/**
+ * Identifies the member that commits or fetches offsets. A non-member omits it, and may commit only while the group is
+ * empty.
+ */
 export const groupMemberClaim = shape({
   memberId: text,
-  /** Member epoch, or generation of a classic group. */
+  /** The member epoch, or the generation in a classic group. */
   memberEpoch: whole,
   instanceId: optional(text),
 })
 export type GroupMemberClaim = Value<typeof groupMemberClaim>
 
-/** The position that a group has committed for a partition. */
+/** A group's committed offset for one partition. */
 export const committedOffset = shape({
   offset,
-  /** Leader epoch of the last record read: lets a reader notice a log that was cut (KIP-320). */
+  /** Leader epoch of the last consumed record, which lets a consumer detect log truncation (KIP-320). */
   leaderEpoch: optional(epoch),
-  /** Any text of the client's. */
+  /** An arbitrary string from the client. */
   metadata: text,
-  /** The group begins at the start of the log, wherever that is then; `offset` is 0. For Kafka's clients alone. */
+  /** The group starts at the log start offset, whatever that is by then, and `offset` is 0. Only for Kafka clients. */
   isFromStart: kafkaOnly(mark),
 })
 export type CommittedOffset = Value<typeof committedOffset>
 
 export const commitOffsets = {
-  /** Answered when the offsets are safe. */
+  /** The coordinator responds once the offsets are durable. */
   request: shape({
     groupId: text,
     member: optional(groupMemberClaim),
-    /** The offsets count once this transaction commits, and not at all when it aborts. */
+    /** The offsets take effect when this transaction commits, and are discarded if it aborts. */
     transaction: optional(
       shape({
         ...transactionOf.fields,
-        /** The producer has put the group into its transaction by itself. */
+        /** The producer has already added the group to its transaction explicitly. */
         addsGroup: optional(mark),
       }),
     ),
-    /** Where the group is further already, nothing changes: a request that arrives late takes nobody back. */
+    /** Never moves a committed offset backwards, so that a delayed request cannot rewind the group. */
     onlyForward: optional(mark),
     /** Set by a mirror. The commit is rejected unless `fence` is the last one that the coordinator issued for this source. */
     mirror: optional(shape({ sourceId: text, fence: text })),
-    /** Counts the member's commits. One outside a transaction that arrives after a newer one is refused: it would undo a seek, or the work since. */
+    /**
+     * Sequence number of the member's commit. A non-transactional commit that arrives after a newer one is rejected,
+     * because it would undo a seek or later progress.
+     */
     commitNumber: optional(count),
-    /** How long the offsets are kept; absent: by the settings of the coordinator. Old Kafka clients say so. */
+    /** Retention of these offsets, which only old Kafka clients send. If absent, the coordinator's settings apply. */
     retentionMs: kafkaOnly(count),
     partitions: list(
       shape({
         topicId,
         partition,
-        /** Absent: what was committed is forgotten, and the group begins there like a new one. */
+        /** If absent, the committed offset is deleted, and the group starts in this partition as a new group would. */
         offset: optional(offset),
         leaderEpoch: optional(epoch),
         isFromStart: kafkaOnly(mark),
@@ -78,42 +83,42 @@ export const commitOffsets = {
       }),
     ),
   }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({ partitions: list(shape({ topicId, partition, error: optional(error) })) }),
 }
 export type CommitOffsetsRequest = Value<typeof commitOffsets.request>
 export type CommitOffsetsResponse = Value<typeof commitOffsets.response>
 
-/** One partition's answer. */
+/** The result for one partition. */
 export const fetchedOffset = shape({
   topicId,
   partition,
   error: optional(error),
-  /** Absent where the group has committed nothing. */
+  /** Absent if the group has no committed offset. */
   committed: optional(committedOffset),
 })
 export type FetchedOffset = Value<typeof fetchedOffset>
 
 export const fetchOffsets = {
-  /** Offsets of some partitions, or of all that have one. */
+  /** Fetches the offsets of the given partitions, or all committed offsets of the group. */
   request: shape({
     groupId: text,
-    /** Checked when present. */
+    /** Validated against the group if present. */
     member: optional(groupMemberClaim),
     partitions: either(exactly('all'), list(shape({ topicId, partition }))),
-    /** Refuses with UNSTABLE_OFFSET_COMMIT what an open transaction is about to change (KIP-447). */
+    /** Returns UNSTABLE_OFFSET_COMMIT for offsets with a pending transactional commit (KIP-447). */
     isStableRequired: flag,
   }),
-  /** In the request's order, or by topic and partition. */
+  /** In request order, or sorted by topic and partition for `all`. */
   response: shape({ partitions: list(fetchedOffset) }),
 }
 export type FetchOffsetsRequest = Value<typeof fetchOffsets.request>
 export type FetchOffsetsResponse = Value<typeof fetchOffsets.response>
 
 export const deleteOffsets = {
-  /** Forgets offsets of topics that no member subscribes to. */
+  /** Deletes the offsets of topics that no member subscribes to. */
   request: shape({ groupId: text, partitions: list(shape({ topicId, partition })) }),
-  /** In the request's order. GROUP_SUBSCRIBED_TO_TOPIC where a member reads. */
+  /** In request order. A topic that a member subscribes to fails with GROUP_SUBSCRIBED_TO_TOPIC. */
   response: shape({ partitions: list(shape({ topicId, partition, error: optional(error) })) }),
 }
 export type DeleteOffsetsRequest = Value<typeof deleteOffsets.request>

@@ -1,4 +1,7 @@
-/** The opening of every stream: who calls, and who answers. Wrong cluster or no common version ends it. */
+/**
+ * The handshake that opens every stream and identifies both sides. The stream is closed if the cluster IDs differ or
+ * there is no common protocol version.
+ */
 import {
   brokerEpoch,
   clusterId,
@@ -13,7 +16,7 @@ import {
   type Value,
 } from './shape.ts'
 
-/** The range of protocol versions that this build speaks. */
+/** The range of protocol versions that this release supports. */
 export const protocolVersions = { min: 1, max: 1 } as const
 
 /** The fields that a broker adds to its Hello. */
@@ -26,24 +29,24 @@ export const brokerHello = shape({
 })
 export type BrokerHello = Value<typeof brokerHello>
 
-/** Sent first by the caller. */
+/** The caller's first message. */
 export const hello = shape({
-  /** Absent for a client that takes whichever cluster answers. */
+  /** Absent if the client accepts any cluster. */
   clusterId: optional(clusterId),
   protocolMin: count,
   protocolMax: count,
   clientId: text,
   features: list(text),
-  /** Present on channels between nodes. */
+  /** Present on connections between nodes. */
   broker: optional(brokerHello),
 })
 export type Hello = Value<typeof hello>
 
-/** Sent first by the server when it accepts the Hello. */
+/** The server's first message, if it accepts the Hello. */
 export const helloAnswer = shape({
   clusterId,
   nodeId,
-  /** The highest version that both speak. */
+  /** The highest version that both sides support. */
   protocol: count,
   features: list(text),
 })

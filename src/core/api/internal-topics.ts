@@ -1,15 +1,18 @@
-/** The topics that keep the state of coordinators: only those write them, and nobody deletes them. */
+/**
+ * Names of the internal topics that store coordinator state. Only coordinators write this state, and the topics cannot
+ * be deleted.
+ */
 
-/** Keeps groups and their offsets. */
+/** Stores groups and their committed offsets. */
 export const offsetsTopic = '__consumer_offsets'
 
-/** Keeps what share groups have handed out and done. */
+/** Stores the delivery state of share groups. */
 export const shareStateTopic = '__share_group_state'
 
-/** Keeps transactions. */
+/** Stores transaction state. */
 export const transactionsTopic = '__transaction_state'
 
-/** Keeps records for later. Producers write to it too, but the broker makes its own records of theirs. */
+/** Stores scheduled records. Producers write to it too, but the broker converts their records to its own format. */
 export const scheduledTopic = '__scheduled'
 
 const internalTopics: ReadonlySet<string> = new Set([
@@ -19,7 +22,7 @@ const internalTopics: ReadonlySet<string> = new Set([
   shareStateTopic,
 ])
 
-/** Whether clients may only read a topic of this name. */
+/** Returns true for the topics above, whose contents only brokers control. */
 export function isInternalTopic(name: string): boolean {
   return internalTopics.has(name)
 }

@@ -1,4 +1,4 @@
-/** Offsets by position or time, asked of partition leaders. Source: Kafka ListOffsets. */
+/** ListOffsets: looks up offsets by position or timestamp. Requests go to the partition leaders. */
 import { isolation } from './fetch.ts'
 import {
   either,
@@ -18,8 +18,11 @@ import {
 } from './shape.ts'
 
 /**
- * `earliest`: log start; `latest`: end for readers; `max-timestamp`: the first of the records with the
- * greatest timestamp (KIP-734); a time: the first record, by offset, at or after it.
+ * Which offset to look up, like Kafka's `OffsetSpec`:
+ * - `earliest`: the log start offset.
+ * - `latest`: the end of the log as consumers see it.
+ * - `max-timestamp`: the first record with the largest timestamp (KIP-734).
+ * - `at-time`: the first record, in offset order, whose timestamp is at least `timestampMs`.
  */
 export const offsetQuestion = either(
   shape({ type: exactly('earliest') }),
@@ -34,14 +37,14 @@ export const offsetQuestion = either(
  */
 export type OffsetQuestion = Value<typeof offsetQuestion>
 
-/** The answer for one partition. */
+/** The result for one partition. */
 export const listedOffset = shape({
   topicId,
   partition,
   error: optional(error),
-  /** Absent when no record is that late, or none has a timestamp. */
+  /** Absent if no record is at or after the requested time, or no record has a timestamp. */
   offset: optional(offset),
-  /** Timestamp of the record at that offset, when it was looked for by time. */
+  /** Timestamp of the record at that offset. Present only for lookups by timestamp. */
   timestampMs: optional(whole),
   leaderEpoch: epoch,
   highWatermark: offset,
@@ -49,23 +52,23 @@ export const listedOffset = shape({
 export type ListedOffset = Value<typeof listedOffset>
 
 export const listOffsets = {
-  /** A question per partition. */
+  /** One query per partition. */
   request: shape({
-    /** For readers of committed records `latest` is the last stable offset. Absent: the high watermark. */
+    /** With `committed`, `latest` is the last stable offset. By default it is the high watermark. */
     isolation: optional(isolation),
     partitions: list(
       shape({
         topicId,
         partition,
         question: offsetQuestion,
-        /** `earliest` means the first record on the broker's own disk (KIP-405). */
+        /** `earliest` means the local log start offset, excluding tiered storage (KIP-405). */
         isLocal: kafkaOnly(mark),
-        /** The leader epoch the client knows (KIP-320): another one is refused. Absent: not checked. */
+        /** The client's current leader epoch (KIP-320). If present, it must match the leader's. */
         leaderEpoch: optional(epoch),
       }),
     ),
   }),
-  /** One answer a question, in order. */
+  /** One result per query, in request order. */
   response: shape({ partitions: list(listedOffset) }),
 }
 export type ListOffsetsRequest = Value<typeof listOffsets.request>

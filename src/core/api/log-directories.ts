@@ -1,6 +1,6 @@
 /**
- * Log directories of one broker, and moving replicas between them. Source: DescribeLogDirs (KIP-113,
- * KIP-827), AlterReplicaLogDirs (KIP-113).
+ * Describes a broker's log directories and moves replicas between them: Kafka's DescribeLogDirs (KIP-113, KIP-827) and
+ * AlterReplicaLogDirs (KIP-113).
  */
 import {
   count,
@@ -23,71 +23,72 @@ import {
 export const describedLog = shape({
   topic: text,
   partition,
-  /** On disk, journal included. */
+  /** Size on disk, including data in the journal. */
   bytes: count,
-  /** Offset after its last record. */
+  /** The log end offset. */
   endOffset: offset,
-  /** How far it is behind: the high watermark for a replica, the log that it copies for a future one. */
+  /** Lag behind the high watermark. For a future replica, the lag behind the log that it is copying. */
   offsetLag: whole,
-  /** A copy under way into this directory. */
+  /** This is a future replica: a move into this directory is in progress. */
   isFuture: flag,
 })
 export type DescribedLog = Value<typeof describedLog>
 
-/** The background check that reads everything again, round after round. Times are in ms since the Unix epoch. */
+/**
+ * Progress of the scrubber, which repeatedly verifies all data in the background. Times are in ms since the Unix epoch.
+ */
 export const scrubProgress = shape({
-  /** How much of this round is done, 0 to 1. */
+  /** Completed fraction of the current pass, from 0 to 1. */
   share: real,
   startedAtMs: whole,
-  /** Damaged ranges that this round has found. */
+  /** Corrupt ranges found in the current pass. */
   damagedCount: count,
-  /** When the round before ended; absent while there was none. */
+  /** When the previous pass ended. Absent until a pass has completed. */
   lastEndedAtMs: optional(whole),
   lastDamagedCount: count,
 })
 export type ScrubProgress = Value<typeof scrubProgress>
 
-/** How the object store does for the logs in one directory. */
+/** Tiered storage status for the logs in one directory. */
 export const objectStoreState = shape({
-  /** Empty when topics here ask for an object store, and the broker has none. */
+  /** Empty if topics in this directory use tiered storage but the broker has no object store configured. */
   url: text,
-  /** In the store, of the partitions led here. */
+  /** Bytes in the object store, for partitions that this broker leads. */
   storedBytes: count,
-  /** Not uploaded yet, of the partitions led here. */
+  /** Bytes not yet uploaded, for partitions that this broker leads. */
   waitingBytes: count,
-  /** How fast the logs of such topics have grown in the last minutes, deletions aside. */
+  /** Growth rate of tiered topics' logs over the last few minutes, ignoring deletions. */
   growthBytesPerSecond: count,
-  /** In the broker's memory, read ahead. */
+  /** Size of the broker's in-memory read-ahead cache. */
   cacheBytes: count,
-  /** Why work with the store fails; absent while it does not. */
+  /** Why object store operations are failing. Absent while they succeed. */
   problem: optional(text),
-  /** For how long it has failed. */
+  /** How long they have been failing. */
   failingMs: optional(count),
   /** The topics in this directory that the problem affects. */
   affectedTopics: list(text),
 })
 export type ObjectStoreState = Value<typeof objectStoreState>
 
-/** One directory. */
 export const describedLogDir = shape({
   path: text,
-  /** Absent when it could not be opened. */
+  /** Absent if the directory could not be opened. */
   directoryId: optional(directoryId),
   state: word(['online', 'low', 'full', 'offline']),
-  /** Room on its disk; absent when the disk does not answer. */
+  /** Disk space. Absent if the disk does not respond. */
   disk: optional(shape({ freeBytes: count, totalBytes: count, reserveBytes: count })),
   logs: list(describedLog),
-  /** Absent where nothing is checked: it is switched off, or the directory is not open. */
+  /** Absent if scrubbing is disabled or the directory is not open. */
   scrub: optional(scrubProgress),
-  /** Absent where there is no object store, and no topic asks for one. */
+  /** Absent if no object store is configured and no topic needs one. */
   objectStore: optional(objectStoreState),
 })
 export type DescribedLogDir = Value<typeof describedLogDir>
 
 export const describeLogDirs = {
-  /** Asks the broker that it is sent to; absent topics: all. */
+  /** Describes the receiving broker's directories. Includes all topics if `topics` is absent. */
   request: shape({ topics: optional(list(text)) }),
-  /** In the order of `log.dirs`, those that could not be opened last. */
+  /** In the order of `log.dirs`, except that directories that could not be opened come last. */
   response: shape({ directories: list(describedLogDir) }),
 }
 export type DescribeLogDirsRequest = Value<typeof describeLogDirs.request>
@@ -95,11 +96,11 @@ export type DescribeLogDirsResponse = Value<typeof describeLogDirs.response>
 
 export const alterReplicaLogDirs = {
   /**
-   * Asks a broker to move its replicas; each is copied in the background. Naming the directory that a replica
-   * is in already gives its move up.
+   * Moves replicas to other directories of the receiving broker, by copying them in the background. Naming a replica's
+   * current directory cancels its move.
    */
   request: shape({ moves: list(shape({ topic: text, partition, path: text })) }),
-  /** In the request's order; without an error it was taken on, not done. */
+  /** In request order. No error means that the move was accepted, not that it has completed. */
   response: shape({ moves: list(shape({ topic: text, partition, error: optional(error) })) }),
 }
 export type AlterReplicaLogDirsRequest = Value<typeof alterReplicaLogDirs.request>

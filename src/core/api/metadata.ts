@@ -1,4 +1,4 @@
-/** The cluster as any broker knows it: brokers, topics, leaders. Answered from the broker's metadata image. */
+/** Metadata: the cluster's brokers, topics and partition leaders. Any broker responds from its metadata image. */
 import { endpoint } from './endpoint.ts'
 import {
   brokerEpoch,
@@ -27,12 +27,12 @@ export const brokerDescription = shape({
   id: nodeId,
   epoch: brokerEpoch,
   rack: optional(text),
-  /** The first broker of its machine, if that is another one. */
+  /** The first broker on the same host, if that is not this broker. */
   machine: optional(nodeId),
   endpoints: list(endpoint),
   isFenced: flag,
   inControlledShutdown: flag,
-  /** It gets no new replicas. */
+  /** The broker is being drained and is assigned no new replicas. */
   isDraining: optional(mark),
 })
 export type BrokerDescription = Value<typeof brokerDescription>
@@ -40,7 +40,7 @@ export type BrokerDescription = Value<typeof brokerDescription>
 /** A partition's replication state. */
 export const partitionDescription = shape({
   partition,
-  /** Absent while nobody leads. */
+  /** Absent while the partition has no leader. */
   leader: optional(nodeId),
   leaderEpoch: epoch,
   partitionEpoch,
@@ -53,11 +53,11 @@ export const partitionDescription = shape({
 })
 export type PartitionDescription = Value<typeof partitionDescription>
 
-/** A topic, or why it cannot be described. */
+/** A topic's description, or an error. */
 export const topicDescription = shape({
   name: text,
   error: optional(error),
-  /** Absent with an error. */
+  /** Absent on error. */
   id: optional(topicId),
   partitions: list(partitionDescription),
 })
@@ -67,15 +67,15 @@ export const metadata = {
   /** Which topics to describe: all, none, or some by name. */
   request: shape({
     topics: either(exactly('all'), exactly('none'), list(text)),
-    /** Topics that do not exist are not made, even if the cluster makes them by use. */
+    /** Disables automatic topic creation for this request. */
     createsNothing: optional(mark),
   }),
-  /** One consistent image. */
+  /** All fields come from the same metadata image. */
   response: shape({
     clusterId,
-    /** The active controller, as far as known. */
+    /** The active controller, if known. */
     controllerId: optional(nodeId),
-    /** Offset of the metadata log up to which this image is built. */
+    /** The metadata log offset of this image. */
     metadataOffset: offset,
     brokers: list(brokerDescription),
     topics: list(topicDescription),

@@ -1,7 +1,9 @@
 /**
- * Mirrors: topics of another cluster, the source, continue here at the same offsets. A mirror is named by the id of its source.
- * The metadata log stores some of these shapes as they are (`core/metadata/records/mirror.ts`): a change of one of those is a new
- * version of its record. Source: KIP-1279.
+ * Cluster mirroring (KIP-1279): replicates topics from a source cluster and preserves their offsets. A mirror is
+ * identified by its source's cluster ID.
+ *
+ * The metadata log stores some of these shapes directly (`core/metadata/records/mirror.ts`), so changing one of them
+ * requires a new record version.
  */
 import { acl } from './security.ts'
 import {
@@ -25,7 +27,7 @@ import {
   word,
 } from './shape.ts'
 
-/** One of several words, stored as its place in the list: new ones go to the end. */
+/** An enum that is stored as an index into `values`. New values must be appended. */
 function storedWord<const W extends string>(words: readonly W[]): Kind<W> {
   const numbers = Object.fromEntries(words.map((each, index) => [each, index]))
   return Object.assign(word(words), { numbers })
@@ -33,7 +35,10 @@ function storedWord<const W extends string>(words: readonly W[]): Kind<W> {
 
 export const sourceMechanisms = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'] as const
 
-/** How brokers log in to the source. For OAUTHBEARER, name and password are those of a client at `tokenUrl`. */
+/**
+ * SASL credentials for the source. For OAUTHBEARER, `username` and `password` are the client ID and secret for
+ * `tokenUrl`.
+ */
 const sourceLogin = shape({
   mechanism: storedWord(sourceMechanisms),
   username: text,
@@ -43,7 +48,10 @@ const sourceLogin = shape({
 })
 export type SourceLogin = Value<typeof sourceLogin>
 
-/** How brokers encrypt their connections to the source. Certificates and key are PEM strings or references (`core/mirror/secret-references.ts`). */
+/**
+ * TLS settings for the source. Certificates and the key are PEM strings or references
+ * (`core/mirror/secret-references.ts`).
+ */
 const sourceTls = shape({
   ca: optional(text),
   cert: optional(text),
@@ -53,17 +61,23 @@ const sourceTls = shape({
 })
 export type SourceTls = Value<typeof sourceTls>
 
-/** How a source is reached. `login` and `tls` hold secrets: no answer, log line or error repeats them. */
+/**
+ * Connection settings for the source. `login` and `tls` hold secrets, which must never appear in a response, log or
+ * error.
+ */
 const sourceAccess = { from: text, login: optional(sourceLogin), tls: optional(sourceTls) }
 export type SourceAccess = Value<ReturnType<typeof shape<typeof sourceAccess>>>
 
-/** The topics and groups to copy, and how fast. `topics`, `except` and `groups` are patterns of whole names. */
+/**
+ * Which topics and groups to mirror, and how fast. `topics`, `except` and `groups` are patterns that must match entire
+ * names.
+ */
 const mirrorChoice = {
   topics: text,
   except: optional(text),
   groups: text,
   copiesAcls: flag,
-  /** For all brokers together. */
+  /** Total limit across all brokers. */
   bytesPerSecondMax: optional(count),
   /** Interval between scans of the source's topics, groups and ACLs, in ms. */
   syncMs: count,
@@ -72,79 +86,90 @@ const mirrorChoice = {
 export const mirrorSettings = shape({ ...sourceAccess, ...mirrorChoice })
 export type MirrorSettings = Value<typeof mirrorSettings>
 
-/** `ending`: all its topics are being promoted, and it takes no new ones. `stopped`: it has forgotten its secrets. */
+/**
+ * `ending`: all topics are being promoted, and no new topics are added. `stopped`: the mirror's secrets have been
+ * deleted.
+ */
 export const mirrorPhase = storedWord(['running', 'ending', 'stopped'])
 
-/** A topic is read-only until it is `promoted`. */
+/** A mirror topic is read-only until it is `promoted`. */
 export const copyPhase = storedWord(['copying', 'promoting', 'promoted'])
 
 export const copiedConfigs = list(shape({ key: text, value: text }))
 
-/** A transaction that had no marker where its partition's copy was cut. `sinceMs`: the time of its first records. */
+/**
+ * A transaction that had no marker at the offset where mirroring of its partition ended. `sinceMs` is the time of its
+ * first records.
+ */
 const cutTransaction = shape({ producerId, producerEpoch, first: offset, sinceMs: whole })
 export type CutTransaction = Value<typeof cutTransaction>
 
-/** Why the copy of a partition does not go on. */
+/** Why mirroring of a partition has stopped. */
 const halt = shape({
   reason: storedWord(['diverged', 'dropped', 'recreated', 'unusable']),
   message: text,
 })
 export type Halt = Value<typeof halt>
 
-/** The note that a partition's leaders keep about its copy. */
+/** The mirroring state of a partition, which its leaders store in the metadata log. */
 export const partitionCopy = shape({
-  /** Counts the notes: one that comes late does not overwrite a newer one. */
+  /** Increases with each update, so that a delayed update cannot overwrite a newer one. */
   version: count,
-  /** Where the source's log started when the copy began. */
+  /** The source's log start offset when mirroring began. */
   beginsAt: optional(offset),
-  /** From `startOffset` on, what leaders since `leaderEpoch` appended had `sourceEpoch` at the source. Oldest first. */
+  /**
+   * Epoch mapping, oldest first: records from `startOffset` on, appended by leaders since `leaderEpoch`, had
+   * `sourceEpoch` at the source.
+   */
   stretches: list(shape({ leaderEpoch: epoch, sourceEpoch: whole, startOffset: offset })),
   halt: optional(halt),
-  /** Where the copy ended when it was promoted, and what was aborted there. */
+  /** The end offset at promotion, and the transactions that were aborted there. */
   cut: optional(shape({ endOffset: offset, aborted: list(cutTransaction) })),
-  /** The batch after which the source's producers are forgotten is committed. */
+  /** The batch that clears the state of the source's producers is committed. */
   isSealed: flag,
-  /** A compacted copy has everything that the source had at this time. */
+  /** For a compacted topic: the partition has everything that the source had at this time. */
   currentAtMs: optional(whole),
 })
 export type PartitionCopy = Value<typeof partitionCopy>
 
 export const startMirror = {
-  /** Begins to copy from a source, or changes the settings of its mirror. */
+  /** Starts mirroring a source, or changes the settings of its existing mirror. */
   request: shape({ settings: mirrorSettings }),
-  /** The topics that are copied, and a sentence for each thing that is not. */
+  /** The mirrored topics, and one message for each item that is not mirrored. */
   response: shape({ sourceId: text, topics: list(text), problems: list(text) }),
 }
 export type StartMirrorResponse = Value<typeof startMirror.response>
 
 export const alterMirror = {
   /**
-   * `promote` cuts copies where they are: waiting until nothing is behind is the caller's part. `promote-now` does so without
-   * the source, too. `restart` deletes copies, which are then made anew. `stop` ends all copying.
+   * Applies an action to mirror topics:
+   * - `promote` ends mirroring at the current offsets. The caller must first wait until there is no lag.
+   * - `promote-now` does the same even if the source is unreachable.
+   * - `restart` deletes the topics, which are then mirrored from scratch.
+   * - `stop` ends all mirroring.
    */
   request: shape({
     sourceId: text,
     action: word(['promote', 'promote-now', 'restart', 'stop']),
-    /** None: all topics of the mirror. */
+    /** If empty, all topics of the mirror. */
     topics: list(text),
   }),
-  /** The topics that it was done to. */
+  /** The topics that the action was applied to. */
   response: shape({ topics: list(text) }),
 }
 export type AlterMirrorRequest = Value<typeof alterMirror.request>
 export type AlterMirrorResponse = Value<typeof alterMirror.response>
 
-/** One partition of a mirror. */
 const copyStatus = shape({
   partition,
   state: word(['behind', 'caught-up', 'waiting', 'stopped', 'promoting', 'promoted']),
-  /** The end of what is copied and committed; absent while no leader says it. */
+  /** End offset of the mirrored and committed records. Absent if no leader has reported it. */
   endOffset: optional(offset),
-  /** The source's end now, or at the promotion; absent when the source did not say. */
+  /** The source's end offset now, or at promotion. Absent if the source did not report it. */
   sourceEndOffset: optional(offset),
-  /** Transactions without a marker; after a promotion, those that it aborted. */
+  /** Transactions without a marker. After promotion, the transactions that the promotion aborted. */
   openTransactionCount: count,
-  /** Why it waits or has stopped. */
+  /** Why the partition is waiting or stopped. */
   message: optional(text),
 })
 export type CopyStatus = Value<typeof copyStatus>
@@ -184,12 +209,11 @@ export type MirrorDifference = Value<typeof difference>
 const promotionReport = shape({ differences: list(difference), problems: list(text) })
 export type PromotionReport = Value<typeof promotionReport>
 
-/** One topic of a mirror. */
 const topicStatus = shape({
   name: text,
   phase: copyPhase,
   isCompacted: flag,
-  /** It was promoted without a last copy of the groups' offsets. */
+  /** The topic was promoted without a final sync of committed offsets. */
   areGroupsBehind: flag,
   partitions: list(copyStatus),
   /** Absent until the promotion, and after a promotion that did not compare the topic with the source. */
@@ -197,18 +221,20 @@ const topicStatus = shape({
 })
 export type MirroredTopicStatus = Value<typeof topicStatus>
 
-/** A transaction that a promotion aborted in one partition, though it is committed in another. */
+/** A transaction that a promotion aborted in one partition although it is committed in another. */
 const tornTransaction = shape({
   producerId,
   abortedIn: text,
   firstOffset: offset,
   committedIn: text,
-  /** False where the commit may be that of the producer's transaction before: old producers keep their epoch. */
+  /**
+   * False if the commit may belong to the producer's previous transaction, because older producers keep their epoch.
+   */
   isCertain: flag,
 })
 export type TornTransaction = Value<typeof tornTransaction>
 
-/** A mirror, without its secrets. */
+/** The status of a mirror, without its secrets. */
 const mirrorStatus = shape({
   sourceId: text,
   from: text,
@@ -227,13 +253,16 @@ const mirrorStatus = shape({
 export type MirrorStatus = Value<typeof mirrorStatus>
 
 export const describeMirrors = {
-  /** Asks all leaders and the source, so that the answer is of now. With `findsTorn` the leaders read the ends of their logs. */
+  /**
+   * Queries all leaders and the source, so that the status is current. With `findsTorn`, the leaders scan the ends of
+   * their logs for torn transactions.
+   */
   request: shape({ findsTorn: flag }),
   response: shape({ mirrors: list(mirrorStatus) }),
 }
 export type DescribeMirrorsResponse = Value<typeof describeMirrors.response>
 
-/** One copy as its leader has it. */
+/** A leader's report on one mirror partition. */
 const copyReport = shape({
   topicId,
   partition,
@@ -241,11 +270,11 @@ const copyReport = shape({
   highWatermark: offset,
   /** Absent in the responses of older brokers. */
   startOffset: optional(offset),
-  /** The epoch of the source's leader with which the copy was compared. */
+  /** The source's leader epoch when the partition was compared with the source. */
   sourceEpoch: optional(whole),
   openTransactionCount: count,
   problem: optional(text),
-  /** The transactions of the request, by their index, of which a commit is here. */
+  /** The transactions in the request's `aborted` list, by index, for which this partition has a commit marker. */
   commits: list(shape({ index: count, isCertain: flag })),
 })
 export type CopyReport = Value<typeof copyReport>
@@ -257,7 +286,7 @@ const localOffset = shape({
   partition,
   offset,
   metadata: text,
-  /** The offset that the mirror committed last. */
+  /** The offset that the mirror last committed. */
   mirroredOffset: optional(offset),
 })
 export type LocalOffset = Value<typeof localOffset>
@@ -267,7 +296,10 @@ const offsetShard = shape({ partition, fence: text, offsets: list(localOffset) }
 export type OffsetShard = Value<typeof offsetShard>
 
 export const reportMirror = {
-  /** A broker asks another for the copies that it leads. `fencesOffsets` also reads its groups' offsets and fences earlier commits. */
+  /**
+   * A broker requests reports on the mirror partitions that another broker leads. With `fencesOffsets`, that broker
+   * also returns its groups' offsets and fences earlier commits.
+   */
   request: shape({ sourceId: text, aborted: list(cutTransaction), fencesOffsets: optional(mark) }),
   /** Older brokers ignore `fencesOffsets` and omit `coordinator`. */
   response: shape({
@@ -279,7 +311,7 @@ export const reportMirror = {
 export type ReportMirrorRequest = Value<typeof reportMirror.request>
 export type ReportMirrorResponse = Value<typeof reportMirror.response>
 
-/** A topic as the source has it. Kafka before 2.8 gives topics no id. */
+/** A topic found by a scan of the source. Kafka before 2.8 has no topic IDs. */
 const surveyedTopic = shape({
   name: text,
   sourceTopicId: optional(text),
@@ -289,14 +321,14 @@ const surveyedTopic = shape({
 export type SurveyedTopic = Value<typeof surveyedTopic>
 
 export const syncMirror = {
-  /** A broker tells the controller what the source has. With `settings` the mirror starts. */
+  /** A broker reports a scan of the source to the controller. With `settings`, the request starts the mirror. */
   request: shape({
     sourceId: text,
     settings: optional(mirrorSettings),
     topics: list(surveyedTopic),
     /** Topics that match the mirror's pattern but whose settings are unreadable or unsafe. */
     skipped: some(shape({ name: text, reason: text })),
-    /** Absent where the source did not tell. */
+    /** Absent if the source did not return its ACLs. */
     rights: optional(shape({ acls: list(acl) })),
     logins: optional(shape({ users: list(text) })),
   }),
@@ -306,10 +338,13 @@ export type SyncMirrorRequest = Value<typeof syncMirror.request>
 export type SyncMirrorResponse = Value<typeof syncMirror.response>
 
 export const noteCopies = {
-  /** Leaders note what they know of their copies; a broker notes that topics whose partitions are sealed are promoted. */
+  /**
+   * Leaders store the state of their mirror partitions. A broker also uses this request to mark a topic as promoted
+   * once all its partitions are sealed.
+   */
   request: shape({
     partitions: list(shape({ topicId, partition, leaderEpoch: epoch, copy: partitionCopy })),
-    /** `sourceEnds`: by partition; none when the source did not say. */
+    /** `sourceEnds` is indexed by partition, and is empty if the source did not report its end offsets. */
     promoted: list(
       shape({
         topicId,
@@ -321,7 +356,10 @@ export const noteCopies = {
     /** The source's state after the promoted topics were sealed. The controller applies it and completes their reports. */
     survey: optional(syncMirror.request),
   }),
-  /** Notes of an earlier leader, or on top of an older note, were left out: the image tells. */
+  /**
+   * Updates from a former leader, or based on an outdated version, are ignored. The metadata image shows which were
+   * stored.
+   */
   response: shape({ storedCount: count }),
 }
 export type NoteCopiesRequest = Value<typeof noteCopies.request>

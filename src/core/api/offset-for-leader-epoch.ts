@@ -1,6 +1,6 @@
 /**
- * Where the records of a leader epoch end, asked of partition leaders. A reader that knows the epoch of its last record
- * learns so whether the log was cut below its position. Source: Kafka OffsetForLeaderEpoch, KIP-320.
+ * OffsetForLeaderEpoch (KIP-320): returns the end offset of a leader epoch. A consumer that knows the epoch of its last
+ * record uses it to detect that the log was truncated below its position. Requests go to the partition leaders.
  */
 import {
   epoch,
@@ -14,33 +14,32 @@ import {
   type Value,
 } from './shape.ts'
 
-/** The answer for one partition. */
+/** The result for one partition. */
 export const leaderEpochEnd = shape({
   topicId,
   partition,
   error: optional(error),
   /**
-   * The greatest epoch up to the one asked for that has records, and their end. Absent for an epoch that is
-   * still to come.
+   * The largest epoch with records that is at most the requested epoch, and its end offset. Absent for a future epoch.
    */
   end: optional(shape({ epoch, endOffset: offset })),
 })
 export type LeaderEpochEnd = Value<typeof leaderEpochEnd>
 
 export const offsetForLeaderEpoch = {
-  /** An epoch per partition. */
+  /** One epoch per partition. */
   request: shape({
     partitions: list(
       shape({
         topicId,
         partition,
         epoch,
-        /** The leader epoch that the client knows: another one is refused. Absent: not checked. */
+        /** The client's current leader epoch. If present, it must match the leader's. */
         leaderEpoch: optional(epoch),
       }),
     ),
   }),
-  /** One answer a question, in order. */
+  /** One result per partition, in request order. */
   response: shape({ partitions: list(leaderEpochEnd) }),
 }
 export type OffsetForLeaderEpochRequest = Value<typeof offsetForLeaderEpoch.request>

@@ -1,29 +1,25 @@
 /**
- * The one table of operations: a row says who answers one. Read from it: which listeners serve it and which
- * part of the node answers (`engine/node`), whether a broker passes it on (`engine/broker`), whom the SDK
- * asks (`engine/client`), its gRPC service (`edge/grpc`). A new operation is its row here, its types in
- * `apis.ts`, its handler, its mapping; the compiler asks for what is missing.
+ * The routing table: for each operation, its gRPC service and the role that handles it. The table determines which
+ * listeners serve an operation and which component handles it (`engine/node`), whether a broker forwards it
+ * (`engine/broker`), where the SDK sends it (`engine/client`), and its gRPC service (`edge/grpc`). README.md lists the
+ * steps for adding an operation.
  */
 import { type ApiName, type Apis } from './apis.ts'
 import { schemaOperations } from './schemas.ts'
 
-/**
- * The node that answers an operation: the one for a partition, a group or the whole cluster, or the one that
- * is asked.
- */
+/** The role of the node that handles an operation. */
 export type Answerer = BrokerRole | ControllerRole
 
-/** Answered by a broker. */
 type BrokerRole =
   | 'partition-leader'
   | 'any-broker'
   | 'group-coordinator'
   | 'transaction-coordinator'
 
-/** Answered by a controller. The quorum's leader and the active controller are one node, but two parts of it. */
+/** The quorum leader and the active controller are the same node, but different components of it. */
 type ControllerRole = 'active-controller' | 'quorum-leader' | 'voter'
 
-/** Groups of operations, each a gRPC service: for clients Log and Cluster, for nodes among themselves the others. */
+/** The gRPC services. Replication and Controller are only for traffic between nodes. */
 export type ServiceName =
   | 'Log'
   | 'Groups'
@@ -37,26 +33,25 @@ export type ServiceName =
   | 'Quorum'
   | 'Controller'
 
-/** A row of the table. */
 export interface Operation<A extends ApiName = ApiName> {
   readonly service: ServiceName
-  /** A function where the request decides it. */
+  /** A function if the role depends on the request. */
   readonly answeredBy: Answerer | ((request: Apis[A]['request']) => BrokerRole)
   /**
-   * Clients may ask any broker, which passes it on to the controller. Others reach controllers on their own
-   * listeners only.
+   * Clients may send the request to any broker, which forwards it to the controller. Other controller operations are
+   * served only on controller listeners.
    */
   readonly viaBrokers?: true
-  /** The operation changes nothing, so a caller without an answer may ask again. */
+  /** The operation is read-only, so a caller that received no response may retry. */
   readonly isRead?: true
   /**
-   * A caller without an answer may ask again: the same request changes nothing the second time, though it may be refused
-   * then. Deletions of topics, records and rights are not: a second one could take what was made since the first.
+   * A caller that received no response may retry: a duplicate changes nothing, although it may be rejected. Deletions
+   * of topics, records and ACLs are not idempotent, because a retry could delete something that was created after the
+   * first attempt.
    */
   readonly isRepeatable?: true
 }
 
-/** Every operation. */
 const operations = {
   produce: { service: 'Log', answeredBy: 'partition-leader' },
   fetch: { service: 'Log', answeredBy: 'partition-leader', isRead: true },
@@ -85,7 +80,7 @@ const operations = {
   'share-fetch': { service: 'Queues', answeredBy: 'partition-leader' },
   'describe-share-offsets': { service: 'Queues', answeredBy: 'group-coordinator', isRead: true },
   'alter-share-offsets': { service: 'Queues', answeredBy: 'group-coordinator' },
-  // The partition is the group's in `__share_group_state`.
+  // These go to the leader of the group's `__share_group_state` partition.
   'claim-share-state': { service: 'Queues', answeredBy: 'partition-leader' },
   'save-share-state': { service: 'Queues', answeredBy: 'partition-leader' },
   'reset-share-state': { service: 'Queues', answeredBy: 'partition-leader' },
@@ -234,34 +229,35 @@ const operations = {
   'allocate-producer-ids': { service: 'Controller', answeredBy: 'active-controller' },
 } as const satisfies { readonly [A in ApiName]: Operation<A> }
 
-/** Names of the operations whose rows have these columns. */
+/** The names of the operations whose rows match `Columns`. */
 type ApisWith<Columns> = {
   [A in ApiName]: (typeof operations)[A] extends Columns ? A : never
 }[ApiName]
 
-/** Operations that nodes in one of these roles answer. */
+/** Operations that one of these roles handles. */
 export type AnsweredBy<Role extends Answerer> = ApisWith<{ readonly answeredBy: Role }>
 
-/** Operations that may change something. */
+/** Operations that are not read-only. */
 export type ChangingApi = Exclude<ApiName, ApisWith<{ readonly isRead: true }>>
 
-/** Operations that brokers answer themselves. */
+/** Operations that brokers handle without forwarding them to a controller. */
 export type BrokerApi = Exclude<ApiName, AnsweredBy<ControllerRole>>
 
-/** Operations that concern no single partition: any broker answers or passes them on, or the coordinator does. */
+/**
+ * Operations that are not routed to a partition leader: any broker handles or forwards them, or a coordinator handles
+ * them.
+ */
 export type AnyBrokerApi =
   | Exclude<BrokerApi, AnsweredBy<'partition-leader'>>
   | ApisWith<{ readonly viaBrokers: true }>
 
-/** Every operation. */
 export const apiNames = Object.keys(operations) as readonly ApiName[]
 
-/** The row of an operation. */
 export function operationOf<A extends ApiName>(api: A): Operation<A> {
   return operations[api]
 }
 
-/** The operations that controllers in one of these roles answer. */
+/** Returns the operations that one of these controller roles handles. */
 export function apisAnsweredBy<Role extends ControllerRole>(
   ...roles: readonly Role[]
 ): readonly AnsweredBy<Role>[] {
@@ -270,7 +266,7 @@ export function apisAnsweredBy<Role extends ControllerRole>(
   return apiNames.filter(isTheirs)
 }
 
-/** The operations on listeners of brokers: all that brokers answer or pass on. */
+/** Returns the operations that broker listeners serve: those that brokers handle or forward. */
 export function apisOfBrokers(): readonly ApiName[] {
   const others = new Set<ApiName>(apisAnsweredBy('active-controller', 'quorum-leader', 'voter'))
   return apiNames.filter((api) => !others.has(api) || operationOf(api).viaBrokers === true)

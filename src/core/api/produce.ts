@@ -1,4 +1,7 @@
-/** Append record batches to partitions; sent to their leaders. Source: Kafka Produce v12, topic ids as in v13. */
+/**
+ * Produce: appends record batches to partitions. Requests go to the partition leaders. Modeled on Kafka's Produce v12,
+ * with topic IDs as in v13.
+ */
 import {
   bytes,
   count,
@@ -17,7 +20,10 @@ import {
   type Value,
 } from './shape.ts'
 
-/** 0: answer at once; 1: durable on the leader; `all`: on every member of the maximal ISR. */
+/**
+ * 0 responds immediately, 1 once the records are durable on the leader, and `all` once they are on every member of the
+ * maximal ISR.
+ */
 export const acks = either(exactly(0), exactly(1), exactly('all'))
 /**
  * The acknowledgements that a produce request waits for.
@@ -26,27 +32,27 @@ export const acks = either(exactly(0), exactly(1), exactly('all'))
  */
 export type Acks = Value<typeof acks>
 
-/** One or more whole batches (v2) for one partition, back to back. */
+/** One or more complete v2 record batches for one partition, back to back. */
 export const partitionProduce = shape({
   topicId,
   partition,
   /**
-   * The server patches base offset and leader epoch in place: the sender must not reuse the bytes before the
-   * answer.
+   * The broker overwrites the base offset and leader epoch in place, so the sender must not reuse these bytes before
+   * the response.
    */
   records: bytes,
 })
 export type PartitionProduce = Value<typeof partitionProduce>
 
-/** Answer for the entry of the same index. */
+/** The result for the request entry with the same index. */
 export const partitionProduced = shape({
   topicId,
   partition,
-  /** Absent when done. */
+  /** Absent on success. */
   error: optional(error),
-  /** The records because of which the others were refused too, by their place in the batch. */
+  /** Indexes within the batch of the invalid records that caused the batch to be rejected (KIP-467). */
   wrongRecords: kafkaOnly(list(count)),
-  /** Offset of the first record; 0 when there is an error. */
+  /** Offset of the first record, or 0 on error. */
   baseOffset: offset,
   /** Set when the topic uses LogAppendTime. */
   logAppendTimeMs: optional(count),
@@ -60,11 +66,14 @@ export const produce = {
     acks,
     /** The transaction to which transactional batches belong. */
     transactionalId: optional(text),
-    /** The producer has put the partitions into its transaction by itself: the first write to one only checks that. */
+    /**
+     * The producer adds partitions to its transaction explicitly, so the first write to a partition only verifies that
+     * it did (KIP-890).
+     */
     addsPartitions: optional(mark),
     partitions: list(partitionProduce),
   }),
-  /** One answer an entry, in the request's order. */
+  /** One result per entry, in request order. */
   response: shape({ partitions: list(partitionProduced) }),
 }
 export type ProduceRequest = Value<typeof produce.request>

@@ -1,6 +1,6 @@
 /**
- * Ids of idempotent producers: a client asks any broker, a broker takes blocks from the controller. Sources:
- * KIP-98, KIP-360, KIP-730.
+ * Producer IDs for idempotent and transactional producers (KIP-98, KIP-360, KIP-730). A client requests an ID from any
+ * broker, and brokers obtain blocks of IDs from the controller.
  */
 import {
   brokerEpoch,
@@ -14,50 +14,50 @@ import {
   type Value,
 } from './shape.ts'
 
-/** A producer as its batches name it. */
+/** The producer ID and epoch that record batches carry. */
 export const producerIdentity = shape({
   producerId,
-  /** Grows when the producer starts its sequences anew. */
+  /** Increases whenever the producer resets its sequence numbers. */
   producerEpoch,
 })
 export type ProducerIdentity = Value<typeof producerIdentity>
 
-/** Epochs of one id; behind the greatest, a producer gets a new id. */
+/** The largest epoch of a producer ID. A producer that exhausts it gets a new ID. */
 export const producerEpochMax = 32_767
 
 /**
- * A transactional id gets a producer id from here on: this number plus one that the controller handed out, so 1000000000007
- * for 7. Every leader can then tell from a batch alone that its producer id needs the right to a transactional id.
+ * Transactional producers get this number plus an ID that the controller allocated, for example 1000000000007 for 7. A
+ * leader can therefore see from a batch alone that writing it requires authorization for a transactional ID.
  */
 export const transactionalProducerIdMin = 1e12
 
 export const initProducerId = {
   request: shape({
-    /** The producer will write in transactions: whoever had this id before is shut out. */
+    /** Makes the producer transactional, and fences any previous producer with this ID. */
     transactionalId: optional(text),
-    /** How long a transaction may stay open; with `transactionalId` alone. */
+    /** Maximum time that a transaction may stay open. Used only with `transactionalId`. */
     transactionTimeoutMs: optional(count),
     /**
-     * The producer goes on under the next epoch of its id; with `transactionalId` alone. A producer without one always
-     * gets a new id.
+     * The producer's current ID and epoch, to continue with the next epoch (KIP-360). Used only with `transactionalId`:
+     * a non-transactional producer always gets a new ID.
      */
     current: optional(producerIdentity),
     /**
      * A random ID that is the same in all requests of one producer instance, so that a delayed duplicate of its first
-     * request does not fence it. With `transactionalId` alone.
+     * request does not fence it. Used only with `transactionalId`.
      */
     incarnationId: optional(text),
   }),
-  /** Nobody else has this id, now or later. */
+  /** This identity is never given to another producer. */
   response: producerIdentity,
 }
 export type InitProducerIdRequest = Value<typeof initProducerId.request>
 export type InitProducerIdResponse = Value<typeof initProducerId.response>
 
 export const allocateProducerIds = {
-  /** A broker asks for a block of its own. */
+  /** A broker requests a block of IDs for its exclusive use. */
   request: shape({ brokerId: nodeId, brokerEpoch }),
-  /** Ids from `firstProducerId` on. */
+  /** A block of consecutive IDs that starts at `firstProducerId`. */
   response: shape({ firstProducerId: producerId, producerIdCount: count }),
 }
 export type AllocateProducerIdsRequest = Value<typeof allocateProducerIds.request>

@@ -1,6 +1,6 @@
 /**
- * The metadata quorum's messages. Sources: KIP-595 (pull-based Raft), KIP-996 (pre-vote), KIP-853
- * (voter = node id + directory id), KIP-1166 (known high watermark).
+ * The Raft messages of the metadata quorum. They follow KIP-595 (pull-based Raft), KIP-996 (pre-vote), KIP-853 (voters
+ * are identified by node ID and directory ID) and KIP-1166 (fetches carry the known high watermark).
  */
 import { endpoint } from './endpoint.ts'
 import {
@@ -22,11 +22,11 @@ import {
   type Value,
 } from './shape.ts'
 
-/** One voter: a wiped disk is a new voter. */
+/** Identifies a voter. A node with a wiped disk has a new directory ID, and is therefore a different voter. */
 export const replicaKey = shape({ nodeId, directoryId })
 export type ReplicaKey = Value<typeof replicaKey>
 
-/** The quorum's leader and epoch, as far as the answering node knows; part of every answer. */
+/** The leader and epoch that the responding node knows. Every Raft response includes them. */
 export const quorumLeader = shape({
   epoch,
   leaderId: optional(nodeId),
@@ -35,25 +35,24 @@ export const quorumLeader = shape({
 export type QuorumLeader = Value<typeof quorumLeader>
 
 export const vote = {
-  /** Asks one voter for its vote. */
+  /** Requests a vote or pre-vote from one voter. */
   request: shape({
     clusterId,
     candidate: replicaKey,
     voter: replicaKey,
-    /** The epoch stood for; for a pre-vote, the candidate's present epoch. */
+    /** The epoch that the candidate wants to lead. In a pre-vote, its current epoch. */
     epoch,
     lastEpoch: epoch,
     lastOffset: offset,
     isPreVote: flag,
   }),
-  /** Whether the vote was given. */
   response: shape({ error: optional(errorCode), leader: quorumLeader, isGranted: flag }),
 }
 export type VoteRequest = Value<typeof vote.request>
 export type VoteResponse = Value<typeof vote.response>
 
 export const beginQuorumEpoch = {
-  /** A new leader makes itself known to a voter. */
+  /** A new leader announces itself to a voter. */
   request: shape({
     clusterId,
     voter: replicaKey,
@@ -61,62 +60,62 @@ export const beginQuorumEpoch = {
     leaderEpoch: epoch,
     leaderEndpoint: optional(endpoint),
   }),
-  /** The voter has heard of the new leader. */
   response: shape({ error: optional(errorCode), leader: quorumLeader }),
 }
 export type BeginQuorumEpochRequest = Value<typeof beginQuorumEpoch.request>
 export type BeginQuorumEpochResponse = Value<typeof beginQuorumEpoch.response>
 
 export const endQuorumEpoch = {
-  /** A resigning leader names who should stand first. */
+  /** A leader resigns and names its preferred successors. */
   request: shape({
     clusterId,
     leaderId: nodeId,
     leaderEpoch: epoch,
-    /** Best first: by fetch position. */
+    /** Sorted by fetch offset, highest first. */
     preferredSuccessors: list(replicaKey),
   }),
-  /** The voter has heard that the leader resigned. */
   response: shape({ error: optional(errorCode), leader: quorumLeader }),
 }
 export type EndQuorumEpochRequest = Value<typeof endQuorumEpoch.request>
 export type EndQuorumEpochResponse = Value<typeof endQuorumEpoch.response>
 
 /**
- * Names a snapshot of the metadata log (KIP-630): the state after all records below `endOffset`, the last of
- * which is of `epoch`. Every replica's snapshot of this name has the same contents.
+ * Identifies a snapshot of the metadata log (KIP-630): the state after all records below `endOffset`, the last of which
+ * has `epoch`. Snapshots with the same ID have the same contents on every replica.
  */
 export const snapshotId = shape({ endOffset: offset, epoch })
 export type SnapshotId = Value<typeof snapshotId>
 
 export const quorumFetch = {
-  /** A voter's or observer's pull. Its position is its acknowledgement: everything below is synced on its disk. */
+  /**
+   * A voter or observer fetches from the leader. The fetch offset acknowledges that all records below it are fsynced.
+   */
   request: shape({
     clusterId,
     replica: replicaKey,
     currentEpoch: epoch,
     fetchOffset: offset,
-    /** Epoch of the last entry before `fetchOffset`; 0 for an empty log. */
+    /** Epoch of the last entry before `fetchOffset`, or 0 for an empty log. */
     lastFetchedEpoch: epoch,
-    /** High watermark that the fetcher knows: a leader with a higher one answers at once. */
+    /** The replica's high watermark. A leader with a higher one responds immediately. */
     highWatermark: offset,
     waitMsMax: count,
     bytesMax: count,
-    /** Where the voters reach the replica, or would if it were one. Sent by controllers. */
+    /** The endpoint at which voters reach the replica, or would if it became a voter. Only controllers send it. */
     endpoint: optional(endpoint),
-    /** Highest level of `metadata.version` whose records the replica can read; absent from builds that do not tell. */
+    /** The highest `metadata.version` whose records the replica can read. Older releases omit it. */
     metadataVersionMax: optional(count),
   }),
-  /** Batches, where to truncate to, or the snapshot to begin with. */
+  /** Carries record batches, a diverging epoch to truncate to, or a snapshot to fetch. */
   response: shape({
     error: optional(errorCode),
     leader: quorumLeader,
     highWatermark: offset,
     logStartOffset: offset,
     diverging: optional(shape({ epoch, endOffset: offset })),
-    /** The leader's log starts behind the fetch position: the replica has to take this snapshot first. */
+    /** The fetch offset is below the leader's log start offset, so the replica must fetch this snapshot first. */
     snapshot: optional(snapshotId),
-    /** Whole batches in offset order, empty with a divergence or a snapshot. */
+    /** Complete batches in offset order. Empty if `diverging` or `snapshot` is set. */
     records,
   }),
 }
@@ -124,37 +123,36 @@ export type QuorumFetchRequest = Value<typeof quorumFetch.request>
 export type QuorumFetchResponse = Value<typeof quorumFetch.response>
 
 export const fetchSnapshot = {
-  /** A replica's pull of one piece of a snapshot. */
+  /** A replica fetches one chunk of a snapshot. */
   request: shape({
     clusterId,
     replica: replicaKey,
     currentEpoch: epoch,
     snapshot: snapshotId,
-    /** How many bytes of it the replica has. */
+    /** Number of snapshot bytes that the replica already has. */
     position: count,
     bytesMax: count,
   }),
-  /** One piece of a snapshot. */
   response: shape({
     error: optional(errorCode),
     leader: quorumLeader,
-    /** Bytes of the whole snapshot. */
+    /** Total size of the snapshot. */
     sizeBytes: count,
-    /** Its bytes from the position of the request on. */
+    /** The chunk that starts at the requested position. */
     bytes,
   }),
 }
 export type FetchSnapshotRequest = Value<typeof fetchSnapshot.request>
 export type FetchSnapshotResponse = Value<typeof fetchSnapshot.response>
 
-/** The voters after a change that is committed. */
+/** The voter set after the change has committed. */
 const votersChanged = shape({ voters: list(replicaKey) })
 
 export const addVoter = {
-  /** Makes a controller that follows the metadata log a voter (KIP-853). */
+  /** Promotes a controller that replicates the metadata log as an observer to a voter (KIP-853). */
   request: shape({
     nodeId,
-    /** Needed only while two controllers with this node id follow the log. */
+    /** Required only while two controllers with this node ID replicate the log. */
     directoryId: optional(directoryId),
   }),
   response: votersChanged,
@@ -163,45 +161,43 @@ export type ChangeVotersResponse = Value<typeof votersChanged>
 export type AddVoterRequest = Value<typeof addVoter.request>
 
 export const removeVoter = {
-  /** Takes a voter out of the quorum (KIP-853). */
+  /** Removes a voter from the quorum (KIP-853). */
   request: shape({
     nodeId,
-    /** Refused if the voter has another one. */
+    /** If present, it must match the voter's directory ID. */
     directoryId: optional(directoryId),
   }),
   response: votersChanged,
 }
 export type RemoveVoterRequest = Value<typeof removeVoter.request>
 
-/** One replica of the metadata log as the leader sees it. */
+/** The leader's view of one replica of the metadata log. */
 export const quorumReplica = shape({
   nodeId,
   directoryId,
   logEndOffset: offset,
-  /** Milliseconds since it was last caught up with the leader; 0 for the leader. */
+  /** Milliseconds since the replica was last caught up with the leader. 0 for the leader. */
   lagMs: real,
-  /** Milliseconds since its last fetch; 0 for the leader. */
+  /** Milliseconds since the replica's last fetch. 0 for the leader. */
   lastFetchMs: real,
-  /** Where the other voters reach it, or would reach it: absent for an observer that cannot be a voter. */
+  /** The endpoint at which voters reach the replica. Absent for an observer that cannot become a voter. */
   endpoint: optional(endpoint),
-  /** Highest level of `metadata.version` whose records it can read; absent when it has not told that. */
+  /** The highest `metadata.version` whose records the replica can read. Absent if it has not reported one. */
   metadataVersionMax: optional(count),
 })
 export type QuorumReplica = Value<typeof quorumReplica>
 
 export const describeQuorum = {
-  /** Takes no argument. */
   request: nothing,
-  /** The quorum as its leader sees it; others refuse with NOT_CONTROLLER. */
+  /** The leader's view of the quorum. Other nodes reject the request with NOT_CONTROLLER. */
   response: shape({
     leaderId: nodeId,
     epoch,
     highWatermark: offset,
     voters: list(quorumReplica),
     observers: list(quorumReplica),
-    /** First offset of the leader's log. */
     logStartOffset: offset,
-    /** The leader's newest snapshot; absent while it has none. */
+    /** The leader's latest snapshot, if it has one. */
     snapshot: optional(snapshotId),
   }),
 }

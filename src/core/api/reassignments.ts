@@ -1,24 +1,26 @@
-/** Moves of partitions to other brokers. Sources: Kafka AlterPartitionReassignments, ListPartitionReassignments (KIP-455). */
+/** Partition reassignment: Kafka's AlterPartitionReassignments and ListPartitionReassignments (KIP-455). */
 import { error, flag, list, nodeId, optional, partition, shape, text, type Value } from './shape.ts'
 
-/** A partition by its topic's name. */
+/** A partition identified by topic name instead of topic ID. */
 export const namedPartition = shape({ topic: text, partition })
 export type NamedPartition = Value<typeof namedPartition>
 
 export const alterReassignments = {
-  /** Begins moves, changes where those under way go, or cancels them; each partition by itself. */
+  /** Starts, retargets or cancels reassignments. Each partition succeeds or fails independently. */
   request: shape({
     partitions: list(
       shape({
         ...namedPartition.fields,
-        /** The brokers that are to have the partition, the preferred leader first. Absent: cancels its move. */
+        /**
+         * The target replicas, with the preferred leader first. If absent, the partition's reassignment is canceled.
+         */
         replicas: optional(list(nodeId)),
       }),
     ),
-    /** Refuses partitions that would have more or fewer replicas than before (KIP-860). */
+    /** Rejects a reassignment that would change the replication factor (KIP-860). */
     keepsReplicaCount: optional(flag),
   }),
-  /** In the request's order. Without an error the move is under way, or over already. */
+  /** In request order. No error means that the reassignment is in progress or already complete. */
   response: shape({
     partitions: list(shape({ ...namedPartition.fields, error: optional(error) })),
   }),
@@ -26,18 +28,18 @@ export const alterReassignments = {
 export type AlterReassignmentsRequest = Value<typeof alterReassignments.request>
 export type AlterReassignmentsResponse = Value<typeof alterReassignments.response>
 
-/** One move. */
+/** A reassignment in progress. */
 const reassignment = shape({
-  ...namedPartition.fields /** All replicas that there are now: those that stay, those on their way in, and those on their way out. */,
+  ...namedPartition.fields /** All current replicas, including those being added and removed. */,
   replicas: list(nodeId),
   addingReplicas: list(nodeId),
   removingReplicas: list(nodeId),
 })
 
 export const listReassignments = {
-  /** Asks for the moves under way, of all partitions or of those named. */
+  /** Lists the reassignments in progress for the given partitions, or for all partitions. */
   request: shape({ partitions: optional(list(namedPartition)) }),
-  /** Partitions that do not move are left out. */
+  /** Partitions without a reassignment are omitted. */
   response: shape({ partitions: list(reassignment) }),
 }
 export type ListReassignmentsRequest = Value<typeof listReassignments.request>

@@ -1,4 +1,7 @@
-/** A broker's registration with the active controller. Source: KIP-631 BrokerRegistration, KIP-858 directories. */
+/**
+ * Registers and unregisters a broker with the active controller: Kafka's BrokerRegistration (KIP-631), with log
+ * directories (KIP-858), and UnregisterBroker.
+ */
 import { endpoint } from './endpoint.ts'
 import {
   brokerEpoch,
@@ -21,28 +24,33 @@ import {
 } from './shape.ts'
 
 /**
- * Why a log cannot be vouched for. `interval`: only because unsynced writes may be gone; `corrupt`: answered
- * records below the recovery point may be gone; `damaged`: all offsets are there, some ranges cannot be read.
+ * Why a log is unclean:
+ * - `interval`: the only reason is that writes that were not yet fsynced may be lost.
+ * - `corrupt`: acknowledged records below the recovery point may be lost.
+ * - `damaged`: all offsets are present, but some ranges are unreadable.
  */
 const uncleanReason = word(['interval', 'corrupt', 'damaged'])
 
-/** A log that cannot be vouched for after an unclean stop, corruption or damage. */
+/** A log that may be missing acknowledged records after an unclean shutdown or corruption. */
 export const uncleanLog = shape({
   topicId,
   partition,
   reason: uncleanReason,
-  /** Last epoch and end after the cut, by which the controller picks the best one when all replicas are unclean. */
+  /**
+   * The last epoch and end offset after recovery truncated the log. If all replicas are unclean, the controller uses
+   * them to pick the best one.
+   */
   lastEpoch: optional(epoch),
   endOffset: offset,
 })
 export type UncleanLog = Value<typeof uncleanLog>
 
-/** One data directory. */
+/** The state of one log directory at startup. */
 export const directoryReport = shape({
   directoryId,
   wasClean: flag,
   uncleanLogs: list(uncleanLog),
-  /** Whole logs may be missing, so every partition that lives in it is one that cannot be vouched for. */
+  /** Entire logs may be missing, so every partition in this directory is treated as unclean. */
   mayMissLogs: flag,
 })
 export type DirectoryReport = Value<typeof directoryReport>
@@ -51,19 +59,25 @@ export type DirectoryReport = Value<typeof directoryReport>
 const featureRange = shape({ name: text, min: whole, max: whole })
 
 export const registerBroker = {
-  /** A new incarnation of a broker. The same id from the same directory supersedes the old one at once. */
+  /**
+   * Registers a new incarnation of a broker. With the same ID and directory, it immediately supersedes the previous
+   * one.
+   */
   request: shape({
     brokerId: nodeId,
     clusterId,
     incarnationId,
     endpoints: list(endpoint),
     rack: optional(text),
-    /** The first broker of its machine, if that is another one. */
+    /** The first broker on the same host, if that is not this broker. */
     machine: optional(nodeId),
     features: list(featureRange),
     /** The directories that are open. */
     directories: list(directoryReport),
-    /** A configured directory could not be opened: replicas that are in none of `directories` are offline, not gone. */
+    /**
+     * A configured directory could not be opened, so replicas that are in none of `directories` are offline rather than
+     * lost.
+     */
     hasUnopenedDirectory: flag,
   }),
   /** The epoch that every later request of this incarnation carries. */
@@ -73,9 +87,9 @@ export type RegisterBrokerRequest = Value<typeof registerBroker.request>
 export type RegisterBrokerResponse = Value<typeof registerBroker.response>
 
 export const unregisterBroker = {
-  /** Takes a broker out of the cluster that has stopped for good and has no partitions left. Source: Kafka UnregisterBroker. */
+  /** Removes a broker that has shut down permanently and has no replicas left. */
   request: shape({ brokerId: nodeId }),
-  /** The broker is forgotten: it may register anew, as one that never was there. */
+  /** The registration is deleted. The broker may register again as a new broker. */
   response: shape({ brokerId: nodeId }),
 }
 export type UnregisterBrokerRequest = Value<typeof unregisterBroker.request>

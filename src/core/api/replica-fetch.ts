@@ -1,7 +1,7 @@
 /**
- * A follower's fetch from the leaders on one broker, over one long-lived stream. The leader keeps
- * the session's positions (KIP-227): after the first request only what changed is sent, and only
- * partitions with news are answered.
+ * A follower's fetch for all partitions that one broker leads, over a long-lived stream. The leader caches the fetch
+ * positions in an incremental fetch session (KIP-227). After the first request, the follower sends only changed
+ * positions, and the leader returns only partitions that have something new.
  */
 import {
   brokerEpoch,
@@ -24,61 +24,75 @@ import {
 export const replicaPosition = shape({
   topicId,
   partition,
-  /** The leader epoch the follower acts under: another one is refused. */
+  /** The follower's current leader epoch. It must match the leader's. */
   leaderEpoch: epoch,
   fetchOffset: offset,
-  /** Epoch of the follower's last batch; absent when its log is empty. */
+  /** Epoch of the follower's last batch. Absent if its log is empty. */
   lastFetchedEpoch: optional(epoch),
-  /** End of what the follower would still have after a crash (with `flush=ack`: fsynced). Only this acknowledges. */
+  /**
+   * End of the records that would survive a crash of the follower: with `flush=ack`, the fsynced records. Only this
+   * offset counts as an acknowledgement.
+   */
   durableOffset: offset,
-  /** The high watermark that the follower knows: a leader with a higher one answers at once. */
+  /** The follower's high watermark. A leader with a higher one responds immediately. */
   highWatermark: offset,
   logStartOffset: offset,
-  /** The follower's log is damaged from `durableOffset` on: the follower keeps up again only once it was sent that anew. */
+  /**
+   * The follower's log is corrupt from `durableOffset` on. The follower is not caught up until it has fetched that
+   * range again.
+   */
   isDamaged: optional(mark),
-  /** The follower's directory takes no writes: it wants no records, and says only whose epoch it follows. */
+  /**
+   * The follower's directory accepts no writes. It wants no records, and only reports the leader epoch that it follows.
+   */
   isFull: optional(mark),
 })
 export type ReplicaPosition = Value<typeof replicaPosition>
 
-/** News of one partition. */
+/** The leader's update for one partition. */
 export const replicaFetched = shape({
   topicId,
   partition,
   error: optional(error),
   /**
-   * The follower's log diverges: it must truncate to the smaller of this end and its own end of that epoch
-   * (KIP-595 style).
+   * The follower's log diverges from the leader's. As in KIP-595, it must truncate to the smaller of this end offset
+   * and its own end offset for this epoch.
    */
   diverging: optional(shape({ epoch, endOffset: offset })),
   highWatermark: offset,
   logStartOffset: offset,
   records,
-  /** Nothing counts on this follower now: it may cut off what it knows to be damaged, and fetch that again. */
+  /** No committed data depends on this follower now, so it may truncate its corrupt range and fetch it again. */
   mayRebuild: optional(mark),
 })
 export type ReplicaFetched = Value<typeof replicaFetched>
 
 export const replicaFetch = {
-  /** One request is in flight on a session; the next follows the write of its answer. */
+  /**
+   * A session has one request in flight. The follower sends the next after it has written the records of the response.
+   */
   request: shape({
     replicaId: nodeId,
     brokerEpoch,
-    /** Chosen by the follower, another one for each of its streams. */
+    /** Chosen by the follower, and different for each of its streams. */
     sessionId: count,
-    /** Grows when the session starts anew: what was sent before, and comes late, is refused. */
+    /** Increases when the session restarts, so that the leader can reject delayed requests from before the restart. */
     sessionEpoch: count,
-    /** 0 starts the session with all positions; then 1, 2, … with only the changed ones. */
+    /**
+     * Request 0 starts the session with all positions. Later requests count up from 1 and have only changed positions.
+     */
     sequence: count,
     waitMsMax: count,
     bytesMax: count,
-    /** From then on the follower takes records that `follower.replication.throttled.rate` slows down; 0: at once. */
+    /**
+     * Time until the follower accepts records that are subject to `follower.replication.throttled.rate`. 0 means now.
+     */
     copyAfterMs: count,
     positions: list(replicaPosition),
-    /** Partitions that left the session. */
+    /** Partitions to remove from the session. */
     forgotten: list(shape({ topicId, partition })),
   }),
-  /** Partitions with news. */
+  /** Only partitions that have something new. */
   response: shape({ partitions: list(replicaFetched) }),
 }
 export type ReplicaFetchRequest = Value<typeof replicaFetch.request>

@@ -1,33 +1,35 @@
 /**
- * The caller of a request, its listener and its deadline. Handlers get this and the request, and see nothing
- * of the wire.
+ * The context of a request: its principal, listener and deadline. Handlers receive it with the request, and never see
+ * the wire protocol.
  */
 import { type BrokerHello } from './hello.ts'
 
-/** The principal of a caller that has shown neither a login nor a certificate, in Kafka's words. */
+/** Kafka's principal for a caller that presented neither credentials nor a client certificate. */
 export const anonymous = 'User:ANONYMOUS'
 
-/** The principal of a node that asks itself. Nobody else has it: logins and certificates give names that begin with `User:`. */
+/**
+ * The principal of a node's requests to itself. It cannot be impersonated, because every authenticated principal starts
+ * with `User:`.
+ */
 export const ownNode = 'Node:own'
 
-/** Travels with every request. */
 export interface RequestContext {
-  /** On whose behalf this is asked: `User:` and a name, `anonymous` without one. */
+  /** `User:` followed by the authenticated name, or `anonymous`. */
   readonly principal: string
   readonly listener: string
   readonly clientId: string
-  /** Address of the peer, for logs. */
+  /** The peer's address, for logging. */
   readonly peer: string
-  /** On the monotonic clock of the node: after it nobody waits for the answer. */
+  /** On the node's monotonic clock. After this time the caller no longer waits for the response. */
   readonly deadlineAtMs: number
-  /** Aborted by Cancel and by the loss of the connection; absent where nobody can cancel. */
+  /** Aborted by a Cancel message or a disconnect. Absent if the request cannot be canceled. */
   readonly signal?: AbortSignal
-  /** Aborted when the connection is gone over which the request came; absent where nobody knows. */
+  /** Aborted when the request's connection closes. Absent if the transport cannot detect that. */
   readonly connection?: AbortSignal | undefined
-  /** Tells the client to send nothing for so many ms; absent where the protocol has no way to say it. */
+  /** Instructs the client to send nothing for `ms`. Absent if the protocol does not support client-side throttling. */
   readonly pause?: (ms: number) => void
-  /** Called for each topic that is made because the caller uses it; absent where no audit is kept. */
+  /** Called for each topic that the request creates automatically. Absent if auditing is disabled. */
   readonly onTopicMade?: ((name: string) => void) | undefined
-  /** Set when the stream's Hello named a broker. */
+  /** Set if the stream's Hello identified the caller as a broker. */
   readonly broker?: BrokerHello
 }

@@ -1,12 +1,12 @@
 /**
- * The limits that a request has in every protocol, besides its size in bytes. A few bytes on the wire can become an object of
- * hundreds of bytes, so decoders count a request's items before they build them.
+ * Request limits that apply in every protocol, in addition to the size limit in bytes. A few bytes on the wire can
+ * decode to an object of hundreds of bytes, so decoders count a request's items before they allocate them.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 
 /**
- * Items of one request. An item is an element of a list or map at any depth. A request that names 100,000 partitions, each of
- * another topic, has 200,000. A process with a small heap has a lower limit (`config/memory-plan.ts`).
+ * Maximum items in a request. An item is a list or map element at any depth, so a request for 100,000 partitions of
+ * 100,000 different topics has 200,000. A process with a small heap has a lower limit (`config/memory-plan.ts`).
  */
 export const requestItemCountMax = 250_000
 
@@ -14,19 +14,19 @@ export const requestItemCountMax = 250_000
 const largeRequests = ['RegisterBroker', 'StreamsGroupHeartbeat']
 
 /**
- * The item limit of a request, by the name that it has in the .proto files and in Kafka's protocol. `requestCountMax` is the
- * process's limit for ordinary requests.
+ * Returns the item limit of a request, given its name in the .proto files and Kafka's protocol. `requestCountMax` is
+ * the process's limit for ordinary requests.
  */
 export function itemCountMaxOf(name: string, requestCountMax: number): number {
   return largeRequests.includes(name) ? 2 * requestCountMax : requestCountMax
 }
 
-/** A string or opaque byte field counts as one more item for each this many bytes. Record batches do not count. */
+/** A string or opaque byte field counts as one additional item per this many bytes. Record batches do not count. */
 export const bytesPerItem = 64
 
 const repeatedNameBytesPerItem = 256
 
-/** A name or other string in Kafka's protocol has a length of 15 bits, which counts bytes of UTF-8. */
+/** Kafka's protocol limits a string to 2^15 - 1 bytes of UTF-8. */
 export const stringBytesMax = 32_767
 
 /** A request has more items than its limit. */
@@ -46,7 +46,7 @@ export class ItemCounter {
     return this.#count
   }
 
-  /** The list elements among the items. */
+  /** Number of items that are list elements. */
   get elementCount(): number {
     return this.#elementCount
   }
@@ -64,7 +64,7 @@ export class ItemCounter {
     this.add(Math.floor(length / repeatedNameBytesPerItem) * (this.#elementCount - from))
   }
 
-  /** Throws `TooManyItemsError` when the request exceeds its limit with these items. */
+  /** Throws `TooManyItemsError` if these items take the request over its limit. */
   add(count: number): void {
     this.#count += count
     if (this.#count <= this.#countMax) return
@@ -79,12 +79,12 @@ export class ItemCounter {
   }
 }
 
-/** Whether Kafka's protocol can carry the string. */
+/** Returns true if the string is short enough for Kafka's protocol. */
 export function fitsKafkaString(text: string): boolean {
   return text.length * 3 <= stringBytesMax || truncateUtf8(text, stringBytesMax) === text
 }
 
-/** The longest prefix of whole characters that takes at most `bytesMax` bytes of UTF-8. */
+/** Returns the longest prefix that takes at most `bytesMax` bytes of UTF-8 and does not split a code point. */
 export function truncateUtf8(text: string, bytesMax: number): string {
   let bytes = 0
   for (let at = 0; at < text.length;) {

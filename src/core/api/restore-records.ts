@@ -1,18 +1,27 @@
-/** Brings the records of a backup into a partition, at the offsets that they had. Asked of its leader, while the topic has `remote.restore.from`. */
+/**
+ * Restores records from a backup into a partition at their original offsets. Requests go to the partition leader, and
+ * are accepted only while the topic has `remote.restore.from` set.
+ */
 import { offset, optional, partition, records, shape, topicId, type Value } from './shape.ts'
 
 export const restoreRecords = {
   request: shape({
     topicId,
     partition,
-    /** The log must have come so far: offsets may be missing between batches, so a loss would not show otherwise. */
+    /**
+     * The log must already have reached this offset. Batches may have offset gaps, so lost records would otherwise go
+     * unnoticed.
+     */
     reached: offset,
-    /** Those below the log's end are left out, so a request may be repeated. None: only the end is asked for. */
+    /** Batches below the log end offset are skipped, so retries are safe. An empty list only queries the end offset. */
     records,
-    /** Ends the restore in this partition, which then begins here: open transactions are aborted, and producers forgotten. */
+    /**
+     * Completes the partition's restore with this log start offset. Open transactions are aborted and producer state is
+     * cleared.
+     */
     finalStart: optional(offset),
   }),
-  /** Given when everything below the end is committed. */
+  /** The leader responds once all records below `endOffset` are committed. */
   response: shape({ endOffset: offset }),
 }
 export type RestoreRecordsRequest = Value<typeof restoreRecords.request>

@@ -1,7 +1,7 @@
 /**
- * Records for later: how a producer says when and where one is due, and the operations that list and change
- * those that wait. A producer writes such a record to `__scheduled` as it writes any other, with one header
- * before its own; the leaders of that topic answer the operations.
+ * Scheduled records (delayed messages): the header that specifies where and when a record is delivered, and the
+ * operations that list, cancel and retry such records. A producer writes a scheduled record to `__scheduled` like any
+ * other record, with this header first. The partition leaders of that topic handle the operations.
  */
 import { ByteReader, ByteWriter } from '../../base/bytes.ts'
 import { type RecordHeader } from '../record/batch-writer.ts'
@@ -20,25 +20,28 @@ import {
   type Value,
 } from './shape.ts'
 
-/** When a record is due: at a time of day in ms since the Unix epoch, or so many ms after a broker took it. */
+/** When a record is due: `ms` since the Unix epoch (`at`), or `ms` after the broker received it (`delay`). */
 export interface Due {
   readonly kind: 'at' | 'delay'
   readonly ms: number
-  /** The record has a timestamp of its own; otherwise it gets the time of its delivery. */
+  /** The record has an explicit timestamp. Otherwise it is stamped with its delivery time. */
   readonly keepsTimestamp: boolean
 }
 
-/** Where and when a producer wants a record. */
+/** The destination and due time of a scheduled record. */
 export interface Wish extends Due {
   readonly topic: string
   readonly partition: number
-  /** The producer knows the topic from the metadata up to here: a broker that is behind asks it to come again. */
+  /**
+   * The metadata offset at which the producer saw the topic. A broker whose metadata is older returns a retriable
+   * error.
+   */
   readonly metadataOffset: number
 }
 
 const wishName = 'later'
 
-/** The header that stands first in a record for later. */
+/** Encodes the header that must come first in a scheduled record. */
 export function wishHeader(wish: Wish): RecordHeader {
   const flags = (wish.kind === 'delay' ? 1 : 0) | (wish.keepsTimestamp ? 2 : 0)
   const writer = new ByteWriter(64).uint8(flags).int64(wish.ms).text(wish.topic)
@@ -46,7 +49,10 @@ export function wishHeader(wish: Wish): RecordHeader {
   return { name: wishName, value }
 }
 
-/** The wish in a record's first header; undefined when that is another header. Throws `MalformedBytesError`. */
+/**
+ * Decodes a record's first header. Returns undefined if it is not a schedule header, and throws `MalformedBytesError`
+ * if it is malformed.
+ */
 export function wishOf(header: RecordHeader | undefined): Wish | undefined {
   if (header?.name !== wishName || header.value === undefined) return undefined
   const reader = new ByteReader(header.value)
@@ -61,12 +67,12 @@ export function wishOf(header: RecordHeader | undefined): Wish | undefined {
   }
 }
 
-/** The id by which users name a record for later: its partition of `__scheduled` and its offset there, `2-1517`. */
+/** Returns the user-facing ID of a scheduled record: its `__scheduled` partition and offset, such as `2-1517`. */
 export function scheduleIdOf(keptIn: number, id: number): string {
   return `${keptIn}-${id}`
 }
 
-/** Most records that one request lists or changes. */
+/** Maximum records that one request lists or changes. */
 export const scheduledCountMax = 1000
 
 const scheduledTopicCounts = shape({
@@ -78,12 +84,12 @@ export type ScheduledTopicCounts = Value<typeof scheduledTopicCounts>
 
 const scheduledEntry = shape({
   id: offset,
-  /** The partition of its topic to which it goes. */
+  /** The destination partition. */
   partition,
-  /** In ms since the Unix epoch: when it is due; for a dead letter, when it became one. */
+  /** When the record is due, or when it was dead-lettered, in ms since the Unix epoch. */
   atMs: count,
   principal: text,
-  /** Why it is a dead letter. */
+  /** Why the record was dead-lettered. */
   reason: optional(text),
   /** The key and value are truncated to 1024 bytes. */
   key: optional(ownBytes),
@@ -96,11 +102,11 @@ export const listScheduled = {
   request: shape({
     /** The partition of `__scheduled`. */
     partition,
-    /** The topic whose records are listed. Absent: only the counts. */
+    /** The destination topic whose records to list. If absent, only the counts are returned. */
     topic: optional(text),
     isDead: flag,
     countMax: count,
-    /** The list goes on behind this dead letter. */
+    /** Pagination cursor: the list resumes after this dead-letter record. */
     after: optional(shape({ atMs: count, id: offset })),
   }),
   response: shape({ topics: list(scheduledTopicCounts), entries: list(scheduledEntry) }),
@@ -109,25 +115,25 @@ export type ListScheduledRequest = Value<typeof listScheduled.request>
 export type ListScheduledResponse = Value<typeof listScheduled.response>
 
 const scheduledChange = shape({
-  /** False when no such record is kept any more, or it is on its way to its topic. */
+  /** False if the record no longer exists or is already being delivered. */
   isDone: flag,
-  /** Why it was left as it is. */
+  /** Why the record was not changed. */
   error: optional(error),
 })
 export type ScheduledChange = Value<typeof scheduledChange>
 
 export const changeScheduled = {
-  /** `cancel` deletes records, `retry` makes them due now. Both take waiting ones and dead letters. */
+  /** `cancel` deletes records, and `retry` makes them due now. Both apply to pending and dead-letter records. */
   request: shape({
     partition,
     action: word(['cancel', 'retry']),
     ids: list(offset),
-    /** Records for other topics count as not there. */
+    /** Records for other topics are treated as not found. */
     topic: optional(text),
-    /** Records that may have arrived are left as they are; `cancel` answers `UNKNOWN_OUTCOME` for them. */
+    /** Skips records that may already have been delivered. `cancel` returns UNKNOWN_OUTCOME for them. */
     sparesDoubtful: optional(flag),
   }),
-  /** An answer for each of the first ids, at least one: the caller asks again for the rest. */
+  /** Results for a non-empty prefix of `ids`. The caller sends another request for the rest. */
   response: shape({ changes: list(scheduledChange) }),
 }
 export type ChangeScheduledRequest = Value<typeof changeScheduled.request>

@@ -1,6 +1,6 @@
 /** The error codes of the schema registry. None of them is retriable. */
 
-/** The number of each code, on gRPC as in the REST protocol: its first three digits are the HTTP status. */
+/** The number of each code, in both gRPC and the REST API. Its first three digits are the HTTP status. */
 export const schemaErrorNumbers = {
   /** The subject does not exist. */
   SUBJECT_NOT_FOUND: 40401,
@@ -32,8 +32,8 @@ export const schemaErrorNumbers = {
 
 type SchemaErrorCode = keyof typeof schemaErrorNumbers
 
-/** Rows for a table of all codes, with the same value for each of these. */
+/** Maps every schema error code to `value`, for spreading into a table of all error codes. */
 export function forSchemaErrors<T>(value: T): Readonly<Record<SchemaErrorCode, T>> {
   const rows = Object.keys(schemaErrorNumbers).map((code) => [code, value])
-  return Object.fromEntries(rows) as Record<SchemaErrorCode, T> // the keys are those of the table
+  return Object.fromEntries(rows) as Record<SchemaErrorCode, T> // The keys come from the table.
 }

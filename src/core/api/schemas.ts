@@ -1,6 +1,6 @@
 /**
- * The operations of the schema registry. Any broker takes them and passes them on to the leader of `_schemas`, so all
- * answers come from one state. Source: the REST protocol of Confluent's Schema Registry.
+ * The operations of the schema registry, modeled on the REST API of Confluent Schema Registry. Any broker accepts them
+ * and forwards them to the leader of `_schemas`, so all responses come from the same state.
  */
 import {
   count,
@@ -16,7 +16,7 @@ import {
   word,
 } from './shape.ts'
 
-/** Keeps the schemas. It is a topic like any other until the cluster takes it over. */
+/** Stores the schemas. It is an ordinary topic until the built-in registry takes it over. */
 export const schemasTopic = '_schemas'
 
 export const schemaTypes = ['AVRO', 'JSON', 'PROTOBUF'] as const
@@ -41,12 +41,15 @@ export const compatibilityLevels = [
 export type CompatibilityLevel = (typeof compatibilityLevels)[number]
 
 export const schemaModes = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'IMPORT'] as const
-/** `IMPORT` takes schemas with the ids that they have elsewhere. `READONLY_OVERRIDE` holds for subjects with a mode of their own too. */
+/**
+ * `IMPORT` accepts schemas with explicit IDs from another registry. `READONLY_OVERRIDE` also applies to subjects that
+ * have their own mode.
+ */
 export type SchemaMode = (typeof schemaModes)[number]
 
-/** The greatest id, and the greatest version. */
+/** The largest schema ID and the largest version. */
 export const schemaNumberMax = 0x7fffffff
-/** Stands for the latest version of a subject. */
+/** Selects the latest version of a subject. */
 export const latestVersion = -1
 
 const id = number('a schema ID', 0, schemaNumberMax)
@@ -74,7 +77,7 @@ const schemaText = shape({ type: word(schemaTypes), text, references: list(refer
 export type SchemaText = Value<typeof schemaText>
 
 const schemaImport = shape({ name: text, text })
-/** The text of a schema that another one refers to. */
+/** The name and text of a referenced schema. */
 export type SchemaImport = Value<typeof schemaImport>
 
 const subjectVersion = shape({
@@ -106,21 +109,21 @@ const settings = shape({
  */
 export type SchemaSettings = Value<typeof settings>
 
-/** Set by the broker that passes a request on: the next one does not pass it on again. */
+/** Set by the broker that forwards a request, so that it is not forwarded again. */
 const isPassedOn = optional(mark)
-/** The order of keys, fields and imports does not make another schema. */
+/** Treats schemas that differ only in the order of keys, fields and imports as the same schema. */
 const normalize = flag
-/** Texts of Protobuf come as descriptors in base64. */
+/** Returns Protobuf schemas as base64-encoded descriptors. */
 const asDescriptors = flag
 
-/** The operations that the leader of `_schemas` answers. */
+/** The operations that the leader of `_schemas` handles. */
 const registryApis = {
   'register-schema': {
     request: shape({
       subject: text,
       schema: schemaText,
       normalize,
-      /** Only in the mode IMPORT. */
+      /** Allowed only in IMPORT mode. */
       id: optional(id),
       version: optional(version),
       isPassedOn,
@@ -132,25 +135,25 @@ const registryApis = {
     response: shape({ found: subjectVersion }),
   },
   'check-schema': {
-    /** Without a version, against those that a registration would be held against. */
+    /** Without `version`, checks against the same versions as a registration would. */
     request: shape({ subject: text, schema: schemaText, version: optional(version), isPassedOn }),
     response: shape({ compatibility: word(compatibilityLevels), problems: list(text) }),
   },
   'get-schema': {
-    /** The subject decides only where another registry has given one id to two schemas. */
+    /** `subject` matters only if another registry assigned the same ID to two schemas. */
     request: shape({ id, subject: optional(text), asDescriptors, isPassedOn }),
-    /** Each import comes after its own. */
+    /** `imports` is in dependency order: each schema follows the schemas that it imports. */
     response: shape({ schema: schemaText, imports: list(schemaImport) }),
   },
   'list-schemas': {
-    /** The versions that fit all that is given. */
+    /** Lists the versions that match all given filters. */
     request: shape({
       subject: optional(text),
       /** A version of `subject`. */
       version: optional(version),
       subjectPrefix: optional(text),
       id: optional(id),
-      /** Instead of that version, those that refer to it. */
+      /** Lists the versions that reference that version instead. */
       isReferring: optional(mark),
       isLatestOnly: optional(mark),
       withDeleted: optional(mark),
@@ -161,7 +164,7 @@ const registryApis = {
     response: shape({ versions: list(subjectVersion) }),
   },
   'delete-schemas': {
-    /** Without a version, all of the subject. */
+    /** Without `version`, deletes all versions of the subject. */
     request: shape({ subject: text, version: optional(version), isPermanent: flag, isPassedOn }),
     response: shape({ versions: list(version) }),
   },
@@ -170,7 +173,7 @@ const registryApis = {
     response: shape({
       own: settings,
       inForce: settings,
-      /** Without a subject: what is wrong in the records that another registry wrote. */
+      /** Only without a subject: problems found in the records that another registry wrote. */
       findings: list(text),
       subjectCount: count,
       schemaCount: count,
@@ -180,9 +183,9 @@ const registryApis = {
     request: shape({
       subject: optional(text),
       settings,
-      /** Removed before `settings` are set: `config` is compatibility and normalize. */
+      /** Cleared before `settings` is applied. `config` covers `compatibility` and `normalize`. */
       unset: optional(word(['config', 'mode'])),
-      /** The mode IMPORT is set although there are schemas. */
+      /** Allows switching to IMPORT mode even though schemas exist. */
       isForced: flag,
       isPassedOn,
     }),
@@ -190,12 +193,12 @@ const registryApis = {
   },
 } as const
 
-/** Name of an operation that the leader of `_schemas` answers. */
+/** Name of an operation that the leader of `_schemas` handles. */
 export type RegistryApi = keyof typeof registryApis
 
 export const schemaApis = {
   ...registryApis,
-  /** Turns the registry on, or off again. */
+  /** Enables the built-in registry, or disables it with `isUndone`. */
   'take-over-schemas': { request: shape({ isUndone: flag }), response: shape({ isOn: flag }) },
 } as const
 

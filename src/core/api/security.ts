@@ -1,6 +1,7 @@
 /**
- * Users and access control lists, kept by the controller, and what a caller may do by them. Sources: Kafka DescribeAcls,
- * CreateAcls, DeleteAcls, DescribeUserScramCredentials, AlterUserScramCredentials; KIP-430.
+ * ACLs and SCRAM users, which the controller stores, and authorization checks. These correspond to Kafka's
+ * DescribeAcls, CreateAcls, DeleteAcls, DescribeUserScramCredentials, AlterUserScramCredentials and authorized
+ * operations (KIP-430).
  */
 import {
   count,
@@ -45,7 +46,7 @@ const aclFilter = shape({
 
 const scramMechanism = word(scramMechanisms)
 
-/** Its bytes are copied: the state of the cluster must not keep the whole frame in memory. */
+/** The bytes are copied on decoding, so that the metadata image does not retain the entire frame. */
 const scramCredential = shape({
   salt: ownBytes,
   iterations: count,
@@ -54,7 +55,7 @@ const scramCredential = shape({
 })
 
 export const describeAcls = {
-  /** Asks for the entries that a filter selects. */
+  /** Lists the ACLs that match a filter. */
   request: shape({ filter: aclFilter }),
 
   response: shape({ acls: list(acl) }),
@@ -63,41 +64,44 @@ export type DescribeAclsRequest = Value<typeof describeAcls.request>
 export type DescribeAclsResponse = Value<typeof describeAcls.response>
 
 export const checkRights = {
-  /** Asks whether the caller may do each of these, without doing it. */
+  /** Checks whether the caller is authorized for each operation, without performing it. */
   request: shape({
     rights: list(
       shape({ operation: word(askedOperations), resourceType: word(resourceTypes), name: text }),
     ),
   }),
-  /** In the request's order. An error is the one that the caller would get, with the command that grants the right. */
+  /**
+   * In request order. Each error is the one that the operation would return, including the command that grants the
+   * permission.
+   */
   response: shape({ results: list(shape({ error: optional(error) })) }),
 }
 export type CheckRightsRequest = Value<typeof checkRights.request>
 export type CheckRightsResponse = Value<typeof checkRights.response>
 
 export const createAcls = {
-  /** Adds entries. One that is there already stays. */
+  /** Creates ACLs. Creating an existing ACL has no effect. */
   request: shape({
     acls: list(acl),
-    /** Takes a right that nobody asks for on its type of resource, too: `write` on a group. */
+    /** Also accepts operations that are never checked on the resource type, such as `write` on a group. */
     takesAnyOperation: optional(mark),
   }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({ results: list(shape({ error: optional(error) })) }),
 }
 export type CreateAclsRequest = Value<typeof createAcls.request>
 export type CreateAclsResponse = Value<typeof createAcls.response>
 
 export const deleteAcls = {
-  /** Removes the entries that any of the filters selects. */
+  /** Deletes the ACLs that match any of the filters. */
   request: shape({ filters: list(aclFilter) }),
-  /** For each filter, in the request's order, the entries that are gone because of it. */
+  /** The ACLs that each filter deleted, in request order. */
   response: shape({ results: list(shape({ deleted: list(acl) })) }),
 }
 export type DeleteAclsRequest = Value<typeof deleteAcls.request>
 export type DeleteAclsResponse = Value<typeof deleteAcls.response>
 
-/** A user and the mechanisms by which it can log in. */
+/** A user and the SCRAM mechanisms for which it has credentials. */
 export const userDescription = shape({
   name: text,
   error: optional(error),
@@ -106,7 +110,7 @@ export const userDescription = shape({
 export type UserDescription = Value<typeof userDescription>
 
 export const describeUsers = {
-  /** Asks for users who can log in; without names, for all. */
+  /** Describes the named users, or all users with credentials if `names` is absent. */
   request: shape({ names: optional(list(text)) }),
 
   response: shape({ users: list(userDescription) }),
@@ -115,18 +119,18 @@ export type DescribeUsersRequest = Value<typeof describeUsers.request>
 export type DescribeUsersResponse = Value<typeof describeUsers.response>
 
 export const alterUsers = {
-  /** Sets what users log in with. The password itself never gets here. */
+  /** Sets or deletes SCRAM credentials. The request never contains the password itself. */
   request: shape({
     changes: list(
       shape({
         name: text,
         mechanism: scramMechanism,
-        /** Absent: the user can no longer log in by this mechanism. */
+        /** If absent, the user's credential for this mechanism is deleted. */
         credential: optional(scramCredential),
       }),
     ),
   }),
-  /** In the request's order. All changes of a user are made, or none. */
+  /** In request order. The changes to one user are atomic. */
   response: shape({ users: list(shape({ name: text, error: optional(error) })) }),
 }
 export type AlterUsersRequest = Value<typeof alterUsers.request>

@@ -1,8 +1,9 @@
 /**
- * Says once what a message holds. A shape lists the fields of a message with their kinds; its TypeScript type, its way
- * to and from the wire (`edge/grpc/mapping`), the checks of what arrives and the random values of tests follow from it.
+ * A small schema language for messages. A shape lists a message's fields, and a kind describes the values of one field.
+ * The TypeScript type, the protobuf mapping (`edge/grpc/mapping`), input validation and random test values are all
+ * derived from the shape.
  *
- * The wire formats stay outside: a kind says what a value is, never how it is written.
+ * A kind describes what a value is, never how it is encoded.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import {
@@ -32,27 +33,29 @@ type KindForm =
         | 'error'
         | 'error-code'
     }
-  /** `true`, and absent otherwise. */
+  /** Either `true` or absent. */
   | { readonly is: 'mark' }
   | { readonly is: 'exactly'; readonly value: string | number }
   | { readonly is: 'id'; readonly what: string }
   | { readonly is: 'number'; readonly what: string; readonly min: number; readonly max: number }
-  /** A word that is none of them is read as `other`; without `other` it is refused. */
+  /** An enum. An unknown value decodes as `other`, or is rejected if there is no `other`. */
   | { readonly is: 'word'; readonly words: readonly string[]; readonly other?: string }
-  /** With `isSome` it is never empty: who has none leaves the field out. */
+  /** With `isSome`, the list is never empty: the field is omitted instead. */
   | { readonly is: 'list'; readonly of: Kind; readonly isSome?: true }
   | { readonly is: 'dictionary'; readonly of: Kind }
   | { readonly is: 'shape'; readonly fields: Fields }
-  /** One of several kinds. */
+  /** A union of kinds. */
   | { readonly is: 'either'; readonly kinds: readonly Kind[] }
 
-/** A kind describes values of type `T`. The compiler finds `T` in the field `values`, which no kind has when the program runs. */
+/**
+ * Describes values of type `T`. `values` is a phantom field that carries `T` for the compiler and never exists at run
+ * time.
+ */
 export type Kind<T = unknown> = KindForm & { readonly values?: T }
 
 /** The kind of a field that may be absent. */
 export type OptionalKind<T = unknown> = Kind<T> & { readonly isOptional: true }
 
-/** Fields by name. */
 export interface Fields {
   readonly [name: string]: Kind
 }
@@ -80,13 +83,13 @@ export const text: Kind<string> = { is: 'text' }
 export const flag: Kind<boolean> = { is: 'flag' }
 export const mark: Kind<true> = { is: 'mark' }
 export const bytes: Kind<Uint8Array> = { is: 'bytes' }
-/** Bytes that are copied when they arrive, since they are kept for long: a view would keep its whole frame. */
+/** Bytes that are copied on decoding because they are long-lived. A view would keep the entire frame in memory. */
 export const ownBytes: Kind<Uint8Array> = { is: 'own-bytes' }
-/** Why something was not done. */
+/** An error code with its message. */
 export const error: Kind<ItemError> = { is: 'error' }
-/** The same without a sentence. */
+/** An error code without a message. */
 export const errorCode: Kind<ErrorCode> = { is: 'error-code' }
-/** Whole record batches, as slices to be sent one after the other. They arrive as one. */
+/** Complete record batches, as slices to be sent back to back. The receiver gets them as a single slice. */
 export const records: Kind<readonly Uint8Array[]> = { is: 'records' }
 
 const int32Max = 0x7fffffff
@@ -98,9 +101,9 @@ export function number<T = number>(what: string, min: number, max: number): Numb
   return { is: 'number', what, min, max }
 }
 
-/** A number of things, bytes or milliseconds. */
+/** A non-negative integer: a number of items, bytes or milliseconds. */
 export const count = number('a count', 0, Number.MAX_SAFE_INTEGER)
-/** A whole number that may be negative: a time, or an epoch with special values. */
+/** A signed integer, such as a timestamp or an epoch with sentinel values. */
 export const whole = number('an integer', Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
 export const real: Kind<number> = { is: 'real' }
 export const nodeId = number<NodeId>('a node ID', 0, int32Max)
@@ -117,7 +120,10 @@ export const directoryId: IdKind<DirectoryId> = { is: 'id', what: 'a directory I
 export const clusterId: IdKind<ClusterId> = { is: 'id', what: 'a cluster ID' }
 export const incarnationId: IdKind<IncarnationId> = { is: 'id', what: 'an incarnation ID' }
 
-/** One of several words. `other` stands for words of newer builds, which are refused without it. */
+/**
+ * A string enum. Unknown values, such as those from newer releases, decode as `other`, or are rejected if it is not
+ * given.
+ */
 export function word<const W extends string>(words: readonly W[], other?: NoInfer<W>): Kind<W> {
   return { is: 'word', words, ...(other !== undefined && { other }) }
 }
@@ -130,12 +136,12 @@ export function list<T>(of: Kind<T>): Kind<readonly T[]> {
   return { is: 'list', of }
 }
 
-/** At least one. The field is absent where there is none. */
+/** An optional list that is absent instead of empty. */
 export function some<T>(of: Kind<T>): Kind<readonly T[]> & { readonly isOptional: true } {
   return { is: 'list', of, isSome: true, isOptional: true }
 }
 
-/** Values by names that the caller chooses. */
+/** A map with arbitrary string keys. */
 export function dictionary<T>(of: Kind<T>): Kind<Readonly<Record<string, T>>> {
   return { is: 'dictionary', of }
 }
@@ -155,20 +161,20 @@ export function optional<K extends Kind>(kind: K): K & { readonly isOptional: tr
   return { ...kind, isOptional: true }
 }
 
-/** An optional field that the Kafka listener fills or reads. It does not travel over gRPC. */
+/** An optional field that only the Kafka listener sets or reads. It is not sent over gRPC. */
 export function kafkaOnly<K extends Kind>(
   kind: K,
 ): K & { readonly isOptional: true; readonly isKafkaOnly: true } {
   return { ...kind, isOptional: true, isKafkaOnly: true }
 }
 
-/** The number, if it is one of its kind; else throws `MalformedBytesError`. */
+/** Returns `value` if it is an integer in the kind's range, and throws `MalformedBytesError` otherwise. */
 export function readNumber<T>({ what, min, max }: NumberKind<T>, value: number): T {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value as T
   throw new MalformedBytesError(`not ${what}: ${value}`)
 }
 
-/** The id, if it is one; else throws `MalformedBytesError`. */
+/** Returns `value` if it is a valid ID, and throws `MalformedBytesError` otherwise. */
 export function readId<T>({ what }: IdKind<T>, value: string): T {
   if (isUuid(value)) return value as T
   throw new MalformedBytesError(`not ${what} (22 characters of base64url)`)

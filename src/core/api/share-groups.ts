@@ -1,6 +1,6 @@
 /**
- * Share groups (KIP-932): any number of members read a partition, and its leader hands each record to one of them at a
- * time. The group's coordinator knows the members; what was handed out and what is done is kept in `__share_group_state`.
+ * Share groups (KIP-932): any number of members consume a partition, and its leader delivers each record to one member
+ * at a time. The group coordinator tracks membership, and the delivery state is stored in `__share_group_state`.
  */
 import { topicPartitionList } from './consumer-groups.ts'
 import { isolation } from './fetch.ts'
@@ -24,48 +24,55 @@ import {
 } from './shape.ts'
 
 export const shareGroupHeartbeat = {
-  /** A member joins, reports or leaves. Absent fields have not changed. */
+  /** Joins the group, keeps the session alive or leaves. An absent field is unchanged. */
   request: shape({
     groupId: text,
     memberId: text,
-    /** The epoch that the member was told last, or `joiningEpoch` or `leavingEpoch`. */
+    /** The last epoch received from the coordinator, or `joiningEpoch` or `leavingEpoch`. */
     memberEpoch: whole,
     rackId: optional(text),
     topicNames: optional(list(text)),
-    /** The answer may wait so long. Meanwhile the connection is the member's sign of life. */
+    /** Maximum time that the coordinator may delay the response. Meanwhile the connection proves liveness. */
     waitMsMax: optional(count),
   }),
   response: shape({
     memberId: text,
     memberEpoch: whole,
     heartbeatIntervalMs: count,
-    /** All partitions of the member's topics; absent when the group has not changed. */
+    /** All partitions of the member's topics. Absent if the group has not changed. */
     assignment: optional(list(topicPartitionList)),
   }),
 }
 export type ShareGroupHeartbeatRequest = Value<typeof shareGroupHeartbeat.request>
 export type ShareGroupHeartbeatResponse = Value<typeof shareGroupHeartbeat.response>
 
-/** The offsets from `first` to `last`, both included. */
+/** The offsets from `first` to `last`, inclusive. */
 const offsetRange = shape({ first: offset, last: offset })
 export type OffsetRange = Value<typeof offsetRange>
 
-/** A member's word about records that it was given. */
+/** A member's acknowledgement of a range of acquired records. */
 const acknowledgement = shape({
   ...offsetRange.fields,
   /**
-   * `accept`: done. `release`: to be delivered again. `reject`: never to be delivered again. `renew`: the lock begins
-   * anew. `return`: not begun, so this delivery does not count.
+   * What to do with the records:
+   * - `accept`: they were processed.
+   * - `release`: deliver them again.
+   * - `reject`: never deliver them again.
+   * - `renew`: restart the acquisition lock.
+   * - `return`: processing never started, so this delivery does not count.
    */
   type: word(['accept', 'release', 'reject', 'renew', 'return']),
-  /** The delivery that is meant. With it, a request that is sent twice leaves the next delivery alone. */
+  /** The delivery being acknowledged, so that a duplicate request does not affect the next delivery. */
   deliveryCount: optional(count),
-  /** After a release, nobody gets the records for so long; `releaseWaitMsMax` at most. */
+  /** Delay before released records are redelivered, at most `releaseWaitMsMax`. */
   waitMs: optional(count),
 })
 export type Acknowledgement = Value<typeof acknowledgement>
 
-/** The longest wait of a released record. It keeps one of the partition's places for open records meanwhile. */
+/**
+ * Maximum redelivery delay of a released record. While it waits, the record counts toward the partition's in-flight
+ * limit.
+ */
 export const releaseWaitMsMax = 60_000
 
 const acquiredRange = shape({ ...offsetRange.fields, deliveryCount: count })
@@ -75,9 +82,9 @@ const partitionShare = shape({
   topicId,
   partition,
   acknowledgements: list(acknowledgement),
-  /** The partition is named for its acknowledgements alone. */
+  /** Only acknowledges, and fetches no records from this partition. */
   wantsNothing: optional(mark),
-  /** Where the group begins if it never read the partition. Absent: by `share.auto.offset.reset`. */
+  /** Where the group starts if it has never consumed the partition. Defaults to `share.auto.offset.reset`. */
   from: optional(word(['earliest', 'latest'])),
 })
 export type PartitionShare = Value<typeof partitionShare>
@@ -85,36 +92,43 @@ export type PartitionShare = Value<typeof partitionShare>
 const partitionShared = shape({
   topicId,
   partition,
-  /** Why no records can be had. */
+  /** Why no records could be acquired. */
   error: optional(error),
-  /** Why the acknowledgements are not safe. They may have been taken. */
+  /** Why the acknowledgements are not known to be durable. They may still have been applied. */
   acknowledgeError: optional(error),
-  /** Offsets whose acknowledgements came too late: the member does not hold them. All others count. */
+  /**
+   * Offsets that were acknowledged too late, when the member no longer held them. All other acknowledgements were
+   * applied.
+   */
   lost: list(offsetRange),
-  /** The offsets that the member holds from now on, ascending. Compaction may have removed some of their records. */
+  /** The newly acquired offsets, in ascending order. Compaction may have removed some of their records. */
   acquired: list(acquiredRange),
-  /** Batches with those records. They may have others, too, which the member passes over. */
+  /** The batches that contain the acquired records. The member must skip any other records in them. */
   records,
 })
 export type PartitionShared = Value<typeof partitionShared>
 
 export const shareFetch = {
-  /** Takes the acknowledgements, then waits for records. Answered when both are safe in `__share_group_state`. */
+  /**
+   * Applies the acknowledgements, then waits for records. The broker responds once both the acknowledgements and the
+   * acquisitions are durable in `__share_group_state`.
+   */
   request: shape({
     groupId: text,
     memberId: text,
     waitMsMax: count,
     bytesMax: count,
-    /** 0: the request only acknowledges. */
+    /** With 0, the request only acknowledges. */
     recordCountMax: count,
-    /** The last batch is handed out whole, also beyond `recordCountMax`. */
+    /** Acquires all of the last batch, even if that exceeds `recordCountMax`. */
     takesWholeBatches: optional(mark),
     /**
-     * Present for a worker of the SDK, which counts tries by itself: the broker sets none of its records aside, its
-     * locks outlast a change of the leader, and its `accept` or `reject` counts even after its lock has ended.
+     * Present for an SDK queue worker, which counts delivery attempts itself. The broker never archives a worker's
+     * records for exceeding the delivery limit. A worker's locks survive a leader change, and its `accept` or `reject`
+     * applies even after the lock has expired.
      */
     worker: optional(shape({ lockMs: count, isolation })),
-    /** The member lets go of all that it still holds at this broker. */
+    /** Releases all records that the member still holds on this broker. */
     isLeaving: optional(mark),
     partitions: list(partitionShare),
   }),
@@ -124,22 +138,22 @@ export const shareFetch = {
 export type ShareFetchRequest = Value<typeof shareFetch.request>
 export type ShareFetchResponse = Value<typeof shareFetch.response>
 
-/** How far a share group is in one partition. */
+/** A share group's progress in one partition. */
 const shareProgress = shape({
   topicId,
   partition,
-  /** All records before it are done. */
+  /** The share-partition start offset. All earlier records are complete. */
   startOffset: offset,
   leaderEpoch: epoch,
-  /** The end of the partition. Absent, as `lag` is, when its leader did not say. */
+  /** The partition's end offset. This and `lag` are absent if the leader did not report it. */
   endOffset: optional(offset),
-  /** Records that are not done, those in flight included. */
+  /** Records that are not complete, including those in flight. */
   lag: optional(count),
-  /** Records that members hold. */
+  /** Records that members have acquired. */
   inFlightCount: count,
-  /** Records that were delivered and will be again. */
+  /** Records that are waiting for redelivery. */
   retryCount: count,
-  /** Records that were rejected or ran out of deliveries, since the group began or was reset. */
+  /** Records that were rejected or exceeded the delivery limit since the group was created or reset. */
   deadCount: count,
 })
 export type ShareProgress = Value<typeof shareProgress>
@@ -147,38 +161,44 @@ export type ShareProgress = Value<typeof shareProgress>
 export const describeShareOffsets = {
   /** With `isTokenOnly` the response has a token for `alter-share-offsets`, and no partitions. */
   request: shape({ groupId: text, isTokenOnly: optional(mark) }),
-  /** Every partition that the group has read. */
+  /** Every partition that the group has consumed. */
   response: shape({ partitions: list(shareProgress), token: optional(text) }),
 }
 export type DescribeShareOffsetsRequest = Value<typeof describeShareOffsets.request>
 export type DescribeShareOffsetsResponse = Value<typeof describeShareOffsets.response>
 
-/** Without `startOffset` the group forgets the partition. */
+/** Without `startOffset`, the group's state for the partition is deleted. */
 const shareStart = shape({ topicId, partition, startOffset: optional(offset) })
 export type ShareStart = Value<typeof shareStart>
 
 const partitionOutcome = shape({ topicId, partition, error: optional(error) })
 
 export const alterShareOffsets = {
-  /** Sets where a group without members goes on, and forgets what it has delivered there. */
+  /** Sets the start offsets of a group without members, and discards its delivery state in those partitions. */
   request: shape({
     groupId: text,
     partitions: list(shareStart),
-    /** From `describe-share-offsets`. STALE_MEMBER_EPOCH if the group's state was written since, or the token has expired. */
+    /**
+     * A token from `describe-share-offsets`. The request fails with STALE_MEMBER_EPOCH if the group's state has been
+     * written since, or the token has expired.
+     */
     token: optional(text),
   }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({ partitions: list(partitionOutcome) }),
 }
 export type AlterShareOffsetsRequest = Value<typeof alterShareOffsets.request>
 export type AlterShareOffsetsResponse = Value<typeof alterShareOffsets.response>
 
-/** The state of a group in a partition, as `core/replica/share/saved-share.ts` encodes it. */
+/** A group's state in one partition, encoded by `core/replica/share/saved-share.ts`. */
 const shareState = shape({ topicId, partition, leaderEpoch: epoch, state: ownBytes })
 export type ShareState = Value<typeof shareState>
 
 export const claimShareState = {
-  /** The leader of partitions reads a group's state in them. From then on only writes with this `claimId` are taken. */
+  /**
+   * A partition leader reads a group's state and takes ownership of it. Afterwards only writes with this `claimId` are
+   * accepted.
+   */
   request: shape({
     groupId: text,
     claimId: text,
@@ -187,47 +207,52 @@ export const claimShareState = {
         topicId,
         partition,
         leaderEpoch: epoch,
-        /** Where a group begins that has no state here. */
+        /** Where the group starts if it has no state for this partition. */
         startOffset: offset,
-        /** Where it begins instead if the partition was added while the group read the topic. */
+        /** Where the group starts instead if the partition was added while the group was consuming the topic. */
         logStartOffset: offset,
-        /** How many partitions the topic has. */
+        /** The topic's current partition count. */
         partitionCount: count,
       }),
     ),
   }),
-  /** In the request's order. FENCED_LEADER_EPOCH when a later leader has claimed the partition. */
+  /** In request order. FENCED_LEADER_EPOCH means that a later leader has taken ownership. */
   response: shape({ partitions: list(shape({ ...partitionOutcome.fields, state: ownBytes })) }),
 }
 export type ClaimShareStateRequest = Value<typeof claimShareState.request>
 export type ClaimShareStateResponse = Value<typeof claimShareState.response>
 
 export const saveShareState = {
-  /** Stores whole states. One whose `sequence` is not above the stored one only confirms the claim. */
+  /** Stores complete states. If `sequence` is not above the stored one, the write only verifies ownership. */
   request: shape({
     groupId: text,
     partitions: list(
       shape({ topicId, partition, claimId: text, sequence: count, state: ownBytes }),
     ),
   }),
-  /** In the request's order. FENCED_LEADER_EPOCH when the claim has ended. */
+  /** In request order. FENCED_LEADER_EPOCH means that the writer has lost ownership. */
   response: shape({ partitions: list(partitionOutcome) }),
 }
 export type SaveShareStateRequest = Value<typeof saveShareState.request>
 export type SaveShareStateResponse = Value<typeof saveShareState.response>
 
 export const resetShareState = {
-  /** The group's coordinator sets or forgets states, which ends their claims. Without changes it only reads. */
+  /**
+   * The group coordinator resets or deletes states, which fences their owners. A request without changes only reads.
+   */
   request: shape({
     groupId: text,
     partitions: list(shareStart),
     forgetsAll: optional(mark),
-    /** The same in each try of one change. A try that arrives after another was committed only reads. */
+    /** Identical in every attempt of one change. An attempt that arrives after another has committed only reads. */
     changeId: optional(text),
-    /** From an earlier read. The change applies only if no state of the group was written since, and the token has not expired. */
+    /**
+     * A token from an earlier read. The change applies only if no state of the group has been written since and the
+     * token has not expired.
+     */
     token: optional(text),
   }),
-  /** All states that the group had before. */
+  /** All states of the group before the change. */
   response: shape({ partitions: list(shareState), token: optional(text), isStale: optional(mark) }),
 }
 export type ResetShareStateRequest = Value<typeof resetShareState.request>

@@ -1,11 +1,11 @@
 /**
- * The rule by which partitions and group coordinators reject the marker of a transaction coordinator that was replaced.
- * Only producers that keep their epoch need it (Kafka's clients before KIP-890): their transactions cannot be told apart,
- * so a late marker would end the next one.
+ * Coordinator epoch fencing: partitions and group coordinators reject transaction markers from a replaced transaction
+ * coordinator. This matters only for producers that keep their epoch across transactions (Kafka clients before
+ * KIP-890). Their transactions are indistinguishable, so a delayed marker would end the next transaction.
  */
 import { refuse, type Refusal } from './error-code.ts'
 
-/** A marker, as far as this rule reads it. */
+/** The fields of a transaction marker that the check needs. */
 export interface CoordinatorMarker {
   readonly producerId: number
   readonly coordinatorEpoch: number
@@ -13,8 +13,9 @@ export interface CoordinatorMarker {
 }
 
 /**
- * `seen`: the newest coordinator epoch stored for the producer, and how long ago the producer last wrote. No transaction
- * outlives `timeoutMsMax`, so the fence ends then: if epochs ever fall, after a metadata recovery, nothing hangs permanently.
+ * Returns an error if the marker is stale. `seen` has the latest coordinator epoch stored for the producer and the time
+ * since its last write. The fence expires after `timeoutMsMax`, which no transaction outlives. If epochs ever regress,
+ * as after a metadata recovery, transactions therefore do not hang permanently.
  */
 export function refuseStaleMarker(
   { producerId, coordinatorEpoch, hasNewEpoch }: CoordinatorMarker,

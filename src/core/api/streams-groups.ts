@@ -1,7 +1,7 @@
 /**
- * Streams groups (KIP-1071): processes of one application that share out its tasks. A task is one subtopology
- * for one partition. One heartbeat tells the coordinator the topology, the tasks that the member has and how
- * far its stores are, and brings the tasks that it may have.
+ * Streams groups (KIP-1071), which distribute an application's tasks among its processes. A task is one subtopology for
+ * one partition. A heartbeat reports the topology, the member's tasks and their changelog offsets, and returns the
+ * member's assignment.
  */
 import { memberHeartbeat } from './member-heartbeat.ts'
 import {
@@ -23,8 +23,8 @@ export const taskList = shape({ subtopologyId: text, partitions: list(partition)
 export type TaskList = Value<typeof taskList>
 
 /**
- * Tasks by what a member does with them. `active`: it processes records. `standby`: it keeps a copy of the
- * stores. `warmup`: it fills such a copy, to process the task once that has caught up.
+ * Tasks by role. An `active` task processes records. A `standby` task maintains a replica of the state stores. A
+ * `warmup` task builds such a replica, so that the member can take over the task once it has caught up.
  */
 export const taskSets = shape({
   active: list(taskList),
@@ -33,7 +33,7 @@ export const taskSets = shape({
 })
 export type TaskSets = Value<typeof taskSets>
 
-/** A topic that the application needs for itself. Without a number of partitions, the coordinator finds it out. */
+/** A repartition or changelog topic. If `partitionCount` is absent, the coordinator derives it. */
 export const internalTopicSpec = shape({
   name: text,
   partitionCount: optional(count),
@@ -45,38 +45,38 @@ export type InternalTopicSpec = Value<typeof internalTopicSpec>
 /** A part of a topology whose operators run together. */
 export const subtopologySpec = shape({
   id: text,
-  /** The users' topics that it reads. */
+  /** The user topics that it reads. */
   sourceTopics: list(text),
-  /** It also reads the topics whose whole names match one of these RE2 expressions. */
+  /** It also reads topics whose entire name matches one of these RE2 expressions. */
   sourcePatterns: list(text),
-  /** The application's own topics that it writes for other subtopologies. */
+  /** The repartition topics that it writes for other subtopologies. */
   repartitionSinkTopics: list(text),
-  /** The application's own topics that it reads. */
+  /** The repartition topics that it reads. */
   repartitionSourceTopics: list(internalTopicSpec),
-  /** One for each store that is restored from a topic of its own. */
+  /** One for each state store that has its own changelog. */
   changelogTopics: list(internalTopicSpec),
-  /** Sets of its sources whose records meet, so that they need the same number of partitions. */
+  /** Sets of source topics that must be co-partitioned, and so need the same partition count. */
   copartitionGroups: list(shape({ topics: list(text), patterns: list(text) })),
 })
 export type SubtopologySpec = Value<typeof subtopologySpec>
 
-/** The work of an application, as far as sharing out its tasks needs it. */
+/** The parts of an application's topology that task assignment needs. */
 export const topologySpec = shape({
-  /** Grows when the application changes. */
+  /** Increases when the topology changes. */
   epoch: whole,
   subtopologies: list(subtopologySpec),
 })
 export type TopologySpec = Value<typeof topologySpec>
 
-/** How far the stores of a task are: the sum of the offsets in its changelogs. */
+/** The progress of a task's state stores: the sum of its changelog offsets. */
 export const taskOffset = shape({ subtopologyId: text, partition, offset: count })
 export type TaskOffset = Value<typeof taskOffset>
 
-/** Where a process answers queries of its stores. */
+/** The endpoint at which a process serves interactive queries. */
 export const userEndpoint = shape({ host: text, port: count })
 export type UserEndpoint = Value<typeof userEndpoint>
 
-/** Kafka's statuses of a group, in the order of their numbers. */
+/** Kafka's streams group statuses, indexed by status code. */
 export const streamsStatuses = [
   'stale-topology',
   'missing-source-topics',
@@ -86,68 +86,70 @@ export const streamsStatuses = [
   'assignment-delayed',
 ] as const
 
-/** Something that keeps tasks from running, or that the member has to do something about. */
+/** A condition that prevents tasks from running, or that requires action from the member. */
 export const streamsStatus = shape({
   type: word(streamsStatuses),
-  /** A sentence that names the topics, or the member. */
+  /** A message that names the affected topics or member. */
   detail: text,
 })
 export type StreamsStatus = Value<typeof streamsStatus>
 
 export const streamsGroupHeartbeat = {
-  /** A sign of life of a member of a streams group. */
+  /** Kafka's StreamsGroupHeartbeat. */
   request: shape({
-    ...memberHeartbeat.fields /** Present when it joins. */,
+    ...memberHeartbeat.fields /** Present when the member joins. */,
     topology: optional(topologySpec),
-    /** All that the member has now. Present when it joins, then empty, and whenever that changed. */
+    /** All tasks that the member owns. Present and empty when it joins, and present whenever they have changed. */
     owned: optional(taskSets),
-    /** Members of one process have the same. A task and its copies are never in one process. */
+    /** Shared by all members of one process. A process never has more than one replica of a task. */
     processId: optional(text),
     endpoint: optional(userEndpoint),
     clientTags: optional(dictionary(text)),
-    /** How far the member's stores are, also those on its disk whose tasks run elsewhere. */
+    /** The progress of the member's state stores, including stores on its disk whose tasks run elsewhere. */
     taskOffsets: optional(list(taskOffset)),
-    /** Where the changelogs end, as far as the member knows. */
+    /** The changelog end offsets that the member knows. */
     taskEndOffsets: optional(list(taskOffset)),
-    /** How many copies of each store the group keeps in other processes. The member that says it last decides. */
+    /** Number of standby replicas of each store. The most recently reported value applies to the group. */
     standbyCount: optional(count),
-    /** The member asks all others to stop. */
+    /** Requests that all other members shut down. */
     isShutdown: optional(flag),
-    /** As in consumer groups: the answer may wait so long for a change that concerns the member. */
+    /** Maximum time that the coordinator may delay the response, as in consumer groups. */
     waitMsMax: optional(count),
-    /** As in consumer groups: counts the member's heartbeats. */
+    /** Sequence number of the heartbeat, as in consumer groups. */
     reportNumber: optional(count),
-    /** As in consumer groups: the last `repeatFor` that the member was told. */
+    /** The last `repeatFor` that the member received, as in consumer groups. */
     coordinatorEpoch: optional(count),
   }),
-  /** The member's epoch and, when they changed, its tasks. */
+  /** The member's epoch, and its assignment if that has changed. */
   response: shape({
     memberId: text,
     memberEpoch: whole,
-    /** Pause before the next heartbeat: 0 after one that was allowed to wait. */
+    /** Delay before the next heartbeat. It is 0 after a long poll. */
     heartbeatIntervalMs: count,
-    /** A copy that lacks no more records than this has caught up: its member tells so at once. */
+    /** A replica that lags by at most this many records is caught up, which its member reports immediately. */
     recoveryLagMax: count,
     statuses: list(streamsStatus),
-    /** All tasks that the member may have; absent when nothing changed. It must let go of any others. */
+    /** All tasks that the member may own. It must revoke any others. Absent if the assignment is unchanged. */
     assignment: optional(taskSets),
-    /** How long the member may be silent before others get its tasks. */
+    /** Time without a heartbeat after which the member's tasks are reassigned. */
     sessionTimeoutMs: optional(count),
-    /** As in consumer groups: nothing was done, and the heartbeat is to be made anew for this coordinator. */
+    /**
+     * If set, the heartbeat was not processed and must be rebuilt for this coordinator epoch, as in consumer groups.
+     */
     repeatFor: optional(count),
   }),
 }
 export type StreamsGroupHeartbeatRequest = Value<typeof streamsGroupHeartbeat.request>
 export type StreamsGroupHeartbeatResponse = Value<typeof streamsGroupHeartbeat.response>
 
-/** The facts about a member that only streams groups have. */
+/** The member fields that are specific to streams groups. */
 export const describedStreamsMember = shape({
   processId: text,
   topologyEpoch: whole,
   endpoint: optional(userEndpoint),
   clientTags: dictionary(text),
   tasks: taskSets,
-  /** The tasks that it will have once the group is stable. */
+  /** The tasks that the member will own once the group is stable. */
   targetTasks: taskSets,
   taskOffsets: list(taskOffset),
   taskEndOffsets: list(taskOffset),

@@ -1,8 +1,10 @@
 /**
- * Rejects strings that Kafka's protocol cannot carry, whichever protocol brought them: those longer than 32,767 bytes of UTF-8, and
- * those with a lone surrogate. The check follows the request's shape, so it covers every string of every operation.
+ * Rejects strings that Kafka's protocol cannot carry, regardless of the protocol that delivered them: strings longer
+ * than 32,767 bytes of UTF-8, and strings with a lone surrogate. The check follows the request's shape, so it covers
+ * every string of every operation.
  *
- * Reads and deletions accept any string, so that over-long names stored by earlier versions can be inspected and deleted.
+ * Reads and deletions accept any string, so that overlong names stored by earlier versions can be inspected and
+ * deleted.
  */
 import { type ApiName, type Apis, apis } from './apis.ts'
 import { type AlterConfigsRequest } from './cluster-admin.ts'
@@ -30,7 +32,7 @@ const deletions: readonly ApiName[] = [
   'reset-share-state',
 ]
 
-/** Fields that their handler checks, because they have their own error code for each item. */
+/** Fields that their handler validates, because it returns a specific error code per item. */
 const checkedByHandler: { readonly [A in ApiName]?: string } = {
   'create-topics': 'name',
   'commit-offsets': 'metadata',
@@ -39,7 +41,7 @@ const checkedByHandler: { readonly [A in ApiName]?: string } = {
 
 const finders = new Map<ApiName, FindWrongString>()
 
-/** The error for the first string of a request that Kafka's protocol cannot carry; undefined when there is none. */
+/** Returns an error for the first string in the request that Kafka's protocol cannot carry, if there is one. */
 export function rejectStrings<A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
@@ -78,7 +80,7 @@ function finderOf(api: ApiName): FindWrongString {
   return finder
 }
 
-/** Undefined for a kind without strings, so that lists of partitions are never walked. */
+/** Returns undefined for a kind without strings, so that partition lists are never traversed. */
 function compile(
   kind: Kind,
   field: string,

@@ -1,17 +1,16 @@
 /**
- * Names and ids of topics as this node knows them now, without waiting: Kafka clients name topics where
- * operations have ids.
+ * Synchronous lookups for the Kafka listener. Kafka clients identify topics by name, whereas operations use topic IDs.
  */
 import { type TopicId } from '../../base/id.ts'
 import { type AskedOperation, type Resource } from '../security/acl.ts'
 import { type ItemError } from './error-code.ts'
 
-/** Looked up in the newest metadata image. */
+/** Lookups use the node's latest metadata image. */
 export interface TopicNames {
   readonly idOf: (name: string) => TopicId | undefined
   readonly nameOf: (id: string) => string | undefined
-  /** Why the caller may not do something with a resource; absent: it may do everything. */
+  /** Returns the error if the caller is not authorized for the operation. Absent if the caller has full access. */
   readonly refusalTo?: (operation: AskedOperation, resource: Resource) => ItemError | undefined
-  /** Tells the audit of a refusal that is answered without asking a handler. */
+  /** Reports to the audit log a denial that is returned without calling a handler. */
   readonly onRefused?: (refusal: ItemError) => void
 }

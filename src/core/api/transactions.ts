@@ -1,6 +1,6 @@
 /**
- * Transactions over several partitions, kept by the coordinator of their transactional id. Sources:
- * KIP-98, KIP-360, KIP-890 (version 2: the producer's epoch grows with every transaction).
+ * Transactions across partitions, managed by the coordinator of their transactional ID. See KIP-98, KIP-360 and
+ * KIP-890, whose transaction version 2 bumps the producer epoch with every transaction.
  */
 import { producerIdentity } from './producer-ids.ts'
 import {
@@ -23,7 +23,7 @@ import {
   word,
 } from './shape.ts'
 
-/** Where a transaction can stand, in the order of Kafka's numbers. */
+/** Transaction states, indexed by Kafka's state ID. */
 export const transactionStates = [
   'empty',
   'ongoing',
@@ -33,7 +33,6 @@ export const transactionStates = [
   'complete-abort',
 ] as const
 
-/** Where a transaction stands. */
 export const transactionState = word(transactionStates)
 export type TransactionState = Value<typeof transactionState>
 
@@ -41,21 +40,23 @@ export type TransactionState = Value<typeof transactionState>
 export const topicWithPartitions = shape({ topic: text, partitions: list(partition) })
 export type TopicWithPartitions = Value<typeof topicWithPartitions>
 
-/** A producer's present transaction. */
+/** Identifies a producer's current transaction. */
 export const transactionOf = shape({ ...producerIdentity.fields, transactionalId: text })
 export type TransactionOf = Value<typeof transactionOf>
 
 export const addPartitionsToTransaction = {
-  /** Puts partitions into the producer's transaction, and begins one when there is none. */
+  /** Adds partitions to the producer's transaction, and starts one if none is open. */
   request: shape({
     ...transactionOf.fields,
     topics: list(topicWithPartitions),
-    /** Adds nothing: refuses unless all are in the transaction already. */
+    /**
+     * Only verifies that all partitions are already in the transaction, and rejects the request otherwise (KIP-890).
+     */
     verifyOnly: optional(mark),
   }),
-  /** Done for all of them, or refused as a whole. */
+  /** The request succeeds or fails for all partitions together. */
   response: shape({
-    /** Markers of earlier coordinators are not for this transaction. */
+    /** Markers with an older coordinator epoch do not belong to this transaction. */
     coordinatorEpoch: optional(count),
   }),
 }
@@ -63,9 +64,8 @@ export type AddPartitionsToTransactionRequest = Value<typeof addPartitionsToTran
 export type AddPartitionsToTransactionResponse = Value<typeof addPartitionsToTransaction.response>
 
 export const addOffsetsToTransaction = {
-  /** Puts a group's offsets into the transaction: the partition of `__consumer_offsets` that the group lives in. */
+  /** Adds the group's `__consumer_offsets` partition to the transaction. */
   request: shape({ ...transactionOf.fields, groupId: text }),
-  /** The group's partition is in the transaction. */
   response: nothing,
 }
 
@@ -74,14 +74,14 @@ export const endTransaction = {
   request: shape({
     ...transactionOf.fields,
     isCommit: flag,
-    /** Version 2: the answer brings the epoch of the next transaction, and the old one is shut out. */
+    /** Transaction version 2: the response carries the epoch for the next transaction, and the old epoch is fenced. */
     raisesEpoch: flag,
     /** An abort also succeeds if the transaction has timed out or an operator has aborted it, as in Kafka's EndTxn 5. */
     acceptsEarlierAbort: optional(mark),
   }),
   /**
-   * The outcome is decided for good; markers are on their way to the partitions. The id and epoch are those of
-   * the next transaction.
+   * The outcome is final, although the markers may not be written yet. The producer ID and epoch are for the next
+   * transaction.
    */
   response: producerIdentity,
 }
@@ -97,33 +97,35 @@ export const writeTransactionMarkers = {
         producerEpoch,
         isCommit: flag,
         coordinatorEpoch: count,
-        /** The transaction was written in the epoch before: one that is open in this epoch is a later one. */
+        /**
+         * The marker's epoch was bumped: the transaction was written in the previous epoch, so one that is open in this
+         * epoch is a later transaction.
+         */
         hasNewEpoch: optional(mark),
         topics: list(topicWithPartitions),
       }),
     ),
   }),
-  /** Partitions whose marker is not written, with the reason; all others have theirs. */
+  /** The partitions whose marker was not written, with the reason. All other markers were written. */
   response: shape({ failed: list(shape({ producerId, topic: text, partition, error })) }),
 }
 export type WriteTransactionMarkersRequest = Value<typeof writeTransactionMarkers.request>
 export type WriteTransactionMarkersResponse = Value<typeof writeTransactionMarkers.response>
 
-/** A transaction as its coordinator knows it. */
+/** The coordinator's view of a transaction. */
 export const describedTransaction = shape({
   ...transactionOf.fields,
   state: transactionState,
   timeoutMs: count,
-  /** Absent unless it is under way. */
+  /** Present only while the transaction is in progress. */
   startedAtMs: optional(whole),
   topics: list(topicWithPartitions),
 })
 export type DescribedTransaction = Value<typeof describedTransaction>
 
 export const describeTransactions = {
-  /** Asks how transactions stand, by transactional id. */
   request: shape({ transactionalIds: list(text) }),
-  /** In the request's order. */
+  /** In request order. */
   response: shape({
     transactions: list(
       shape({
@@ -136,19 +138,25 @@ export const describeTransactions = {
 }
 
 export const listTransactions = {
-  /** Filters; absent: all. Asked of every broker, since each knows those that it coordinates. */
+  /**
+   * An absent filter matches every transaction. Clients query every broker, because each knows only the transactions
+   * that it coordinates.
+   */
   request: shape({
     states: some(transactionState),
     producerIds: some(count),
     /** Selects only transactions that have been open for longer than this, in ms. */
     runsLongerThanMs: optional(count),
-    /** A regular expression that must match the whole transactional ID. */
+    /** A regular expression that must match the entire transactional ID. */
     idPattern: optional(text),
   }),
   /** The transactions that this broker coordinates. */
   response: shape({
     transactions: list(shape({ ...transactionOf.fields, state: transactionState })),
-    /** Brokers that a partition of `__transaction_state` without a leader waits for. No broker lists its transactions. */
+    /**
+     * Brokers that a leaderless `__transaction_state` partition is waiting for. No broker lists the transactions of
+     * that partition.
+     */
     awaitedBrokers: some(nodeId),
   }),
 }
@@ -161,8 +169,8 @@ export type ListTransactionsRequest = Value<typeof listTransactions.request>
 export type ListTransactionsResponse = Value<typeof listTransactions.response>
 
 export const abortTransaction = {
-  /** Aborts a transaction for an operator. Its producer can start a new one. */
+  /** Aborts a transaction on behalf of an operator. Its producer can start a new one. */
   request: shape({ transactionalId: text }),
-  /** Whether there was one to abort. */
+  /** `wasOpen` is false if there was no transaction to abort. */
   response: shape({ wasOpen: flag }),
 }
