@@ -1,4 +1,6 @@
-/** The other direction, for mirrors: writes a request with its header, and reads the response to it. */
+/**
+ * The client side of the Kafka protocol, which mirrors use: encodes a request with its header and decodes the response.
+ */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { errorCodes } from '../api/error-code.ts'
 import { codecOf, isFlexible } from './codecs.ts'
@@ -15,7 +17,7 @@ interface ClientCall<A extends Api> {
   readonly correlationId: number
 }
 
-/** The parts of a frame, without its length. */
+/** Returns the slices of the request frame, without its length prefix. */
 export function writeRequest<A extends Api>(
   { api, version, correlationId, clientId }: ClientCall<A> & { readonly clientId: string },
   request: Written<A['request']>,
@@ -30,18 +32,18 @@ export function writeRequest<A extends Api>(
   return to.finish()
 }
 
-/** Throws `MalformedBytesError`, also for the response to another request. */
+/** Throws `MalformedBytesError` if the frame is malformed or has another correlation ID. */
 export function readResponse<A extends Api>(
   { api, version, correlationId }: ClientCall<A>,
   frame: Uint8Array,
 ): Read<A['response']> {
   const from = new WireReader(frame)
-  if (from.int32() !== correlationId) throw new MalformedBytesError('it is for another request')
+  if (from.int32() !== correlationId) throw new MalformedBytesError('the correlation ID does not match the request')
   if (isFlexible(api, version) && api.key !== apiVersionsApi.key) skipTagged(from)
   return codecOf<A['response']>(api, api.response, version).read(from)
 }
 
-/** Kafka's name for an error number, for a sentence. */
+/** Returns the name of a Kafka error number, for use in messages. */
 export function errorName(number: number): string {
   return errorCodes.find((code) => errorNumbers[code] === number) ?? `error ${number}`
 }

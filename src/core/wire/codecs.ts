@@ -1,14 +1,11 @@
-/** Codecs of whole messages, each compiled when it is first needed. */
+/** Compiles the codec of each message version on first use, and caches it. */
 import { compile } from './compile.ts'
 import { type WireReader } from './reader.ts'
 import { type Codec } from './scalars.ts'
 import { type Api, type Fields, hasVersion, type Read, type Written } from './schema.ts'
 import { type WireWriter } from './writer.ts'
 
-/**
- * Reads and writes a message in one version. `read` throws `MalformedBytesError` when the bytes are not such
- * a message.
- */
+/** Reads and writes one version of a message. `read` throws `MalformedBytesError` for invalid input. */
 export interface MessageCodec<F extends Fields> {
   read(from: WireReader): Read<F>
   write(to: WireWriter, message: Written<F>): void
@@ -16,12 +13,12 @@ export interface MessageCodec<F extends Fields> {
 
 const compiled = new WeakMap<Fields, Codec<Record<string, unknown>>[]>()
 
-/** Whether messages of this version have compact lengths and tagged fields. */
+/** Returns true if this version uses compact lengths and tagged fields (KIP-482). */
 export function isFlexible({ flexible }: Pick<Api, 'flexible'>, version: number): boolean {
   return flexible !== 'none' && hasVersion(flexible, version)
 }
 
-/** The codec of a message, which is `api.request`, `api.response` or `schema.fields`, in one version. */
+/** Returns the codec for one version of a message. `fields` is `api.request`, `api.response` or `schema.fields`. */
 export function codecOf<F extends Fields>(
   owner: Pick<Api, 'flexible'>,
   fields: F,

@@ -1,6 +1,6 @@
 /**
- * Interprets the tables in `schemas/`, which no other code does. For each version a structure becomes a codec
- * of closures; `codecs.ts` keeps it.
+ * Compiles the tables in `schemas/` into codecs: one set of closures per structure and version. No other code
+ * interprets the tables. `codecs.ts` caches the results.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { type WireReader } from './reader.ts'
@@ -27,7 +27,7 @@ interface TaggedMember extends Member {
   readonly isStruct: boolean
 }
 
-/** The version that is compiled, and the codecs of its scalar types. */
+/** The version to compile, and optional replacements for the scalar codecs. */
 export interface Edition {
   readonly version: number
   readonly isFlexible: boolean
@@ -36,7 +36,7 @@ export interface Edition {
 
 const tagCountMax = 64
 
-/** The codec of a structure in one version. */
+/** Compiles the codec of a structure for one version. */
 export function compile(fields: Fields, edition: Edition): Codec<Struct> {
   const blank: Struct = {}
   const plain: Member[] = []
@@ -134,7 +134,7 @@ function nullableCodec(codec: Codec<Struct>): Codec<Struct | null> {
   return {
     blank: codec.blank,
     bytesMin: 1,
-    // Kafka writes 0 for null where the field has a tag, and -1 elsewhere.
+    // Kafka encodes null as 0 in a tagged field, and as -1 elsewhere.
     read: (from) => (from.int8() <= 0 ? null : codec.read(from)),
     write(to, struct) {
       to.int8(struct === null ? -1 : 1)
@@ -143,14 +143,14 @@ function nullableCodec(codec: Codec<Struct>): Codec<Struct | null> {
   }
 }
 
-/** Reads past the tagged fields of a structure that knows none. */
+/** Skips the tagged fields of a structure that defines none. */
 export function skipTagged(from: WireReader): void {
   readTagged(from, [], {})
 }
 
 function readTagged(from: WireReader, members: readonly TaggedMember[], struct: Struct): void {
   const count = from.uvarint()
-  if (count > tagCountMax) throw new MalformedBytesError(`${count} tagged fields`)
+  if (count > tagCountMax) throw new MalformedBytesError(`${count} tagged fields exceed the limit of ${tagCountMax}`)
   from.items?.add(count)
   for (let index = 0; index < count; index++) {
     const tag = from.uvarint()
@@ -159,7 +159,7 @@ function readTagged(from: WireReader, members: readonly TaggedMember[], struct: 
     const member = members.find((known) => known.tag === tag)
     if (member === undefined) from.bytes(length)
     else struct[member.name] = member.codec.read(from)
-    if (from.at !== end) throw new MalformedBytesError(`tag ${tag} is not ${length} bytes long`)
+    if (from.at !== end) throw new MalformedBytesError(`tagged field ${tag} does not match its declared length of ${length} bytes`)
   }
 }
 
@@ -183,9 +183,10 @@ function writeTagged(to: WireWriter, members: readonly TaggedMember[], struct: S
 }
 
 /**
- * Writes a tagged structure that is null so that two kinds of readers take it for null. Kafka's formatters ignore the length
- * and want a varint of 0. Nodes below `metadata.version` 4 want one negative byte. `80 00` with the length 1 is both, and leaves
- * these nodes a byte over: so it has to be the end of the message. Only the record of a group's member has such a field.
+ * Writes a null tagged structure so that two kinds of reader both decode it as null. Kafka's formatters ignore the
+ * length and expect a varint of 0. Nodes below `metadata.version` 4 expect one negative byte. `80 00` with length 1
+ * satisfies both, but leaves those nodes with an unread byte, so it must be the end of the message. Only the group
+ * member record has such a field.
  */
 function writeTaggedNull(to: WireWriter, tag: number): void {
   to.uvarint(tag)
@@ -193,7 +194,7 @@ function writeTaggedNull(to: WireWriter, tag: number): void {
   to.bytes(Uint8Array.of(0x80, 0x00))
 }
 
-/** Whether the value is the same as the default. */
+/** Returns true if the value equals the default, in which case a tagged field is omitted. */
 function isBlank(value: unknown, blank: unknown): boolean {
   if (value === undefined || value === blank) return true
   if (value === null || blank === null || typeof value !== 'object') return false

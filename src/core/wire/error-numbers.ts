@@ -1,8 +1,7 @@
-/** Kafka's number for each error code of Sluice. */
+/** Maps each Sluice error code to the error number of Kafka's protocol. */
 import { type ErrorCode } from '../api/error-code.ts'
 import { forSchemaErrors } from '../api/schema-errors.ts'
 
-/** The numbers that Kafka clients get. */
 export const errorNumbers: Readonly<Record<ErrorCode, number>> = {
   OFFSET_OUT_OF_RANGE: 1,
   CORRUPT_MESSAGE: 2,
@@ -92,14 +91,14 @@ export const errorNumbers: Readonly<Record<ErrorCode, number>> = {
   TRANSACTION_ABORTABLE: 120,
   INVALID_REGULAR_EXPRESSION: 128,
 
-  // Codes that Kafka lacks get a number after which its clients do the right thing: after all but the last
-  // they try again, the first time with fresh metadata.
+  // Codes that Kafka lacks map to a Kafka error that makes clients react correctly. Clients retry the first four, and
+  // refresh their metadata before retrying NOT_READY.
   NOT_READY: 5,
   UNKNOWN_OUTCOME: 7,
   THROTTLED: 7,
   STORAGE_FULL: 7,
   FENCED_REPLICA: 107,
   UNKNOWN_SERVER_ERROR: -1,
-  // No request of Kafka's protocol is answered with these.
+  // These are never returned over Kafka's protocol.
   ...forSchemaErrors(-1),
 }

@@ -1,21 +1,17 @@
-/** The headers before the body of each request and response, after the frame's length. */
+/** Kafka's request and response headers, which sit between a frame's length prefix and its body. */
 import { skipTagged } from './compile.ts'
 import { type WireReader } from './reader.ts'
 import { type WireWriter } from './writer.ts'
 
-/** Names the message that follows, and the number that its answer repeats. */
+/** Identifies the request's API and version. The response echoes `correlationId`. */
 export interface RequestHeader {
   readonly apiKey: number
   readonly version: number
   readonly correlationId: number
-  /** The name that the client gives itself. */
   readonly clientId: string | undefined
 }
 
-/**
- * Reads a request's header. In flexible versions it ends with tagged fields; the client id before them has
- * its old form.
- */
+/** Reads a request header. Flexible versions append tagged fields, but the client ID keeps its non-compact encoding. */
 export function readRequestHeader(
   from: WireReader,
   isFlexible: (apiKey: number, version: number) => boolean,
@@ -30,8 +26,8 @@ export function readRequestHeader(
 }
 
 /**
- * Writes a response's header. Flexible versions have tagged fields in it, except for ApiVersions, which every
- * client must be able to read.
+ * Writes a response header. Flexible versions have tagged fields, except ApiVersions, whose header every client must be
+ * able to read.
  */
 export function writeResponseHeader(to: WireWriter, correlationId: number, hasTags: boolean): void {
   to.int32(correlationId)

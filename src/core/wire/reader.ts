@@ -1,14 +1,16 @@
 /**
- * Reads a frame of the Kafka protocol. The bytes come from outside: the reader never goes past their end,
- * believes no count that the remaining bytes could not hold, and throws `MalformedBytesError` when something
- * is wrong.
+ * Reads the primitive types of Kafka's protocol from a frame. The input is untrusted: the reader never reads past the
+ * end, rejects counts that the remaining bytes cannot hold, and throws `MalformedBytesError` for invalid input.
  */
 import { MalformedBytesError, textOf } from '../../base/bytes.ts'
 import { type ItemCounter } from '../api/request-limits.ts'
 import { int16At, int32At, uint32At } from '../../base/fields.ts'
 
 const two32 = 4_294_967_296
-/** Strings up to this length are built character by character, which is fastest. V8 would keep a longer one as a chain of parts. */
+/**
+ * Strings up to this length are built character by character, which is fastest. V8 would represent a longer one as a
+ * rope.
+ */
 const shortTextBytes = 12
 
 export class WireReader {
@@ -44,7 +46,7 @@ export class WireReader {
     return int32At(this.#bytes, this.#take(4))
   }
 
-  /** `count` integers of 32 bits, checked together. */
+  /** Reads `count` 32-bit integers with a single bounds check. */
   int32s(count: number): number[] {
     const from = this.#take(4 * count)
     this.items?.addElements(count)
@@ -53,7 +55,7 @@ export class WireReader {
     return list
   }
 
-  /** A 64-bit integer. A number beyond ±(2^53 − 1) is read as that bound. */
+  /** Reads a 64-bit integer, clamped to ±(2^53 − 1). */
   int64(): number {
     const at = this.#take(8)
     const value = int32At(this.#bytes, at) * two32 + uint32At(this.#bytes, at + 4)
@@ -66,7 +68,7 @@ export class WireReader {
     return new DataView(bytes.buffer, bytes.byteOffset, 8).getFloat64(0)
   }
 
-  /** An unsigned varint of at most 31 bits. */
+  /** Reads an unsigned varint of at most 31 bits. */
   uvarint(): number {
     let value = 0
     for (let shift = 0; shift < 35; shift += 7) {
@@ -77,23 +79,23 @@ export class WireReader {
       }
       value |= (byte & 127) << shift
     }
-    throw new MalformedBytesError('a varint beyond 31 bits')
+    throw new MalformedBytesError('a varint exceeds 31 bits')
   }
 
-  /** The next `length` bytes, as a view of the same memory. */
+  /** Returns the next `length` bytes as a view, without copying. */
   bytes(length: number): Uint8Array {
     const from = this.#take(length)
     return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + from, length)
   }
 
-  /** As `bytes`, for a field that counts as items by its length. */
+  /** Like `bytes`, but the field's length counts toward the item limit. */
   opaque(length: number): Uint8Array {
     const bytes = this.bytes(length)
     this.items?.addBytes(length)
     return bytes
   }
 
-  /** `length` bytes of UTF-8. */
+  /** Reads `length` bytes as UTF-8. */
   text(length: number): string {
     if (length > shortTextBytes) return textOf(this.opaque(length))
     const from = this.#take(length)
@@ -106,10 +108,13 @@ export class WireReader {
     return text
   }
 
-  /** Throws when the remaining bytes cannot hold `count` items of at least `bytesMin` bytes each, or they exceed the item limit. */
+  /**
+   * Throws if the remaining bytes cannot hold `count` items of at least `bytesMin` bytes each, or if the items exceed
+   * the item limit.
+   */
   checkCount(count: number, bytesMin: number): void {
     if (count < 0 || count * bytesMin > this.remaining) {
-      throw new MalformedBytesError(`a count of ${count} with ${this.remaining} bytes left`)
+      throw new MalformedBytesError(`invalid count ${count}: ${this.remaining} bytes remain`)
     }
     this.items?.addElements(count)
   }
@@ -117,7 +122,7 @@ export class WireReader {
   #take(length: number): number {
     const from = this.#at
     if (length < 0 || from + length > this.#bytes.length) {
-      throw new MalformedBytesError(`${length} bytes wanted, ${this.#bytes.length - from} left`)
+      throw new MalformedBytesError(`cannot read ${length} bytes: ${this.#bytes.length - from} remain`)
     }
     this.#at = from + length
     return from

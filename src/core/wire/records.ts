@@ -1,6 +1,6 @@
 /**
- * Reads and writes the records of a coordinator's log by the tables `groupRecords`, `transactionRecords` and
- * the like. The first two bytes of a key are the record's type, those of a value its version.
+ * Encodes and decodes coordinator log records, using tables such as `groupRecords` and `transactionRecords`. A key
+ * starts with the record type, and a value with its version, each as an int16.
  */
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
@@ -11,7 +11,7 @@ import { encodeVersioned, versionOf } from './versioned.ts'
 import { readStored } from './wrapped-lengths.ts'
 import { WireWriter } from './writer.ts'
 
-/** A record that was read. Without a value it is a tombstone. */
+/** A decoded record. A record without a value is a tombstone. */
 export type CoordinatorRecord<S extends RecordSchemas> = {
   readonly [T in keyof S]: {
     readonly type: T
@@ -20,7 +20,7 @@ export type CoordinatorRecord<S extends RecordSchemas> = {
   }
 }[keyof S]
 
-/** A record to write. Fields with a default may be left out; a tombstone leaves out the value. */
+/** A record to encode. Fields with a default may be omitted, and a tombstone omits the value. */
 export type NewCoordinatorRecord<S extends RecordSchemas> = {
   readonly [T in keyof S]: {
     readonly type: T
@@ -29,14 +29,14 @@ export type NewCoordinatorRecord<S extends RecordSchemas> = {
   }
 }[keyof S]
 
-/** The key and value in Kafka's form. `version` is that of the value; absent: the one that Kafka writes. */
+/** Encodes a record in Kafka's format. `version` is the value's version, and defaults to the one that Kafka writes. */
 export function encodeRecord<S extends RecordSchemas>(
   schemas: S,
   record: NewCoordinatorRecord<S>,
   version?: number,
 ): { readonly key: Uint8Array; readonly value?: Uint8Array } {
   const schema = schemas[record.type]
-  assert(schema !== undefined, 'a record of a type that the table lacks')
+  assert(schema !== undefined, 'the record type must be in the schema table')
   const to = new WireWriter(128, 'keep')
   to.int16(schema.type)
   codecOf(schema.key, schema.key.fields, 0).write(to, record.key)
@@ -46,8 +46,8 @@ export function encodeRecord<S extends RecordSchemas>(
 }
 
 /**
- * The record in these bytes; undefined for a type that the table lacks. Throws `MalformedBytesError` when the
- * bytes are damaged.
+ * Decodes a record. Returns undefined if its type is not in the table, and throws `MalformedBytesError` if it is
+ * corrupt.
  */
 export function decodeRecord<S extends RecordSchemas>(
   schemas: S,

@@ -1,6 +1,6 @@
 /**
- * Codecs of all types that are not structures: types of a fixed size, and those with a length before them,
- * which Kafka writes in two forms.
+ * Codecs for the primitive types of Kafka's protocol. These are either fixed-size or length-prefixed, and a length
+ * prefix has a classic and a compact encoding.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { uuidFromBytes, uuidToBytes } from '../../base/uuid.ts'
@@ -8,23 +8,23 @@ import { type WireReader } from './reader.ts'
 import { type ScalarName } from './schema.ts'
 import { type WireWriter } from './writer.ts'
 
-/** Reads and writes one type in one version. */
+/** Reads and writes one type in one protocol version. */
 export interface Codec<T> {
   read(from: WireReader): T
   write(to: WireWriter, value: T): void
-  /** Fewest bytes that a value takes, to check counts. */
+  /** Minimum encoded size, used to validate array counts. */
   readonly bytesMin: number
-  /** The value for a field that is absent. */
+  /** The value of an absent field. */
   readonly blank: T
 }
 
-/** How lengths are written: compact in flexible versions, with 0 for null. */
+/** How a length prefix is encoded. Flexible versions use the compact form: a varint of length + 1, with 0 for null. */
 export interface LengthForm {
   readonly isCompact: boolean
   readonly isNullable: boolean
 }
 
-/** The codec of each type, in one of the forms of lengths. */
+/** A codec factory for each primitive type. */
 export type ScalarCodecs = Readonly<Record<ScalarName, (form: LengthForm) => Codec<unknown>>>
 
 const zeroUuid = 'A'.repeat(22)
@@ -34,21 +34,21 @@ function fixed<T>(codec: Codec<T>): () => Codec<T> {
   return () => codec
 }
 
-/** Reads a length; -1 stands for null. */
+/** Reads a length prefix. Returns -1 for null. */
 export function readLength(from: WireReader, isCompact: boolean): number {
   return isCompact ? from.uvarint() - 1 : from.int32()
 }
 
-/** Writes a length; -1 stands for null. */
+/** Writes a length prefix. Pass -1 for null. */
 export function writeLength(to: WireWriter, isCompact: boolean, length: number): void {
   if (isCompact) to.uvarint(length + 1)
   else to.int32(length)
 }
 
-/** Null where this version allows it; else throws. */
+/** Returns null if the field is nullable in this version, and throws otherwise. */
 export function nullOr(isNullable: boolean): null {
   if (isNullable) return null
-  throw new MalformedBytesError('null where this version has none')
+  throw new MalformedBytesError('a field is null, but is not nullable in this version')
 }
 
 function stringCodec({ isCompact, isNullable }: LengthForm): Codec<string | null> {

@@ -1,26 +1,26 @@
 /**
- * The shape of the tables in `schemas/`, and the TypeScript types that follow from them. The row of a field
- * has its type, the versions that have it, and where it can be null, is tagged or has a default.
+ * The format of the tables in `schemas/`, and the TypeScript types derived from them. As in Kafka's JSON message
+ * definitions, each field has a type and a version range, and may be nullable, be tagged or have a default.
  */
 
-/** Versions in Kafka's notation: `3+`, `0-12`, `8` or `none`. */
+/** A version range in Kafka's notation: `3+`, `0-12`, `8` or `none`. */
 type Versions = string
 
-/** The types that are not structures, with their types in JavaScript. */
+/** The primitive types and their JavaScript representations. */
 interface Scalars {
   readonly bool: boolean
   readonly int8: number
   readonly int16: number
   readonly uint16: number
   readonly int32: number
-  /** A number beyond ±(2^53 − 1) is read as that bound: offsets, times and ids here never get there. */
+  /** Clamped to ±(2^53 − 1) when read. Sluice's offsets, timestamps and IDs never reach that limit. */
   readonly int64: number
   readonly float64: number
   readonly string: string
-  /** 22 characters of base64url. */
+  /** 22 base64url characters. */
   readonly uuid: string
   readonly bytes: Uint8Array
-  /** Whole record batches. To write them, several slices may be given. */
+  /** Complete record batches. The writer also accepts a list of slices. */
   readonly records: Uint8Array
 }
 
@@ -38,12 +38,12 @@ interface Nested extends FieldFacts {
   readonly versions: Versions
 }
 
-/** A list of structures. */
+/** An array of structures. */
 interface EachField extends Nested {
   readonly each: Fields
 }
 
-/** One structure. */
+/** A nested structure. */
 interface StructField extends Nested {
   readonly fields: Fields
 }
@@ -56,12 +56,12 @@ type ScalarField = readonly [
 
 export type Field = ScalarField | EachField | StructField
 
-/** Fields of a structure in the order of their bytes. */
+/** The fields of a structure, in wire order. */
 export interface Fields {
   readonly [name: string]: Field
 }
 
-/** A request and its response, which have the same versions. */
+/** A request and its response, which share their versions. */
 export interface Api {
   readonly name: string
   readonly key: number
@@ -72,18 +72,18 @@ export interface Api {
   readonly response: Fields
 }
 
-/** A structure outside a message: two bytes with its version come first. */
+/** A standalone structure, which is prefixed with its version as an int16. */
 export interface Schema {
   readonly versions: Versions
   readonly flexible: Versions
   readonly fields: Fields
 }
 
-/** The records of a coordinator's log. A key begins with the record's type, a value with its version. */
+/** The record types of a coordinator's log. A key starts with the record type, and a value with its version. */
 export interface RecordSchemas {
   readonly [name: string]: {
     readonly type: number
-    /** The version of the value that Kafka itself writes. */
+    /** The value version that Kafka writes. */
     readonly writes: number
     readonly key: Schema
     readonly value: Schema
@@ -107,8 +107,7 @@ type ReadOf<F> = F extends readonly [infer T, Versions, (infer G)?]
       : never
 
 /**
- * The type of a message that was read. It has the fields of all versions; one that the version lacks has its
- * default.
+ * The type of a decoded message. It has the fields of all versions, and a field that the version lacks has its default.
  */
 export type Read<S extends Fields> = { readonly [N in keyof S]: ReadOf<S[N]> }
 
@@ -124,7 +123,7 @@ type WrittenOf<F> = F extends readonly ['records', Versions, unknown?]
 
 type MayBeLeftOut = { readonly default: unknown } | { readonly tag: number }
 
-/** True for fields with a default, tagged ones, and those that later versions have dropped. */
+/** True for fields that have a default, are tagged, or were removed in a later version. */
 type IsOptional<F> = F extends readonly [unknown, infer V, (infer G)?]
   ? G extends MayBeLeftOut
     ? true
@@ -137,14 +136,14 @@ type IsOptional<F> = F extends readonly [unknown, infer V, (infer G)?]
       ? false
       : true
 
-/** The type of a message to write, in any version: fields that the version lacks are left out. */
+/** The type of a message to encode in any version. Fields that the version lacks are skipped. */
 export type Written<S extends Fields> = {
   readonly [N in keyof S as IsOptional<S[N]> extends true ? never : N]: WrittenOf<S[N]>
 } & {
   readonly [N in keyof S as IsOptional<S[N]> extends true ? N : never]?: WrittenOf<S[N]> | undefined
 }
 
-/** Whether this version is among those in Kafka's notation. */
+/** Returns true if `version` is in the range. */
 export function hasVersion(versions: Versions, version: number): boolean {
   const [from = '', to = from] = versions.replace('+', '-32767').split('-')
   return version >= Number(from) && version <= Number(to)

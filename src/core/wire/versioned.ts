@@ -1,6 +1,6 @@
 /**
- * Reads and writes structures outside a message, which begin with two bytes for their version: the
- * subscriptions and assignments that members of a classic group tell each other.
+ * Encodes and decodes standalone structures that start with an int16 version, such as the subscriptions and assignments
+ * of the classic consumer protocol.
  */
 import { concatBytes, MalformedBytesError } from '../../base/bytes.ts'
 import { codecOf } from './codecs.ts'
@@ -12,7 +12,6 @@ interface SchemaOf<F extends Fields> extends Schema {
   readonly fields: F
 }
 
-/** The bytes of a structure in this version. */
 export function encodeVersioned<F extends Fields>(
   schema: SchemaOf<F>,
   version: number,
@@ -24,17 +23,14 @@ export function encodeVersioned<F extends Fields>(
   return concatBytes(to.finish())
 }
 
-/**
- * The structure in these bytes. Throws `MalformedBytesError` when they are not one, or have a version that
- * the schema lacks.
- */
+/** Throws `MalformedBytesError` if the bytes are malformed or the schema does not have their version. */
 export function decodeVersioned<F extends Fields>(schema: SchemaOf<F>, bytes: Uint8Array): Read<F> {
   return codecOf(schema, schema.fields, versionOf(schema, bytes)).read(new WireReader(bytes, 2))
 }
 
-/** The version in the first two bytes. Throws `MalformedBytesError` for one that the schema lacks. */
+/** Reads the version prefix. Throws `MalformedBytesError` if the schema does not have that version. */
 export function versionOf(schema: Schema, bytes: Uint8Array): number {
   const version = new WireReader(bytes).int16()
   if (hasVersion(schema.versions, version)) return version
-  throw new MalformedBytesError(`version ${version} where ${schema.versions} are known`)
+  throw new MalformedBytesError(`unsupported version ${version} (supported: ${schema.versions})`)
 }

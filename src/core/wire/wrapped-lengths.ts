@@ -1,8 +1,8 @@
 /**
- * Reads coordinator records in which the 16-bit length of a string has wrapped around. Versions without a limit on names wrote the
- * length of a longer string modulo 65,536, and the tombstone of such a record repeats its key byte for byte.
+ * Decodes coordinator records in which the 16-bit length of a string has overflowed. Releases that did not limit names
+ * wrote the length of a longer string modulo 65,536, and the tombstone of such a record repeats its key byte for byte.
  *
- * The true lengths are found by search: they are the ones with which the structure ends exactly at the end of its bytes.
+ * A backtracking search finds the true lengths: those with which the structure ends exactly at the end of the input.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { stringBytesMax } from '../api/request-limits.ts'
@@ -15,14 +15,14 @@ import { type Fields, type Read, type Schema } from './schema.ts'
 const prefixBytes = 2
 const wrapBytes = 65_536
 const nullLength = 0xffff
-/** Attempts for one structure. Each skips the strings without decoding them. */
+/** Maximum attempts per structure. An attempt skips the strings without decoding them. */
 const attemptCountMax = 200_000
 
-/** For each string in order, how often its length has wrapped. */
+/** The search state: how many times the length of each string, in order, has wrapped. */
 class WrapCounts {
-  /** A value of -1 stands for null. */
+  /** -1 means that the string is null. */
   readonly #counts: number[] = []
-  /** For each string of the current attempt, whether a higher count would still fit in the bytes. */
+  /** For each string of the current attempt, whether a higher count would still fit in the input. */
   #mayGrow: boolean[] = []
   isDecoding = false
 
@@ -38,7 +38,7 @@ class WrapCounts {
     this.#mayGrow = []
   }
 
-  /** Moves to the next combination, changing the last string that was read first. False when none is left. */
+  /** Advances to the next combination, varying the most recently read string first. Returns false if none is left. */
   advance(): boolean {
     const index = this.#mayGrow.lastIndexOf(true)
     if (index < 0) return false
@@ -60,7 +60,7 @@ class WrapCounts {
   }
 }
 
-/** Reads the key or value of a coordinator record, after its first two bytes. Throws `MalformedBytesError`. */
+/** Decodes the key or value of a coordinator record, skipping its two-byte prefix. Throws `MalformedBytesError`. */
 export function readStored(schema: Schema, version: number, bytes: Uint8Array): Read<Fields> {
   const codec = codecOf(schema, schema.fields, version)
   const mayHaveWrapped = bytes.length > stringBytesMax && !isFlexible(schema, version)
@@ -85,7 +85,7 @@ function search(fields: Fields, version: number, bytes: Uint8Array): Read<Fields
   return undefined
 }
 
-/** Undefined unless the structure ends at the end of the bytes. */
+/** Returns undefined unless the structure is valid and consumes the entire input. */
 function readExactly<T>(codec: Pick<Codec<T>, 'read'>, bytes: Uint8Array): T | undefined {
   const from = new WireReader(bytes, prefixBytes)
   try {

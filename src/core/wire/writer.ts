@@ -1,17 +1,17 @@
 /**
- * Gathers the bytes of a message. Large record batches are not copied: the writer ends the part that it is
- * filling, puts the batches after it as they are, and begins another part.
+ * Writes the primitive types of Kafka's protocol. The output is a list of slices, so that large record batches need not
+ * be copied: the writer closes its current part, appends the batches by reference and starts a new part.
  */
 import { utf8 } from '../../base/bytes.ts'
 import { fitsKafkaString, stringBytesMax, truncateUtf8 } from '../api/request-limits.ts'
 import { setInt16, setInt32, setInt64 } from '../../base/fields.ts'
 
-/** Slices up to this size are copied: one more part costs the socket more than copying these bytes. */
+/** Slices up to this size are copied, because an additional part costs the socket more than the copy. */
 const copiedBytesMax = 1024
 
 /**
- * What becomes of a string longer than Kafka's protocol allows. In a message it is truncated: clients could not read the rest of
- * the message otherwise. A stored record keeps it whole, as versions without a limit on names wrote it (`wrapped-lengths.ts`).
+ * How to write a string that exceeds Kafka's limit. A message truncates it, because clients could not otherwise parse
+ * the rest. A stored record keeps it, in the format of releases that did not limit names (`wrapped-lengths.ts`).
  */
 type LongStrings = 'truncate' | 'keep'
 
@@ -28,7 +28,7 @@ export class WireWriter {
     this.#bytes = new Uint8Array(capacityBytes)
   }
 
-  /** How many bytes the message has so far. */
+  /** Number of bytes written so far. */
   get length(): number {
     return this.#earlierBytes + this.#length - this.#partStart
   }
@@ -73,7 +73,7 @@ export class WireWriter {
     this.#bytes.set(bytes, at)
   }
 
-  /** Puts the bytes into the message without copying them. They must not change before the message is sent. */
+  /** Appends bytes by reference unless they are short. They must not change until the message has been sent. */
   slice(bytes: Uint8Array): void {
     if (bytes.length <= copiedBytesMax) {
       this.bytes(bytes)
@@ -85,8 +85,7 @@ export class WireWriter {
   }
 
   /**
-   * Writes a text after its length in bytes: in the compact form a varint that is one more than the length,
-   * else 16 bits.
+   * Writes a string, prefixed with its byte length: a varint of length + 1 in the compact form, and an int16 otherwise.
    */
   text(whole: string, isCompact: boolean): void {
     const isKept = fitsKafkaString(whole) || this.longStrings === 'keep'
@@ -107,7 +106,7 @@ export class WireWriter {
     }
   }
 
-  /** The message, in parts that follow each other. Nothing may be written afterwards. */
+  /** Returns the message as consecutive slices. The writer must not be used afterwards. */
   finish(): readonly Uint8Array[] {
     this.#closePart()
     return this.#earlier

@@ -1,4 +1,4 @@
-/** Record sets that Kafka wrote, in every compression, and the records that our reader must find in them. */
+/** Golden tests of the record batch reader against record sets that Kafka wrote with every compression codec. */
 import { expect, test } from 'vitest'
 import * as header from '../../../src/core/record/batch-header.ts'
 import { RecordCursor } from '../../../src/core/record/batch-reader.ts'
@@ -25,7 +25,7 @@ interface GoldenRecord {
   readonly key: string | null
   readonly value: string | Repeated | null
   readonly headers: readonly { readonly key: string; readonly value: string | null }[]
-  /** How a transaction ended, in a control record. */
+  /** Present for a control record that ends a transaction. */
   readonly marker?: Marker
 }
 
@@ -38,7 +38,7 @@ interface BatchesCase {
   readonly name: string
   readonly hex: string
   readonly batches?: readonly GoldenBatch[]
-  /** Only in damaged sets: which batches pass their checksum. */
+  /** Present only for corrupt record sets: whether each batch passes its checksum. */
   readonly valid?: readonly boolean[]
 }
 
@@ -106,7 +106,7 @@ async function readBatch(bytes: Uint8Array, at: number): Promise<unknown> {
   }
 }
 
-/** Long values are written as a repetition. */
+/** Expands long values, which the case files store as a repeated string. */
 function unfolded(batch: GoldenBatch): unknown {
   const records = batch.records.map(({ value, ...record }) => ({
     ...record,

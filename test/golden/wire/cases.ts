@@ -1,6 +1,6 @@
 /**
- * Right answers computed with the classes of Apache Kafka: from the folder in WIRE_CASES, else from the
- * copy beside this file. Their JSON has bytes as base64 and integers beyond 2^53 as text.
+ * Loads and checks the golden cases that Apache Kafka's classes generated. Cases come from the directory in WIRE_CASES,
+ * or from `kafka/` beside this file. Their JSON has bytes as base64 and integers beyond 2^53 as strings.
  */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -15,23 +15,23 @@ import { WireWriter } from '../../../src/core/wire/writer.ts'
 
 const folder = process.env['WIRE_CASES'] ?? join(import.meta.dirname, 'kafka')
 
-/** One encoding and what it says. */
+/** An encoded message and its expected contents. */
 export interface Case {
   readonly version: number
   readonly json: Json
   readonly hex: string
-  /** Tagged fields of no schema, to be skipped. */
+  /** Tagged fields that no schema defines, which the reader must skip. */
   readonly unknownTags?: readonly { readonly tag: number; readonly hex: string }[]
 }
 
 type Json = Readonly<Record<string, unknown>>
 
-/** The parsed contents of a file of cases. */
+/** Parses a case file. */
 export function casesIn(name: string): unknown {
   return JSON.parse(readFileSync(join(folder, name), 'utf8'))
 }
 
-/** Names of the files in a folder of cases. */
+/** Lists the case files in a subdirectory. */
 export function filesIn(name: string): readonly string[] {
   return readdirSync(join(folder, name)).map((file) => join(name, file))
 }
@@ -44,7 +44,7 @@ export function toHex(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('hex')
 }
 
-/** 64-bit integers without loss, where the product's own codec stops at 2^53. */
+/** A lossless int64 codec. The production codec clamps at 2^53. */
 const exactInt64: Codec<unknown> = {
   blank: 0,
   bytesMin: 8,
@@ -61,7 +61,10 @@ const exactInt64: Codec<unknown> = {
 
 const exactScalars = { ...scalarCodecs, int64: () => exactInt64 }
 
-/** Checks that a case is read and written right, and that the product reads long integers as the exact codec does. */
+/**
+ * Checks that a case decodes and encodes correctly, and that the production codec agrees with the lossless one apart
+ * from clamping.
+ */
 export function checkCase(
   owner: { readonly flexible: string },
   fields: Fields,
@@ -107,12 +110,12 @@ function varintBytes(value: number): number {
   return value < 128 ? 1 : 1 + varintBytes(value >>> 7)
 }
 
-/** The values that the JSON stands for. */
+/** Converts a case's JSON to the values that the codec uses. */
 function valuesOf(fields: Fields, json: Json): Json {
   return Object.fromEntries(
     Object.entries(json).map(([name, value]) => {
       const field = fields[name]
-      expect(field, `a field that the schema lacks: ${name}`).toBeDefined()
+      expect(field, `the schema has no field ${name}`).toBeDefined()
       return [name, field && valueOf(field, value)]
     }),
   )
@@ -134,7 +137,7 @@ function shortest(value: string | number): number | bigint {
   return typeof value === 'string' ? BigInt(value) : value
 }
 
-/** Values with integers beyond 2^53 brought down to that bound. */
+/** Clamps integers beyond 2^53 as the production codec does. */
 function saturated(value: unknown): unknown {
   if (typeof value === 'bigint')
     return value < 0 ? -Number.MAX_SAFE_INTEGER : Number.MAX_SAFE_INTEGER

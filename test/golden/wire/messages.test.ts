@@ -1,4 +1,7 @@
-/** Requests, responses and their headers, in every version, as Kafka's own classes write them. */
+/**
+ * Golden tests of every version of Kafka's requests, responses and headers, against bytes that Kafka's own classes
+ * wrote.
+ */
 import { describe, expect, test } from 'vitest'
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { codecOf, isFlexible } from '../../../src/core/wire/codecs.ts'
@@ -55,7 +58,7 @@ const apis = new Map<number, Api>(
 
 function apiOf(key: number): Api {
   const api = apis.get(key)
-  if (api === undefined) throw new Error(`no table has API ${key}`)
+  if (api === undefined) throw new Error(`no schema has API key ${key}`)
   return api
 }
 
@@ -66,18 +69,18 @@ function isFlexibleRequest(apiKey: number, version: number): boolean {
 describe.each(filesIn('messages'))('%s', (file) => {
   const cases = casesIn(file) as MessageCases
 
-  test('the table has its name and its versions', () => {
+  test("the schema has Kafka’s name and version range", () => {
     const { name, versions } = apiOf(cases.apiKey)
     const [from, to] = cases.versions
     expect([name, versions]).toEqual([cases.api, from === to ? `${from}` : `${from}-${to}`])
   })
 
-  test.each(['request', 'response'] as const)('every %s is read and written', (kind) => {
+  test.each(['request', 'response'] as const)("every %s is decoded and encoded as in Kafka", (kind) => {
     const api = apiOf(cases.apiKey)
     for (const sample of cases[kind]) checkCase(api, api[kind], sample)
   })
 
-  test('headers are read and written', () => {
+  test("headers are decoded and encoded as in Kafka", () => {
     for (const { version, json, hex } of cases.requestHeader) {
       const from = new WireReader(fromHex(hex))
       const header = readRequestHeader(from, isFlexibleRequest)
@@ -90,14 +93,14 @@ describe.each(filesIn('messages'))('%s', (file) => {
       expect(from.remaining).toBe(0)
     }
     for (const { headerVersion, json, hex, unknownTags } of cases.responseHeader) {
-      if (unknownTags !== undefined) continue // ours has none to write
+      if (unknownTags !== undefined) continue // Sluice writes no tagged fields in headers.
       const to = new WireWriter()
       writeResponseHeader(to, json['correlationId'] as number, headerVersion > 0)
       expect(toHex(concatBytes(to.finish()))).toBe(hex)
     }
   })
 
-  test.runIf(cases.unsupportedVersion)('an unknown version is answered in version 0', () => {
+  test.runIf(cases.unsupportedVersion)("an unsupported version gets a version 0 response", () => {
     const api = apiOf(cases.apiKey)
     for (const { askedVersion, requestHeaderHex, responseHex } of cases.unsupportedVersion ?? []) {
       const header = readRequestHeader(new WireReader(fromHex(requestHeaderHex)), isFlexibleRequest)

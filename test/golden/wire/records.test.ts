@@ -1,4 +1,4 @@
-/** Records of the coordinators' logs and what members of a consumer group send each other, as Kafka writes them. */
+/** Golden tests of coordinator records and the classic consumer protocol, against bytes that Kafka wrote. */
 import { expect, test } from 'vitest'
 import { type RecordSchemas, type Schema } from '../../../src/core/wire/schema.ts'
 import { decodeRecord, encodeRecord } from '../../../src/core/wire/records.ts'
@@ -25,7 +25,7 @@ const golden = casesIn('records.json') as {
   readonly ConsumerProtocolAssignment: readonly Case[]
 }
 
-/** A structure after two bytes that say `prefix`. */
+/** Checks a structure that follows the int16 `prefix`. */
 function checkAfter(prefix: number, schema: Schema, sample: Case): void {
   expect(Number.parseInt(sample.hex.slice(0, 4), 16)).toBe(prefix)
   checkCase(schema, schema.fields, { ...sample, hex: sample.hex.slice(4) })
@@ -34,10 +34,10 @@ function checkAfter(prefix: number, schema: Schema, sample: Case): void {
 test.each([
   ['__consumer_offsets', { ...groupRecords, ...shareGroupRecords, ...streamsGroupRecords }],
   ['__transaction_state', transactionRecords],
-] as const)('records of %s are read and written', (topic, schemas: RecordSchemas) => {
+] as const)("records of %s are decoded and encoded as in Kafka", (topic, schemas: RecordSchemas) => {
   for (const { recordType, key, value } of golden[topic]) {
     const schema = Object.values(schemas).find(({ type }) => type === recordType)
-    if (schema === undefined) throw new Error(`no table has record type ${recordType}`)
+    if (schema === undefined) throw new Error(`no schema has record type ${recordType}`)
     checkAfter(recordType, schema.key, { ...key, version: 0 })
     if (value !== null) checkAfter(value.version, schema.value, value)
 
@@ -49,7 +49,7 @@ test.each([
   }
 })
 
-test('subscriptions and assignments are read and written', () => {
+test("subscriptions and assignments are decoded and encoded as in Kafka", () => {
   for (const sample of golden.ConsumerProtocolSubscription) {
     checkAfter(sample.version, consumerSubscription, sample)
   }
@@ -58,11 +58,11 @@ test('subscriptions and assignments are read and written', () => {
   }
 })
 
-test('a record of a type that the table lacks is passed over', () => {
+test("a record of an unknown type decodes to undefined", () => {
   expect(decodeRecord(groupRecords, { key: fromHex('7fff0001') })).toBeUndefined()
 })
 
-test('a commit is written with the fields that have no default, and read whole', () => {
+test("fields omitted from an offset commit are decoded with their defaults", () => {
   const commit = { offset: 42, metadata: '', commitTimestamp: 7 }
   const key = { group: 'billing', topic: 'orders', partition: 0 }
   const written = encodeRecord(groupRecords, { type: 'offset-commit', key, value: commit })

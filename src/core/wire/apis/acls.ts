@@ -1,4 +1,4 @@
-/** DescribeAcls, CreateAcls and DeleteAcls. */
+/** Kafka's DescribeAcls, CreateAcls and DeleteAcls APIs. */
 import { type ItemError } from '../../api/error-code.ts'
 import { type Acl, type AclFilter } from '../../security/acl.ts'
 import {
@@ -16,12 +16,12 @@ import { errorFields, kafkaApi } from './step.ts'
 type FilterFields = Read<typeof describeAclsApi.request>
 type Creation = Read<typeof createAclsApi.request>['creations'][number]
 
-/** Kafka's number for a field of a filter that selects everything. */
+/** Kafka's ANY code, which matches every value of a filter field. */
 const any = 1
 
 const filterPatternNumbers = { ...patternTypeNumbers, match: 2 } as const
 
-/** The fields of an entry, under the names that answers have for them. */
+/** Converts an ACL to the fields of Kafka's responses. */
 function fieldsOf(acl: Acl): {
   readonly resource: {
     readonly resourceType: number
@@ -50,7 +50,9 @@ function fieldsOf(acl: Acl): {
   }
 }
 
-/** A filter, or `none` for one that selects only what does not exist here, such as delegation tokens. */
+/**
+ * Converts a Kafka ACL filter. Returns `none` if it can match only things that Sluice lacks, such as delegation tokens.
+ */
 function filterOf(fields: FilterFields): AclFilter | 'none' {
   const word = <W extends string>(
     numbers: Readonly<Record<W, number>>,
@@ -74,12 +76,12 @@ function filterOf(fields: FilterFields): AclFilter | 'none' {
   }
 }
 
-/** A resource with its entries. */
+/** A resource with its ACLs. */
 type Described = ReturnType<typeof fieldsOf>['resource'] & {
   readonly acls: ReturnType<typeof fieldsOf>['entry'][]
 }
 
-/** The entries that are gone because of one filter. */
+/** The ACLs that one filter deleted. */
 interface Deleted {
   readonly deleted: readonly Acl[]
   readonly error?: ItemError
@@ -91,7 +93,7 @@ export const describeAcls = kafkaApi(describeAclsApi, {
     const filter = filterOf(fields)
     return {
       operation: 'describe-acls',
-      // Asked in any case, so that the answer says whether there are access control lists at all.
+      // Runs even if the filter matches nothing, so that the response still reports whether authorization is disabled.
       request: { filter: filter === 'none' ? { name: '' } : filter },
       next: (outcome) => {
         if (!outcome.ok) return { response: { ...errorFields(outcome), resources: [] } }
@@ -117,7 +119,8 @@ export const createAcls = kafkaApi(createAclsApi, {
     const asked = byItem(creations, aclOf)
     return {
       operation: 'create-acls',
-      // Kafka's brokers take these, so lists that programs keep for them have some. Its command refuses them itself.
+      // Kafka brokers accept any operation on any resource type, so ACL lists in existing tooling contain such entries.
+      // Only Kafka's CLI rejects them.
       request: { acls: asked.entries, takesAnyOperation: true },
       next: (outcome) => ({
         response: {

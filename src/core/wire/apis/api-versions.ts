@@ -1,12 +1,12 @@
 /**
- * ApiVersions: tells a client which APIs and versions this listener serves, and the levels of the cluster's features. Every client begins
- * with it, so it is answered without features while the node cannot tell them.
+ * ApiVersions: returns the APIs and versions that this listener serves, and the cluster's feature levels. Every client
+ * sends it first, so if the node does not know the features yet, it responds without them instead of failing.
  */
 import { apiVersionsApi } from '../schemas/cluster.ts'
 import { fixedFeatures, toKafkaLevel } from './feature-levels.ts'
 import { kafkaApi } from './step.ts'
 
-/** Clients learn the levels of features from this version on. */
+/** The first version that includes feature levels. */
 const featuresFrom = 3
 
 export const apiVersions = kafkaApi(apiVersionsApi, {

@@ -1,9 +1,12 @@
-/** The operations that a client may do with a resource, which it can ask for when it describes one (KIP-430). */
+/**
+ * Computes the operations that a client is authorized to perform on a resource, which describe requests can include
+ * (KIP-430).
+ */
 import { type TopicNames } from '../../api/topic-names.ts'
 import { type AskedOperation, type Resource, type ResourceType } from '../../security/acl.ts'
 import { operationNumbers } from '../../security/numbers.ts'
 
-/** The operations that Kafka has for each kind of resource. */
+/** The operations that Kafka supports for each resource type. */
 const operationsOf: Readonly<Record<ResourceType, readonly AskedOperation[]>> = {
   topic: [
     ...(['read', 'write', 'create', 'delete', 'alter', 'describe'] as const),
@@ -17,7 +20,7 @@ const operationsOf: Readonly<Record<ResourceType, readonly AskedOperation[]>> = 
   'transactional-id': ['write', 'describe'],
 }
 
-/** A bit for each operation that the client may do, at the place of its number. */
+/** Returns a bit field in which bit N is set if the client is authorized for the operation with Kafka's code N. */
 export function authorizedOperations(
   { refusalTo }: Pick<TopicNames, 'refusalTo'>,
   resource: Resource,

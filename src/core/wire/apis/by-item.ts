@@ -1,14 +1,17 @@
 /**
- * Turns the list of a request into the entries of one operation, and the answers back into a list. An item
- * that cannot be asked for has its error at once.
+ * Maps the items of a Kafka request to the entries of one operation, and maps the results back to the items. An invalid
+ * item gets its error immediately and is left out of the operation.
  */
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import { refusalOf } from './step.ts'
 
-/** The entries of an operation, and the function that gives each item its answer. */
+/** The entries to send, and the function that maps the results back. */
 export interface ByItem<T, E> {
   readonly entries: readonly E[]
-  /** Calls `answer` for each item, with its answer, its error or both, and returns the results. */
+  /**
+   * Calls `toResponse` for each original item with its error, its result or both, and returns the values in request
+   * order.
+   */
   readonly spread: <V, A extends { readonly error?: ItemError }, R>(
     outcome: Outcome<V>,
     answersIn: (value: V) => readonly A[],
@@ -16,7 +19,7 @@ export interface ByItem<T, E> {
   ) => readonly R[]
 }
 
-/** Makes the entries. `entryOf` may refuse an item with an error. */
+/** Builds the entries. `entryOf` rejects an item by returning an error. */
 export function byItem<T, E extends object>(
   items: readonly T[],
   entryOf: (item: T) => E,

@@ -1,13 +1,13 @@
 /**
- * Turns the topics of a request, with their partitions, into the entries of one operation, and the answers
- * back into the shape of the request. A partition that cannot be asked for has its error at once.
+ * Flattens the topics and partitions of a Kafka request into the entries of one operation, and maps the results back to
+ * the request's structure. An invalid or unknown partition gets its error immediately and is left out of the operation.
  */
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import { type TopicNames } from '../../api/topic-names.ts'
 import { noTopicId, possiblePartition, refusalOf, topicIdOf } from './step.ts'
 
-/** A topic as requests name it: by name, or by id in later versions. */
+/** A topic in a request, identified by name or, in later versions, by ID. */
 interface NamedTopic<P = unknown> {
   readonly name: string | null
   readonly topicId: string
@@ -18,7 +18,7 @@ type PartitionOf<T extends NamedTopic> = T['partitions'][number]
 
 interface AskedPartition<P> {
   readonly partition: P
-  /** Index of the partition's entry, or the error because of which it has none. */
+  /** Index of the partition's entry, or the error that prevented one. */
   readonly asked: number | ItemError
 }
 
@@ -26,17 +26,20 @@ interface Answers<A> {
   readonly partitions: readonly A[]
 }
 
-/** The entries of an operation, and the function that gives each partition its answer. */
+/** The entries to send, and the function that maps the results back. */
 export interface ByPartition<T extends NamedTopic, E> {
   readonly entries: readonly E[]
-  /** Calls `answer` for each partition, with its answer, its error or both, and returns the results by topic. */
+  /**
+   * Calls `toResponse` for each original partition with its error, its result or both, and returns the values grouped
+   * by topic.
+   */
   readonly spread: <A extends { readonly error?: ItemError }, R>(
     outcome: Outcome<Answers<A>>,
     answer: (partition: PartitionOf<T>, error: ItemError | undefined, answered: A | undefined) => R,
   ) => readonly { readonly topic: T; readonly answers: readonly R[] }[]
 }
 
-/** Makes the entries. `entryOf` may refuse a partition with an error. */
+/** Builds the entries. `entryOf` rejects a partition by returning an error. */
 export function byPartition<T extends NamedTopic, E extends object>(
   names: TopicNames,
   topics: readonly T[],
@@ -75,7 +78,10 @@ export function byPartition<T extends NamedTopic, E extends object>(
   }
 }
 
-/** The error for a client that names the topic in this way: one that names it by name does not know the errors of ids. */
+/**
+ * Converts topic ID errors to UNKNOWN_TOPIC_OR_PARTITION for a client that identified the topic by name, and so does
+ * not expect them.
+ */
 export function asNamed(
   { name, topicId }: Omit<NamedTopic, 'partitions'>,
   error: ItemError,
@@ -89,7 +95,10 @@ function isEntry<E extends object>(entry: E): entry is Exclude<E, ItemError> {
   return !('code' in entry)
 }
 
-/** The error for a topic that does not exist; one that was named by id has another code. */
+/**
+ * Returns the error for a topic that does not exist: UNKNOWN_TOPIC_ID if it was requested by ID. A caller that may not
+ * describe the name gets an authorization error instead.
+ */
 export function unknownTopic(
   names: TopicNames,
   { name, topicId }: Omit<NamedTopic<never>, 'partitions'>,

@@ -1,27 +1,24 @@
 /**
- * JoinGroup, SyncGroup, Heartbeat and LeaveGroup of classic groups. The group keeps its members'
- * subscriptions and assignments: those bytes are copied, or they would keep the whole frame in memory.
+ * JoinGroup, SyncGroup, Heartbeat and LeaveGroup for classic groups. Subscription and assignment bytes are copied,
+ * because the group retains them and a view would keep the entire frame in memory.
  */
 import { type LeaveGroupRequest } from '../../api/classic-groups.ts'
 import { heartbeatApi, joinGroupApi, leaveGroupApi, syncGroupApi } from '../schemas/groups.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { kafkaApi } from './step.ts'
 
-/** From this version on a member first gets an id and joins again with it (KIP-394). */
+/** The first version in which a new member must rejoin with a broker-assigned ID (KIP-394). */
 const memberIdRequiredFrom = 4
-/** From this version on a leader can be told that it has nothing to assign (KIP-814). */
+/** The first version in which a leader can be instructed to skip the assignment (KIP-814). */
 const assignmentSkippedFrom = 9
-/** From this version on several members leave with one request (KIP-345). */
+/** The first version in which several members can leave in one request (KIP-345). */
 const leaveByListFrom = 3
 /**
- * The coordinator answers JoinGroup when it ends the rebalance, which takes as long as the request allows.
- * The request waits so much longer.
+ * The coordinator responds to JoinGroup when the rebalance ends, which can take the entire rebalance timeout. The
+ * request's timeout is longer by this margin.
  */
 const graceMs = 10_000
-/**
- * SyncGroup does not say how long the rebalance may take. This is twice the time that Java clients allow
- * (`max.poll.interval.ms`).
- */
+/** SyncGroup carries no rebalance timeout. This is twice the Java client's default (`max.poll.interval.ms`). */
 const syncTimeoutMs = 600_000
 
 export const joinGroup = kafkaApi(joinGroupApi, {

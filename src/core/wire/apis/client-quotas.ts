@@ -1,6 +1,6 @@
 /**
- * DescribeClientQuotas and AlterClientQuotas. Kafka names an entity by components: a user, a client id, both, or an address. The name
- * of a component is null when it stands for all who have no quotas of their own.
+ * DescribeClientQuotas and AlterClientQuotas. Kafka identifies a quota entity by its components: a user, a client ID,
+ * both, or an IP address. A component with a null name is the default entity of its type.
  */
 import { type ItemError, type Outcome, refuse, type Refusal } from '../../api/error-code.ts'
 import { type ConfigResource, type DescribeConfigsResponse } from '../../api/cluster-admin.ts'
@@ -16,7 +16,7 @@ type Described = DescribeConfigsResponse['resources'][number]
 const types = ['user', 'client-id', 'ip'] as const
 type ComponentType = (typeof types)[number]
 
-/** How a component of a filter names its entities: one by name, the one without a name, or all. */
+/** Kafka's match types for a filter component: an exact name, the default entity, or any entity. */
 const matchExact = 0
 const matchDefault = 1
 const matchAny = 2
@@ -63,10 +63,10 @@ function entryOf({ resource, entries }: Described): {
   }
 }
 
-/** Kafka's answers have quotas in this order. It promises none, but programs compare whole answers. */
+/** The order of quotas in Kafka's responses. Kafka does not guarantee it, but programs compare entire responses. */
 const keyOrder = ['consumer_byte_rate', 'request_percentage', 'producer_byte_rate']
 
-/** The client id stands before the user, as in Kafka's answers. */
+/** Puts the client ID before the user, as Kafka's responses do. */
 function inOrder(entity: Entity): Entity {
   return entity.toSorted((left, right) => (left.entityType < right.entityType ? -1 : 1))
 }
@@ -93,7 +93,7 @@ function isWanted(resource: ConfigResource, { components, strict }: Filter): boo
   })
 }
 
-/** Why a filter makes no sense; Kafka refuses the same ones. */
+/** Rejects the same invalid filters as Kafka. */
 function wrongIn({ components }: Filter): Refusal | undefined {
   const named = components.map(({ entityType }) => entityType)
   for (const { entityType, matchType, match } of components) {
@@ -148,7 +148,7 @@ export const alterClientQuotas = kafkaApi(alterClientQuotasApi, {
   },
 })
 
-/** Quotas are no configs in Kafka. */
+/** Quotas are not configs in Kafka, so INVALID_CONFIG becomes INVALID_REQUEST. */
 function asKafka({ code, message }: ItemError): ItemError {
   return { code: code === 'INVALID_CONFIG' ? 'INVALID_REQUEST' : code, message }
 }

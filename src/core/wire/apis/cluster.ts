@@ -1,4 +1,4 @@
-/** Metadata, DescribeCluster and DescribeTopicPartitions: three forms of the answer to `metadata`. */
+/** Metadata, DescribeCluster and DescribeTopicPartitions. All three are served by the `metadata` operation. */
 import { type TopicNames } from '../../api/topic-names.ts'
 import { clusterName } from '../../security/acl.ts'
 import { type NodeId } from '../../../base/id.ts'
@@ -29,7 +29,7 @@ export const metadata = kafkaApi(metadataApi, {
         ...(!request.allowAutoTopicCreation && { createsNothing: true }),
       },
       next: (outcome) => {
-        if (!outcome.ok) return { end: 'close' } // no field of these versions could say it
+        if (!outcome.ok) return { end: 'close' } // These versions have no top-level error field.
         const online = onlineOf(outcome.value)
         const unknown = ids.filter((id) => topics.nameOf(id) === undefined)
         return {
@@ -137,7 +137,7 @@ export const describeTopicPartitions = kafkaApi(describeTopicPartitionsApi, {
   }),
 })
 
-/** The caller's operations on a topic. A topic that was refused has none. */
+/** Returns the caller's authorized operations on a topic, or nothing if the topic has an error. */
 function operationsOn(
   names: TopicNames,
   { name, error }: TopicDescription,
@@ -151,7 +151,7 @@ function operationsOnCluster(names: TopicNames): { readonly clusterAuthorizedOpe
   return { clusterAuthorizedOperations: authorizedOperations(names, cluster) }
 }
 
-/** As Kafka's `max.request.partition.size.limit`. */
+/** The default of Kafka's `max.request.partition.size.limit`. */
 const partitionCountMax = 2000
 
 function onlineOf({ brokers }: MetadataResponse): ReadonlySet<NodeId> {
@@ -159,21 +159,21 @@ function onlineOf({ brokers }: MetadataResponse): ReadonlySet<NodeId> {
 }
 
 /**
- * Clients send changes to the controller, which has to be one of the brokers in the answer. Any broker passes
- * them on, so this one is named.
+ * Clients send administrative requests to the controller, which must be one of the listed brokers. Any broker forwards
+ * such requests, so this broker reports itself as the controller.
  */
 function controllerOf({ brokers }: MetadataResponse, nodeId: NodeId): number {
   return brokers.some(({ id, isFenced }) => id === nodeId && !isFenced) ? nodeId : -1
 }
 
-/** A broker as responses describe it. */
+/** Converts a broker to the fields of Kafka's responses. */
 export function brokerFields({ id, endpoints, rack }: BrokerDescription): {
   readonly nodeId: number
   readonly host: string
   readonly port: number
   readonly rack: string | null
 } {
-  const [endpoint] = endpoints // the listener over which the request came is first
+  const [endpoint] = endpoints // The listener that received the request comes first.
   return { nodeId: id, host: endpoint?.host ?? '', port: endpoint?.port ?? 0, rack: rack ?? null }
 }
 

@@ -1,7 +1,7 @@
 /**
- * Settings as Kafka's clients know them: names, values and types. The topic setting `flush` is Kafka's `flush.messages`,
- * the number of records between two syncs. Here a record is synced before its answer (`flush=ack`), as with
- * `flush.messages=1`, or soon after.
+ * Translates setting names, values and types for Kafka clients. The topic setting `flush` maps to Kafka's
+ * `flush.messages`, the number of records between fsyncs. With `flush=ack` a record is fsynced before it is
+ * acknowledged, as with `flush.messages=1`. Otherwise it is fsynced shortly afterwards.
  */
 import { ownEntry } from '../../../base/own-entry.ts'
 import { type ConfigResource } from '../../api/cluster-admin.ts'
@@ -22,10 +22,10 @@ type ResourceType = ConfigResource['type']
 const never = '9223372036854775807'
 const greatest = String(Number.MAX_SAFE_INTEGER)
 
-/** Settings without a limit at -1, for which Kafka takes no negative number. */
+/** Settings for which -1 means unlimited in Sluice, whereas Kafka accepts no negative value. */
 const unlimited = /(timestamp\.before\.max|max\.compaction\.lag)\.ms$/
 
-/** Gives a config the name and value that Kafka's clients know. */
+/** Converts a config to the name and value that Kafka clients expect. */
 export function toKafka(
   type: ResourceType,
   key: string,
@@ -37,7 +37,10 @@ export function toKafka(
   return { name, value: isUnlimited || value === greatest ? never : value }
 }
 
-/** Settings that only Sluice has are shown once they are set: tools copy what they see to Kafka, which would refuse them. */
+/**
+ * Sluice-only settings are hidden until they are set, because tools copy described configs to Kafka, which would reject
+ * them.
+ */
 export function isShown({
   key,
   source,
@@ -48,10 +51,10 @@ export function isShown({
   return !key.startsWith('sluice.') || source !== 'default'
 }
 
-/** Kafka's numbers for the types of settings. */
+/** Kafka's `ConfigType` codes. */
 const types = { boolean: 1, text: 2, choice: 2, int: 3, long: 5, number: 6, list: 7, secret: 9 }
 
-/** Kafka's number for the type of a setting of ours; 0 for an unknown one. */
+/** Returns Kafka's type code for a Sluice setting, or 0 if the setting is unknown. */
 export function typeOf(type: ResourceType, key: string): number {
   const setting = settingOf(type, key)
   if (setting === undefined) return 0
@@ -61,7 +64,7 @@ export function typeOf(type: ResourceType, key: string): number {
   return setting.type === 'int' && setting.max > 2 ** 31 ? types.long : types[setting.type]
 }
 
-/** Whether clients may add items to the value of a setting of ours, and take some away. */
+/** Returns true if the setting is a list, and therefore supports the APPEND and SUBTRACT operations. */
 export function isList(type: ResourceType, key: string): boolean {
   return settingOf(type, key)?.type === 'list' || /^(log\.)?cleanup\.policy$/.test(key)
 }

@@ -1,4 +1,4 @@
-/** DescribeConfigs, AlterConfigs, IncrementalAlterConfigs and ListConfigResources. */
+/** Kafka's DescribeConfigs, AlterConfigs, IncrementalAlterConfigs and ListConfigResources APIs. */
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import {
   type AlterConfigsRequest,
@@ -31,15 +31,18 @@ const topicType = 2
 const brokerType = 4
 const groupType = 32
 
-/** Resources that have settings in Kafka, and none here: there is nothing to show, and nothing can be set. */
+/**
+ * Resource types that have settings in Kafka but not in Sluice. Describing them returns nothing, and altering them
+ * fails.
+ */
 const withoutSettings = new Map([
   [8, 'broker loggers'],
   [16, 'client metrics'],
 ])
 
-/** Kafka's number for each source of a value. */
+/** Kafka's `ConfigSource` codes. */
 const sources: Readonly<Record<ConfigEntry['source'], number>> = {
-  // Kafka has quotas, not configs, of these.
+  // In Kafka these entities have quotas, not configs, so their source is UNKNOWN.
   client: 0,
   user: 0,
   ip: 0,
@@ -51,7 +54,7 @@ const sources: Readonly<Record<ConfigEntry['source'], number>> = {
   group: 8,
 }
 
-/** In Kafka, the configs that hold for all brokers are those of a broker without a name. */
+/** Kafka represents cluster-wide defaults as a broker resource with an empty name. */
 function resourceOf({ resourceType, resourceName }: NamedResource): ConfigResource | ItemError {
   if (resourceType === topicType) return { type: 'topic', name: resourceName }
   if (resourceType === groupType) return { type: 'group', name: resourceName }
@@ -97,12 +100,12 @@ export const describeConfigs = kafkaApi(describeConfigsApi, {
   },
 })
 
-/** The order of settings in answers. */
+/** Sorts configs for responses. */
 export function byName(left: { readonly name: string }, right: { readonly name: string }): number {
   return left.name < right.name ? -1 : 1
 }
 
-/** Clients ask for all settings by no list, and by an empty one. */
+/** Both a null and an empty key list select all configs. */
 function isAsked(keys: readonly string[] | null, name: string): boolean {
   return keys === null || keys.length === 0 || keys.includes(name)
 }
@@ -111,7 +114,7 @@ type DescribedConfig = Required<
   Written<typeof describeConfigsApi.response>['results'][number]['configs'][number]
 >
 
-/** A setting as responses describe it. */
+/** Converts a config entry to the fields of Kafka's responses. */
 export function entryFields(type: ConfigResource['type'], entry: ConfigEntry): DescribedConfig {
   const { key, source, isReadOnly, doc, synonyms = [entry] } = entry
   const { name, value } = toKafka(type, key, entry.value)
@@ -133,12 +136,12 @@ export function entryFields(type: ConfigResource['type'], entry: ConfigEntry): D
 }
 
 interface AlteredResource extends NamedResource {
-  /** Gives the changes to make, from the configs that are in force now. */
+  /** Computes the changes from the current effective configs. */
   readonly changes: (
     now: readonly ConfigEntry[],
     type: ConfigResource['type'],
   ) => readonly AskedConfigChange[]
-  /** Configs of which a part is to be changed, by Kafka's names. */
+  /** Kafka names of the configs that the request appends to or subtracts from. */
   readonly inPart?: readonly string[]
 }
 
@@ -148,7 +151,7 @@ interface AlterAnswer {
 
 type AlteredEntry = Pick<AlteredResource, 'changes'> & { readonly resource: ConfigResource }
 
-/** Alters configs. Where changes depend on the present configs, it asks for those first. */
+/** Alters configs. If the changes depend on the current values, it describes the resources first. */
 function alter(
   resources: readonly AlteredResource[],
   options: { readonly validateOnly: boolean; readonly dependsOnPresent: boolean },
@@ -195,7 +198,7 @@ function alter(
   }
 }
 
-/** The older way to alter configs: those that the request does not name go back to their defaults. */
+/** The legacy, non-incremental API: configs that the request omits revert to their defaults. */
 export const alterConfigs = kafkaApi(alterConfigsApi, {
   needs: ['alter-configs', 'describe-configs'],
   plan: ({ resources, validateOnly }) =>
@@ -261,7 +264,7 @@ function itemsOf(list: string): readonly string[] {
 export const listConfigResources = kafkaApi(listConfigResourcesApi, {
   needs: ['metadata'],
   plan: ({ resourceTypes }, { version }) => {
-    // The first version knows only the metrics of clients, which are not gathered here.
+    // Version 0 lists only client metrics resources, which Sluice does not have.
     const isWanted = (type: number): boolean =>
       version > 0 && (resourceTypes.length === 0 || resourceTypes.includes(type))
     return {

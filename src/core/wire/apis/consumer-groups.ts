@@ -1,7 +1,4 @@
-/**
- * ConsumerGroupHeartbeat: the one request of members of a group whose coordinator assigns the partitions
- * (KIP-848).
- */
+/** ConsumerGroupHeartbeat: the single membership API of consumer groups with server-side assignment (KIP-848). */
 import { topicId } from '../../../base/id.ts'
 import { consumerGroupHeartbeatApi } from '../schemas/groups.ts'
 import { coordinatorErrorOf } from './coordinator-error.ts'

@@ -1,4 +1,4 @@
-/** FindCoordinator: names the broker that coordinates a group or a transactional id, with its address. */
+/** FindCoordinator: returns the ID and address of the broker that coordinates a group or a transactional ID. */
 import { type ItemError } from '../../api/error-code.ts'
 import { type FindCoordinatorResponse } from '../../api/consumer-groups.ts'
 import { type MetadataResponse } from '../../api/metadata.ts'

@@ -1,6 +1,6 @@
 /**
- * The settings of topics that were just made, which CreateTopics tells (KIP-525). The broker that answers may not have
- * heard of the topics yet, so they are put together from what was asked for and from its own settings.
+ * Builds the topic configs in a CreateTopics response (KIP-525). The responding broker's metadata may not have the new
+ * topics yet, so the configs are derived from the request and from the broker's own settings.
  */
 import {
   type ConfigEntry,
@@ -23,7 +23,10 @@ type ConfigFields = Pick<
   'configs' | 'topicConfigErrorCode'
 >
 
-/** The fields of a topic that was made; `ofBroker`: the settings of this broker, which the client may not see. */
+/**
+ * Returns the config fields of a created topic. `brokerConfigs` is an error if the client may not describe this
+ * broker's settings.
+ */
 export function createdConfigs(
   { name, configs: own }: NewTopic,
   { replicationFactor = 1 }: CreatedTopic,

@@ -1,4 +1,4 @@
-/** DeleteRecords: deletes all records below an offset or, with -1, all committed ones. */
+/** DeleteRecords: deletes all records below an offset, or all committed records if the offset is -1. */
 import { offset } from '../../../base/id.ts'
 import { type ItemError } from '../../api/error-code.ts'
 import { type DeleteRecordsRequest } from '../../api/delete-records.ts'

@@ -1,4 +1,4 @@
-/** Kafka has an API for each type of group, by which groups of that type are described. */
+/** Code shared by the APIs that describe groups. Kafka has a separate describe API for each group type. */
 import { type DescribedGroup, type GroupType } from '../../api/consumer-groups.ts'
 import { type Outcome } from '../../api/error-code.ts'
 import { refusalOf } from './step.ts'
@@ -9,7 +9,10 @@ interface Described {
   readonly error?: DescribedGroup['error']
 }
 
-/** Describes groups of one type. A group of another type is not found; clients then ask the API of that type. */
+/**
+ * Returns the result for each requested group. A group of another type gets GROUP_ID_NOT_FOUND, after which clients try
+ * that type's API.
+ */
 export function described(
   groupIds: readonly string[],
   outcome: Outcome<{ readonly groups: readonly DescribedGroup[] }>,
@@ -26,7 +29,7 @@ export function described(
   })
 }
 
-/** The host of a member as Kafka tells it: `10.0.0.1:53422` is `/10.0.0.1`. */
+/** Formats a member's host as Kafka does: `10.0.0.1:53422` becomes `/10.0.0.1`. */
 export function clientHostOf({ host }: { readonly host: string }): string {
   return `/${host.replace(/^::ffff:/, '').replace(/:\d+$/, '')}`
 }

@@ -1,12 +1,15 @@
 /**
- * The levels of features as Kafka's tools name them (`kafka-features.sh`). Sluice has features of its own, whose levels an
- * operator raises after an upgrade, and serves some of Kafka's without any choice.
+ * Translates feature levels for Kafka's tools (`kafka-features.sh`). Sluice has its own features, whose levels an
+ * operator raises after an upgrade. It also reports some Kafka features at a fixed level.
  */
 
-/** The newest `metadata.version` is told as that of Kafka 4.3, whose protocol Sluice speaks, and each one below it as the one before. */
-const metadataVersion = { name: 'metadata.version', ahead: 26 } // level 4 here is 30 there, 4.3-IV0
+/**
+ * `metadata.version` is reported with a constant offset, so that it lines up with Kafka 4.3, whose protocol Sluice
+ * speaks.
+ */
+const metadataVersion = { name: 'metadata.version', ahead: 26 } // Sluice's level 4 is Kafka's 30 (4.3-IV0).
 
-/** Features of Kafka 4.3 that are always at one level here. */
+/** Kafka 4.3 features that have a fixed level in Sluice. */
 const fixedLevels: Readonly<Record<string, number>> = {
   'kraft.version': 1,
   'group.version': 1,
@@ -22,7 +25,6 @@ export const fixedFeatures = Object.entries(fixedLevels).map(([name, level]) => 
   max: level,
 }))
 
-/** The level of a feature that has this level here. */
 export function toKafkaLevel(name: string, level: number): number {
   return name === metadataVersion.name ? level + metadataVersion.ahead : level
 }
@@ -31,7 +33,7 @@ export function fromKafkaLevel(name: string, level: number): number {
   return name === metadataVersion.name ? level - metadataVersion.ahead : level
 }
 
-/** The level of a feature that cannot be changed; undefined for all others. */
+/** Returns the level of a fixed feature, or undefined for any other feature. */
 export function fixedLevelOf(name: string): number | undefined {
   return Object.hasOwn(fixedLevels, name) ? fixedLevels[name] : undefined
 }

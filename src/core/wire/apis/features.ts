@@ -1,6 +1,7 @@
 /**
- * UpdateFeatures, with which `kafka-features.sh` changes the levels of features. ApiVersions tells them. An upgrade to a
- * release of Kafka names all features of that release: those that are there already need nothing.
+ * UpdateFeatures, which `kafka-features.sh` uses to change feature levels. ApiVersions reports the levels. An upgrade
+ * to a Kafka release lists all features of that release, so setting a fixed feature to its current level succeeds
+ * without effect.
  */
 import { type Refusal, refuse } from '../../api/error-code.ts'
 import { type Read, type Written } from '../schema.ts'
@@ -12,7 +13,7 @@ type KafkaFeaturesResponse = Written<typeof updateFeaturesApi.response>
 type FeatureUpdate = Read<typeof updateFeaturesApi.request>['featureUpdates'][number]
 
 const upgrade = 1
-/** In the first version, a flag says that a level may be lowered. */
+/** The first version with `upgradeType`. Version 0 has the `allowDowngrade` flag instead. */
 const upgradeTypeFrom = 1
 
 export const updateFeatures = kafkaApi(updateFeaturesApi, {
@@ -43,7 +44,7 @@ export const updateFeatures = kafkaApi(updateFeaturesApi, {
   },
 })
 
-/** The refusal of levels that are not the ones that their features always have. */
+/** Rejects updates that would change the level of a fixed feature. */
 function refusalOfFixed(updates: readonly FeatureUpdate[]): Refusal | undefined {
   const wrong = updates.find(({ feature, maxVersionLevel }) => {
     const fixed = fixedLevelOf(feature)
@@ -51,6 +52,6 @@ function refusalOfFixed(updates: readonly FeatureUpdate[]): Refusal | undefined 
   })
   if (wrong === undefined) return undefined
   const { feature, maxVersionLevel } = wrong
-  const sentence = `${feature} cannot be set to ${maxVersionLevel}: it is always at ${fixedLevelOf(feature) ?? 0}. Nothing was changed; name the others with --feature.`
+  const sentence = `${feature} cannot be set to ${maxVersionLevel}: it is always at ${fixedLevelOf(feature) ?? 0}. Nothing was changed. Use --feature to update the other features.`
   return refuse('INVALID_UPDATE_VERSION', sentence)
 }

@@ -1,8 +1,9 @@
 /**
- * Fetch sessions (KIP-227): a consumer names its partitions once and then only changes, and is told only of
- * partitions with news. In Kafka a session belongs to the broker; here it belongs to its connection and ends
- * with it, so that it never outlives its client. A client that comes back over a new connection is told to
- * begin anew, as after a restart of the broker.
+ * Incremental fetch sessions (KIP-227): a consumer lists its partitions once and then sends only changes, and responses
+ * include only partitions that have something new.
+ *
+ * In Kafka a session belongs to the broker. Here it belongs to its connection, so it never outlives its client. A
+ * client that reconnects gets FETCH_SESSION_ID_NOT_FOUND and starts a new session, as it would after a broker restart.
  */
 import { type fetchApi } from '../schemas/log.ts'
 import { type Read } from '../schema.ts'
@@ -10,25 +11,25 @@ import { type Read } from '../schema.ts'
 type FetchMessage = Read<typeof fetchApi.request>
 type FetchedTopic = FetchMessage['topics'][number]
 
-/** A partition that the consumer reads. */
+/** A partition that the consumer is fetching. */
 export interface WantedPartition {
   readonly topic: string
   readonly topicId: string
   readonly asked: FetchedTopic['partitions'][number]
 }
 
-/** The partitions to read for a request. */
+/** The partitions to read for one request, like Kafka's `FetchContext`. */
 export interface OpenedFetch {
-  /** 0 without a session. */
+  /** 0 for a sessionless fetch. */
   readonly sessionId: number
-  /** Whether to answer only for partitions with news. */
+  /** If true, the response omits partitions that have nothing new. */
   readonly isIncremental: boolean
   readonly wanted: readonly WantedPartition[]
 }
 
-/** A connection has one session at a time, so all have the same id. */
+/** A connection has at most one session, so all sessions can use the same ID. */
 const onlySessionId = 1
-/** A session is refused for more partitions than this: the client then names all of them each time. */
+/** Maximum partitions in a session. A client with more falls back to sessionless fetches. */
 const partitionCountMax = 10_000
 const notFound = 70
 const wrongEpoch = 71
@@ -42,12 +43,15 @@ interface FetchSession {
 export class FetchSessions {
   #session: FetchSession | undefined
 
-  /** The partitions to read for a request, or Kafka's number of the error after which the client begins anew. */
+  /**
+   * Applies a request to the session. Returns the partitions to read, or a Kafka error number that makes the client
+   * start a new session.
+   */
   open(request: FetchMessage): OpenedFetch | number {
     const { sessionId, sessionEpoch } = request
     if (sessionEpoch > 0) return this.#goOn(request)
     if (sessionId === onlySessionId || sessionEpoch === 0) this.#session = undefined
-    // As in Kafka, the last entry of a partition counts. Otherwise the response would repeat its records for each entry.
+    // As in Kafka, the last entry for a partition wins. Otherwise the response would repeat its records for each entry.
     const partitions = new Map(
       request.topics.flatMap(wantedOf).map((entry) => [keyOf(entry, entry.asked.partition), entry]),
     )
@@ -59,7 +63,7 @@ export class FetchSessions {
     return { sessionId: onlySessionId, isIncremental: false, wanted }
   }
 
-  /** Records of this partition were sent: the next answer begins with the others. */
+  /** Moves a partition whose records were just sent to the end, so that the next response serves the others first. */
   sent(wanted: WantedPartition): void {
     const key = keyOf(wanted, wanted.asked.partition)
     const partitions = this.#session?.partitions

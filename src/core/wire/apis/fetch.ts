@@ -1,4 +1,4 @@
-/** Fetch: sends batches as the slices that the log returned, without copying them. */
+/** Fetch. Record batches are sent as the slices that the log returned, without copying. */
 import { epoch, offset } from '../../../base/id.ts'
 import { type ItemError } from '../../api/error-code.ts'
 import { type PartitionFetch, type PartitionFetched } from '../../api/fetch.ts'
@@ -59,7 +59,7 @@ export const fetch = kafkaApi(fetchApi, {
   },
 })
 
-/** A partition and its answer. The answer is absent while the partition has no news. */
+/** A requested partition and its response, which is absent if the partition has nothing new. */
 interface Answered {
   readonly wanted: WantedPartition
   readonly answer?: PartitionAnswer
@@ -67,8 +67,8 @@ interface Answered {
 }
 
 /**
- * Without a session the response names every partition, also those without news: clients see by the offsets at its ends
- * that they have read everything.
+ * A full (non-incremental) response must list every partition, including those with nothing new, because clients use
+ * the watermarks to detect that they have read everything.
  */
 function withEnds(opened: OpenedFetch, answers: readonly Answered[]): Step<FetchAnswer> {
   const quiet = answers.flatMap(({ entry }) => entry ?? [])

@@ -1,6 +1,6 @@
 /**
- * ListGroups, DescribeGroups, ConsumerGroupDescribe and DeleteGroups. Classic groups and consumer groups have
- * an API of their own each, which does not find groups of the other types.
+ * ListGroups, DescribeGroups, ConsumerGroupDescribe and DeleteGroups. DescribeGroups finds only classic groups, and
+ * ConsumerGroupDescribe only consumer groups.
  */
 import {
   type DescribedMember,
@@ -37,7 +37,7 @@ export const listGroups = kafkaApi(listGroupsApi, {
     next: (outcome) => ({
       response: {
         errorCode: coordinatorErrorOf(outcome),
-        // Earlier versions stored longer IDs. Truncated, such an ID would name another group.
+        // Earlier releases stored longer IDs. They are omitted, because a truncated ID would name another group.
         groups: (outcome.ok ? outcome.value.groups : [])
           .filter(({ groupId }) => fitsKafkaString(groupId))
           .map(({ groupId, protocolType, state, type }) => ({
@@ -51,13 +51,13 @@ export const listGroups = kafkaApi(listGroupsApi, {
   }),
 })
 
-/** The known names that a filter asks for, in upper or lower case as Kafka allows. Unknown names match nothing. */
+/** Returns the known names that a filter selects, ignoring case as Kafka does. Unknown names match nothing. */
 function namedIn<T extends string>(known: readonly T[], names: readonly string[]): readonly T[] {
   const wanted = new Set(names.map((name) => name.toLowerCase()))
   return known.filter((each) => wanted.has(each.toLowerCase()))
 }
 
-/** From this version on a group that does not exist is an error; before, it is described as dead. */
+/** The first version that returns an error for an unknown group. Earlier versions describe it as Dead. */
 const notFoundFrom = 6
 
 export const describeGroups = kafkaApi(describeGroupsApi, {
@@ -115,7 +115,7 @@ export const consumerGroupDescribe = kafkaApi(consumerGroupDescribeApi, {
   }),
 })
 
-/** The operations on a group that the caller may do, as a response tells them. */
+/** Returns the caller's authorized operations on a group, as a response field. */
 export function operationsOn(
   names: TopicNames,
   name: string,
@@ -127,7 +127,7 @@ type MemberFields = Written<
   typeof consumerGroupDescribeApi.response
 >['groups'][number]['members'][number]
 
-/** A member of a consumer group as a response describes it. That of a share group has some of these fields. */
+/** Converts a consumer group member to the fields of Kafka's response. Share group members use a subset of them. */
 export function memberFields(topics: TopicNames, member: DescribedMember): MemberFields {
   const assignmentOf = (list: readonly TopicPartitionList[]): MemberFields['assignment'] => ({
     topicPartitions: list.map(({ topicId, partitions }) => ({

@@ -1,4 +1,6 @@
-/** Groups a flat list by topic, as most responses need it. */
+/** Builds the topic → partitions nesting that most Kafka responses use. */
+
+/** Groups a flat list by topic, in order of first appearance. */
 export function groupByTopic<T extends { readonly topic: string }, R>(
   items: readonly T[],
   make: (item: T) => R,

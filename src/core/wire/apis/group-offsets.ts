@@ -1,6 +1,6 @@
 /**
- * OffsetCommit, OffsetFetch and OffsetDelete: the offsets at which groups go on. The coordinator keeps them
- * by topic id; clients name topics, and ids in the latest versions.
+ * OffsetCommit, OffsetFetch and OffsetDelete. The coordinator stores committed offsets by topic ID, whereas clients
+ * send topic names except in the latest versions.
  */
 import { epoch, offset } from '../../../base/id.ts'
 import { rejectIds } from '../../api/entry-check.ts'
@@ -18,10 +18,10 @@ import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.
 import { groupByTopic } from './group-by-topic.ts'
 import { errorNumber, kafkaApi, noTopicId, refusalOf, type Step } from './step.ts'
 
-/** Kafka's number for the first offset of a log, wherever that is. */
+/** Kafka's sentinel for the earliest offset of a log. */
 const startOfLog = -2
 
-/** The first version of OffsetCommit in which clients know member epochs (KIP-848). */
+/** The first OffsetCommit version whose clients understand member epochs (KIP-848). */
 const memberEpochsFrom = 9
 
 export const offsetCommit = kafkaApi(offsetCommitApi, {
@@ -34,8 +34,9 @@ export const offsetCommit = kafkaApi(offsetCommitApi, {
       (topicId, partition, { committedOffset, committedLeaderEpoch, committedMetadata }) => ({
         topicId,
         partition,
-        // kafkajs resets a group by committing -1 or -2. The group's consumers take both for no offset, but kafkajs
-        // itself asks which of them it was: -1, which is also the answer without an offset, or -2.
+        // KafkaJS resets a group by committing -1 (latest) or -2 (earliest). Consumers treat both as no offset, but
+        // KafkaJS reads the value back to distinguish them. -1 is what a missing offset returns anyway, so only -2 is
+        // stored.
         ...(committedOffset >= 0 && { offset: offset(committedOffset) }),
         ...(committedOffset === startOfLog && { offset: offset(0), isFromStart: true as const }),
         ...(committedLeaderEpoch >= 0 && { leaderEpoch: epoch(committedLeaderEpoch) }),
@@ -48,7 +49,7 @@ export const offsetCommit = kafkaApi(offsetCommitApi, {
       operation: 'commit-offsets',
       request: {
         groupId,
-        // Tools, and consumers that choose their partitions themselves, are not in a generation.
+        // Admin tools and manually assigned consumers commit without a generation.
         ...(memberEpoch >= 0 && { member: { memberId, memberEpoch, ...instance } }),
         ...(request.retentionTimeMs >= 0 && { retentionMs: request.retentionTimeMs }),
         partitions: asked.entries,
@@ -79,7 +80,7 @@ type FetchQuestion = Read<typeof offsetFetchApi.request>['groups'][number]
 type FetchAnswer = Written<typeof offsetFetchApi.response>
 type GroupAnswer = FetchAnswer['groups'][number]
 
-/** From this version on one request asks about several groups. */
+/** The first version that fetches several groups in one request. */
 const fetchByGroupFrom = 8
 
 export const offsetFetch = kafkaApi(offsetFetchApi, {
@@ -108,7 +109,7 @@ interface FetchFacts {
   readonly topics: TopicNames
 }
 
-/** Asks about one group after the other. */
+/** Fetches the groups' offsets sequentially, with one operation per group. */
 function fetchEach(
   groups: readonly FetchQuestion[],
   facts: FetchFacts,
@@ -165,7 +166,7 @@ function spread(
     .map(({ topic: { name, topicId }, answers }) => ({ name, topicId, partitions: answers }))
 }
 
-/** All offsets that the group has committed. */
+/** Converts the result of a request for all of a group's offsets. */
 function allOf(names: TopicNames, outcome: Outcome<FetchOffsetsResponse>): GroupAnswer['topics'] {
   if (!outcome.ok) return []
   const found = outcome.value.partitions.map((answer) => ({ ...answer, topic: answer.topicId }))
@@ -187,8 +188,7 @@ function offsetFields(
     committedOffset: committed?.isFromStart === true ? startOfLog : (committed?.offset ?? -1),
     committedLeaderEpoch: committed?.leaderEpoch ?? -1,
     metadata: committed?.metadata ?? '',
-    // A topic that does not exist has no committed offset. That is no error here: clients would leave their
-    // group after it.
+    // An unknown topic is reported as having no committed offset. An error here would make clients leave their group.
     errorCode:
       error?.code === 'UNKNOWN_TOPIC_OR_PARTITION' ? 0 : coordinatorErrorNumber(error?.code),
   }

@@ -1,11 +1,11 @@
-/** ListOffsets: finds offsets by time. Kafka writes special positions as negative times. */
+/** ListOffsets: looks up offsets by timestamp. Kafka encodes special positions as negative timestamps. */
 import { epoch } from '../../../base/id.ts'
 import { type OffsetQuestion } from '../../api/list-offsets.ts'
 import { listOffsetsApi } from '../schemas/log.ts'
 import { byPartition } from './by-partition.ts'
 import { errorNumber, kafkaApi, noTopicId } from './step.ts'
 
-/** The first record on the broker's own disk (KIP-405). */
+/** The local log start offset, excluding tiered storage (KIP-405). */
 const earliestLocal = -4
 
 const special = new Map<number, OffsetQuestion>([

@@ -1,4 +1,4 @@
-/** DescribeLogDirs and AlterReplicaLogDirs: for the directories of the broker that gets the request. */
+/** DescribeLogDirs and AlterReplicaLogDirs, which apply to the directories of the receiving broker. */
 import { alterReplicaLogDirsApi, describeLogDirsApi } from '../schemas/topics.ts'
 import { byItem } from './by-item.ts'
 import { groupByTopic } from './group-by-topic.ts'

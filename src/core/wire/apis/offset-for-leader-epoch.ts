@@ -1,4 +1,4 @@
-/** OffsetForLeaderEpoch: after a change of leader, tells consumers whether their position still exists (KIP-320). */
+/** OffsetForLeaderEpoch, which consumers use to detect log truncation after a leader change (KIP-320). */
 import { epoch } from '../../../base/id.ts'
 import { type ItemError } from '../../api/error-code.ts'
 import { type OffsetForLeaderEpochRequest } from '../../api/offset-for-leader-epoch.ts'

@@ -1,4 +1,4 @@
-/** Produce: passes record batches to the log as the bytes that arrived. */
+/** Produce. Record batches are passed to the log as the bytes that arrived. */
 import { type ItemError } from '../../api/error-code.ts'
 import { type Acks, type PartitionProduce } from '../../api/produce.ts'
 import { produceApi } from '../schemas/log.ts'
@@ -11,13 +11,13 @@ const acksByNumber = new Map<number, Acks>([
   [-1, 'all'],
 ])
 
-/** From this version on the first write to a partition adds it to the transaction (KIP-890). */
+/** The first version in which the first write to a partition implicitly adds it to the transaction (KIP-890). */
 const addsPartitionsFrom = 12
 
 export const produce = kafkaApi(produceApi, {
   needs: ['produce'],
   versions: '3-13',
-  // Old versions of librdkafka do not compress unless version 0 is among those that the broker names (KAFKA-18659).
+  // Old librdkafka versions disable compression unless the broker advertises version 0 (KAFKA-18659).
   toldFrom: 0,
   plan(request, { topics, version }) {
     const acks = acksByNumber.get(request.acks)

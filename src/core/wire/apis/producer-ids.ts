@@ -4,7 +4,7 @@ import { initProducerIdApi } from '../schemas/transactions.ts'
 import { producerErrorOf } from './coordinator-error.ts'
 import { errorNumber, kafkaApi } from './step.ts'
 
-/** The first version in which clients know PRODUCER_FENCED. */
+/** The first version whose clients understand PRODUCER_FENCED. */
 const fencedFrom = 4
 
 export const initProducerId = kafkaApi(initProducerIdApi, {
@@ -21,7 +21,8 @@ export const initProducerId = kafkaApi(initProducerIdApi, {
       next: (outcome) => {
         if (outcome.ok) return { response: { errorCode: 0, ...outcome.value } }
         const ofCoordinator = producerErrorOf(outcome, version >= fencedFrom)
-        // Without a transactional id there is no coordinator to look for: the client asks this broker again.
+        // Without a transactional ID there is no coordinator to rediscover, so the error must make the client retry
+        // this broker.
         const isLoading = transactionalId === null && isRetriable(outcome.code)
         const errorCode = isLoading ? errorNumber('COORDINATOR_LOAD_IN_PROGRESS') : ofCoordinator
         return { response: { errorCode, producerEpoch: -1 } }

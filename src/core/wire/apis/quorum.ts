@@ -1,6 +1,6 @@
 /**
- * DescribeQuorum: the state of the metadata quorum, as its leader sees it, under the name that Kafka gives
- * its log.
+ * DescribeQuorum: returns the leader's view of the metadata quorum, as partition 0 of Kafka's `__cluster_metadata`
+ * topic.
  */
 import { type QuorumReplica } from '../../api/quorum.ts'
 import { describeQuorumApi } from '../schemas/cluster.ts'

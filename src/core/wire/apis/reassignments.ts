@@ -1,6 +1,6 @@
 /**
- * AlterPartitionReassignments and ListPartitionReassignments (KIP-455), with which kafka-reassign-partitions.sh works,
- * and UnregisterBroker, with which kafka-cluster.sh forgets a broker.
+ * AlterPartitionReassignments and ListPartitionReassignments (KIP-455), which `kafka-reassign-partitions.sh` uses, and
+ * UnregisterBroker, which `kafka-cluster.sh` uses.
  */
 import { nodeId, type PartitionIndex } from '../../../base/id.ts'
 import { alterPartitionReassignmentsApi, listPartitionReassignmentsApi } from '../schemas/topics.ts'

@@ -1,6 +1,7 @@
 /**
- * SaslHandshake and SaslAuthenticate. A connection on a listener with logins answers them itself
- * (`edge/kafka/login.ts`); these plans answer on all others, and once a client is logged in.
+ * Fallbacks for SaslHandshake and SaslAuthenticate, which always return ILLEGAL_SASL_STATE. On a SASL listener the
+ * connection handles these requests itself (`edge/kafka/login.ts`). These plans run only on other listeners, or after
+ * the client has authenticated.
  */
 import { saslAuthenticateApi, saslHandshakeApi } from '../schemas/security.ts'
 import { errorFields, errorNumber, kafkaApi } from './step.ts'

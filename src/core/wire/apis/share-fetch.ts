@@ -1,4 +1,7 @@
-/** ShareFetch and ShareAcknowledge: both are the operation `share-fetch`, the second without a wish for records. */
+/**
+ * ShareFetch and ShareAcknowledge (KIP-932). Both map to the `share-fetch` operation, for which ShareAcknowledge
+ * requests no records.
+ */
 import { offset, topicId as topicIdOf } from '../../../base/id.ts'
 import { type ErrorCode, isRetriable, type ItemError } from '../../api/error-code.ts'
 import {
@@ -24,13 +27,13 @@ type Batch =
   AcknowledgeMessage['topics'][number]['partitions'][number]['acknowledgementBatches'][number]
 type ErrorFields = ReturnType<typeof errorFields>
 
-/** A partition of a request. */
+/** A partition to fetch from or acknowledge in, or both. */
 interface NamedPlace extends SharedPlace {
   readonly batches: readonly Batch[]
   readonly isWanted: boolean
 }
 
-/** The answer for a partition, before it is put into the form of one of the two responses. */
+/** The result for a partition, before it is converted to a ShareFetch or ShareAcknowledge response. */
 interface PlaceAnswer extends Pick<PartitionShared, 'acquired' | 'records'> {
   readonly topic: string
   readonly partitionIndex: number
@@ -45,7 +48,7 @@ type FetchBounds = Pick<
 
 const noWish: FetchBounds = { waitMsMax: 0, bytesMax: 0, recordCountMax: 0 }
 const recordLimitMode = 1
-/** Clients look for the leader themselves. */
+/** No leader hint is returned. Clients find the leader through a metadata refresh. */
 const currentLeader = { leaderId: -1, leaderEpoch: -1 }
 
 export const shareFetch = kafkaApi(shareFetchApi, {
@@ -93,7 +96,10 @@ interface ShareAnswer<P> extends ErrorFields {
   readonly nodeEndpoints: readonly never[]
 }
 
-/** Asks for one request of either kind. Without a wish it is a ShareAcknowledge, which leaves its session as it is. */
+/**
+ * Plans a request of either API. Without `limits` it is a ShareAcknowledge, which does not change the session's
+ * partitions.
+ */
 function exchange<P>(
   request: AcknowledgeMessage,
   how: {
@@ -142,7 +148,10 @@ function exchange<P>(
   }
 }
 
-/** The partitions that a request acknowledges in, and those that its session reads. */
+/**
+ * Advances the share session. Returns the partitions that the request acknowledges in and those that the session
+ * fetches.
+ */
 function placesOf(
   { groupId, memberId, shareSessionEpoch, topics }: AcknowledgeMessage,
   { surroundings, wish, forgotten = [] }: Parameters<typeof exchange>[1],
@@ -189,10 +198,10 @@ function entryOf(place: NamedPlace, { topics }: Surroundings): PartitionShare | 
   return { topicId, partition, acknowledgements, ...(!place.isWanted && { wantsNothing: true }) }
 }
 
-/** By Kafka's numbers. 0 is for an offset without a record, which is as done as an accepted one. */
+/** Indexed by Kafka's acknowledge type. 0 (gap) marks an offset without a record, and is treated as accepted. */
 const types = ['accept', 'accept', 'release', 'reject', 'renew'] as const
 
-/** Adds the runs of equal types in a batch; false when it makes no sense. */
+/** Appends one acknowledgement for each run of equal types in a batch. Returns false if the batch is invalid. */
 function addWords(words: Acknowledgement[], batch: Batch): boolean {
   const { firstOffset, lastOffset, acknowledgeTypes: numbers } = batch
   const isOne = numbers.length === 1
@@ -235,7 +244,10 @@ function answerOf(
   return [{ topic, partitionIndex, fetched, acknowledged, acquired, records }]
 }
 
-/** The passing errors that Kafka's share consumer knows of a partition. Any other one makes its `poll` throw. */
+/**
+ * The retriable partition errors that Kafka's share consumer handles. Others would make its `poll` throw, so they
+ * become NOT_LEADER_OR_FOLLOWER.
+ */
 const known: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   ...(['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_TOPIC_ID'] as const),
   ...(['KAFKA_STORAGE_ERROR', 'CORRUPT_MESSAGE'] as const),

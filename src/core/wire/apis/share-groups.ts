@@ -1,4 +1,4 @@
-/** ShareGroupHeartbeat, ShareGroupDescribe, and the three APIs for the offsets of share groups (KIP-932, KIP-1226). */
+/** ShareGroupHeartbeat, ShareGroupDescribe and the three APIs that manage share group offsets (KIP-932, KIP-1226). */
 import { rejectIds } from '../../api/entry-check.ts'
 import { offset, partitionIndex as partitionOf } from '../../../base/id.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
@@ -158,7 +158,7 @@ export const alterShareGroupOffsets = kafkaApi(alterShareGroupOffsetsApi, {
 
 type DeleteAnswer = Written<typeof deleteShareGroupOffsetsApi.response>
 
-/** The request names whole topics, so their partitions are looked up first. */
+/** The request names only topics, so their partitions are looked up first. */
 export const deleteShareGroupOffsets = kafkaApi(deleteShareGroupOffsetsApi, {
   needs: ['alter-share-offsets', 'metadata'],
   plan: ({ groupId, topics }, { topics: names }) => {

@@ -1,22 +1,21 @@
 /**
- * Share sessions (KIP-932): a member names its partitions once and then only changes, and numbers its requests. A session
- * belongs to its connection and ends with it, as in Kafka.
+ * Share sessions (KIP-932): a member lists its partitions once, then sends only changes, and numbers its requests with
+ * a session epoch. As in Kafka, a session ends when its connection closes.
  */
 
-/** A partition as Kafka's requests name it. */
 export interface SharedPlace {
   readonly topicId: string
   readonly partitionIndex: number
 }
 
-/** The fields of ShareFetch and ShareAcknowledge that say which session is meant. */
+/** The fields of ShareFetch and ShareAcknowledge that identify a session and its epoch. */
 export interface SessionClaim {
   readonly groupId: string
   readonly memberId: string
   readonly shareSessionEpoch: number
 }
 
-/** Kafka's number of an error after which the client begins a new session, with a sentence. */
+/** A Kafka error that makes the client start a new session. */
 export interface SessionError {
   readonly errorCode: number
   readonly errorMessage: string
@@ -34,16 +33,19 @@ const sessionCountMax = 1000
 const partitionCountMax = 10_000
 
 const notFound = { errorCode: 122, errorMessage: 'This connection has no such share session.' }
-const wrongEpoch = { errorCode: 123, errorMessage: 'The share session is at another epoch.' }
+const wrongEpoch = { errorCode: 123, errorMessage: 'The share session epoch is invalid.' }
 const tooMany = {
   errorCode: 133,
-  errorMessage: `A connection has at most ${sessionCountMax} share sessions with ${partitionCountMax} partitions in all.`,
+  errorMessage: `A connection can have at most ${sessionCountMax} share sessions with ${partitionCountMax} partitions in total.`,
 }
 
 export class ShareSessions {
   readonly #sessions = new Map<string, ShareSession>()
 
-  /** Counts a request, and returns the partitions of its session after the changes. A session that is closed has none. */
+  /**
+   * Validates and bumps the session epoch, applies the changes and returns the session's partitions. Returns none if
+   * the request closes the session.
+   */
   step(
     { groupId, memberId, shareSessionEpoch: epoch }: SessionClaim,
     changes: { readonly added: readonly SharedPlace[]; readonly forgotten: readonly SharedPlace[] },
@@ -70,7 +72,6 @@ export class ShareSessions {
   }
 }
 
-/** A partition as a key of maps. */
 export function placeKey({ topicId, partitionIndex }: SharedPlace): string {
   return `${topicId}/${partitionIndex}`
 }

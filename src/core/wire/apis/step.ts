@@ -1,7 +1,7 @@
 /**
- * A Kafka request is answered by operations of `core/api`. The plan of an API says how, in steps: each asks
- * the node for one operation and makes the next step from the outcome, until one has the response. Plans are
- * pure and synchronous; `edge/kafka` carries them out.
+ * Plans, which serve Kafka requests with the operations of `core/api`. A plan is a chain of steps: each step requests
+ * one operation and computes the next step from its outcome, until a step holds the response. Plans are pure and
+ * synchronous, and `edge/kafka` executes them.
  */
 import {
   partitionIndex,
@@ -19,66 +19,66 @@ import { type Api, type Read, type Written } from '../schema.ts'
 import { type FetchSessions } from './fetch-sessions.ts'
 import { type ShareSessions } from './share-sessions.ts'
 
-/** The facts that a plan may use besides its request. */
+/** The inputs of a plan other than its request. */
 export interface Surroundings {
   readonly version: number
-  /** Id of the node that answers. */
+  /** ID of the responding node. */
   readonly nodeId: NodeId
   readonly topics: TopicNames
   /** The fetch session of this connection. */
   readonly sessions: FetchSessions
   /** The share sessions of this connection. */
   readonly shareSessions: ShareSessions
-  /** The most bytes of records that this connection may be sent at once. */
+  /** Maximum bytes of records in one response on this connection. */
   readonly answerBytesMax: number
-  /** Time of day, in ms since the Unix epoch. */
+  /** Returns the wall-clock time in ms since the Unix epoch. */
   readonly wallMs: () => number
-  /** Hash functions, for passwords that clients have salted. */
+  /** Hash functions for deriving SCRAM credentials from salted passwords. */
   readonly digests: Digests
   /** The APIs and versions that this listener serves, for ApiVersions. */
   readonly served: readonly ServedVersions[]
 }
 
-/** An API and its versions, as ApiVersions tells them. */
+/** An API's version range, as advertised by ApiVersions. */
 export interface ServedVersions {
   readonly apiKey: number
   readonly minVersion: number
   readonly maxVersion: number
 }
 
-/** A request to the node, for each operation. */
+/** For each operation, the type of a step that requests it. */
 export type Asks<Response> = {
   readonly [A in ApiName]: {
     readonly operation: A
     readonly request: Apis[A]['request']
-    /** How long the client waits, in ms; default 30 s. */
+    /** How long the client waits, in ms. Defaults to 30 s. */
     readonly timeoutMs?: number
     readonly next: (outcome: Outcome<Apis[A]['response']>) => Step<Response>
   }
 }
 
 /**
- * The next thing to do: ask the node, respond, send nothing (acks=0), or close the connection, which is the
- * only way to report an error to a client that expects no response.
+ * The next action: request an operation, respond, send nothing (acks=0), or close the connection. Closing is the only
+ * way to report an error to a client that expects no response.
  */
 export type Step<Response> =
   | Asks<Response>[ApiName]
   | { readonly response: Response }
   | { readonly end: 'silent' | 'close' }
 
-/** A Kafka API and the plan that answers it. */
+/** A Kafka API and the plan that serves it. */
 export interface KafkaApi {
   readonly schema: Api
-  /** The versions served; Kafka's own by default. */
+  /** The versions served. Defaults to all versions of the schema. */
   readonly versions?: string
-  /** The lowest version that clients are told, where it is not the lowest served. */
+  /** The lowest advertised version, if it differs from the lowest served. */
   readonly toldFrom?: number
-  /** A listener that lacks one of these operations does not serve the API. */
+  /** The operations that the plan uses. A listener serves the API only if it has all of them. */
   readonly needs: readonly ApiName[]
   readonly plan: (request: never, surroundings: Surroundings) => Step<unknown>
 }
 
-/** Gives a plan the types of its schema. */
+/** Defines an API, and infers the plan's request and response types from the schema. */
 export function kafkaApi<A extends Api>(
   schema: A,
   api: Omit<KafkaApi, 'schema' | 'plan'> & {
@@ -91,10 +91,10 @@ export function kafkaApi<A extends Api>(
   return { schema, ...api }
 }
 
-/** The topic id in an answer about a topic that was asked for by name. */
+/** Kafka's zero UUID, which stands in for the ID of a topic that is identified by name. */
 export const noTopicId = 'A'.repeat(22)
 
-/** The error fields of a response that also has a message. */
+/** Returns the `errorCode` and `errorMessage` fields of a response. */
 export function errorFields(error: ItemError | undefined): {
   readonly errorCode: number
   readonly errorMessage: string | null
@@ -102,22 +102,25 @@ export function errorFields(error: ItemError | undefined): {
   return { errorCode: errorNumber(error?.code), errorMessage: error?.message ?? null }
 }
 
-/** Kafka's number for a code; 0 without a code. */
+/** Returns Kafka's error number for a code, or 0 for none. */
 export function errorNumber(code: ErrorCode | undefined): number {
   return code === undefined ? 0 : errorNumbers[code]
 }
 
-/** The refusal of a whole request, which is then the error of each of its items. */
+/** Returns the error of a rejected request, which then applies to each of its items. */
 export function refusalOf<T>(outcome: Outcome<T>): ItemError | undefined {
   return outcome.ok ? undefined : outcome
 }
 
-/** The partition with this index; undefined for a negative one. */
+/** Returns undefined for a negative index. */
 export function possiblePartition(index: number): PartitionIndex | undefined {
   return index < 0 ? undefined : partitionIndex(index)
 }
 
-/** Id of the topic that a request names, by name or, in later versions, by id. */
+/**
+ * Resolves a topic that a request identifies by name or, in later versions, by ID. Returns undefined if it does not
+ * exist.
+ */
 export function topicIdOf(
   topics: TopicNames,
   named: { readonly name: string | null; readonly topicId: string },

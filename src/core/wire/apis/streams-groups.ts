@@ -1,6 +1,6 @@
 /**
- * StreamsGroupHeartbeat and StreamsGroupDescribe: the processes of an application that process streams, and
- * how its tasks are shared out (KIP-1071).
+ * StreamsGroupHeartbeat and StreamsGroupDescribe, the APIs with which Kafka Streams applications receive and inspect
+ * task assignments (KIP-1071).
  */
 import { partitionIndex } from '../../../base/id.ts'
 import { type DescribedGroup, type DescribedMember } from '../../api/consumer-groups.ts'
@@ -22,7 +22,7 @@ import { topicOut, topologyIn } from './streams-topology.ts'
 type HeartbeatMessage = Read<typeof streamsGroupHeartbeatApi.request>
 type TaskIds = NonNullable<HeartbeatMessage['activeTasks']>
 
-/** How often members say how far their stores are, in ms. */
+/** Interval at which members report their task offsets, in ms. */
 const taskOffsetIntervalMs = 60_000
 
 export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
@@ -66,7 +66,8 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
         endpointInformationEpoch,
         ...(assignment && tasksOut(assignment)),
       }
-      // A member that answers queries says so when it joins, and from then on by this epoch, which others leave at -1.
+      // A member that serves interactive queries sends its endpoint when it joins. Afterwards it is recognized by this
+      // epoch, which other members leave at -1.
       const isAsked = request.userEndpoint !== null || endpointInformationEpoch > 0
       if (!isAsked || told.memberEpoch <= 0) return { response }
       return {
@@ -107,7 +108,7 @@ export const streamsGroupDescribe = kafkaApi(streamsGroupDescribeApi, {
 
 type Endpoints = Written<typeof streamsGroupHeartbeatApi.response>['partitionsByUserEndpoint']
 
-/** Where the stores of each partition can be queried. */
+/** Returns the partitions that each interactive query endpoint hosts. */
 function endpointsIn({ topology, members }: DescribedGroup): Endpoints {
   const partitionsOf = (lists: readonly TaskList[]) =>
     lists.flatMap(({ subtopologyId, partitions }) => {
@@ -166,7 +167,7 @@ function taskFields(streams: DescribedStreamsMember) {
   }
 }
 
-/** All tasks that the member has; nothing when it does not say. */
+/** Converts the member's owned tasks. Returns no field if the heartbeat omits them. */
 function ownedIn({ activeTasks, standbyTasks, warmupTasks }: HeartbeatMessage): {
   readonly owned?: TaskSets
 } {

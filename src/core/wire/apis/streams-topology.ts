@@ -1,6 +1,6 @@
 /**
- * The topology of a streams group, as requests and the coordinator's records have it. There, topics whose
- * records meet are named by their places in other lists.
+ * Converts a streams topology to and from the format of Kafka's requests and coordinator records. In that format, a
+ * copartition group refers to topics by their indexes in the subtopology's other lists.
  */
 import {
   type InternalTopicSpec,
@@ -15,7 +15,7 @@ type WireTopology = Read<Schema>
 type WireSubtopology = WireTopology['subtopologies'][number]
 type WireTopic = WireSubtopology['stateChangelogTopics'][number]
 
-/** Reads a topology. Places that point nowhere are left out. */
+/** Indexes that are out of range are dropped. */
 export function topologyIn({ epoch, subtopologies }: WireTopology): TopologySpec {
   return { epoch, subtopologies: subtopologies.map(subtopologyIn) }
 }
@@ -53,7 +53,6 @@ function topicIn({
   }
 }
 
-/** Writes a topology. */
 export function topologyOut({ epoch, subtopologies }: TopologySpec): Written<Schema> {
   return { epoch, subtopologies: subtopologies.map(subtopologyOut) }
 }
@@ -78,7 +77,7 @@ function subtopologyOut(part: SubtopologySpec): Written<Schema>['subtopologies']
   }
 }
 
-/** A topic of the application itself. */
+/** Converts a repartition or changelog topic. */
 export function topicOut(topic: InternalTopicSpec): WireTopic {
   const { name, partitionCount = 0, replicationFactor = 0, configs } = topic
   const topicConfigs = Object.entries(configs).map(([key, value]) => ({ key, value }))

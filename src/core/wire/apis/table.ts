@@ -1,4 +1,6 @@
-/** The Kafka APIs that Sluice serves, one row each. A listener serves those whose operations it has. */
+/**
+ * The table of Kafka APIs that Sluice serves. A listener serves an API if it has all the operations that the API needs.
+ */
 import { createAcls, deleteAcls, describeAcls } from './acls.ts'
 import { apiVersions } from './api-versions.ts'
 import { describeCluster, describeTopicPartitions, metadata } from './cluster.ts'

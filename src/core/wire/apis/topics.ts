@@ -1,6 +1,6 @@
 /**
- * CreateTopics, DeleteTopics, CreatePartitions and ElectLeaders. Any broker takes them and passes them on to
- * the controller.
+ * CreateTopics, DeleteTopics, CreatePartitions and ElectLeaders. Any broker accepts them and forwards them to the
+ * controller.
  */
 import { nodeId, type NodeId } from '../../../base/id.ts'
 import {
@@ -32,10 +32,12 @@ import {
 
 type AskedTopic = Read<typeof createTopicsApi.request>['topics'][number]
 
-/** From this version on clients are told the settings of the topics that they make. */
+/** The first version whose response includes the configs of the created topics (KIP-525). */
 const configsFrom = 5
 
-/** From these versions on clients may be refused for their quota of changes, and try again after a pause. */
+/**
+ * The first versions whose clients understand THROTTLING_QUOTA_EXCEEDED and retry after the throttle time (KIP-599).
+ */
 const refusalsFrom = { createTopics: 6, deleteTopics: 5, createPartitions: 3 }
 
 export const createTopics = kafkaApi(createTopicsApi, {

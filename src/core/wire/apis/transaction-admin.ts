@@ -1,6 +1,6 @@
 /**
- * ListTransactions, DescribeTransactions, DescribeProducers and WriteTxnMarkers, which `kafka-transactions.sh` asks of every
- * broker, of a coordinator, of the replicas of partitions, and of their leaders.
+ * The APIs behind `kafka-transactions.sh`. It sends ListTransactions to every broker, DescribeTransactions to a
+ * coordinator, DescribeProducers to partition replicas and WriteTxnMarkers to partition leaders.
  */
 import { fitsKafkaString } from '../../api/request-limits.ts'
 import { type TransactionState, transactionStates } from '../../api/transactions.ts'
@@ -15,7 +15,7 @@ import { byPartition } from './by-partition.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { errorFields, errorNumber, kafkaApi, noTopicId, possiblePartition } from './step.ts'
 
-/** `prepare-commit` is Kafka's `PrepareCommit`. */
+/** Converts a state to Kafka's spelling: `prepare-commit` becomes `PrepareCommit`. */
 function nameOf(state: TransactionState): string {
   return state.replaceAll(/(^|-)[a-z]/g, (begin) => begin.replace('-', '').toUpperCase())
 }
@@ -104,7 +104,7 @@ export const describeProducers = kafkaApi(describeProducersApi, {
                 producerEpoch: producer.producerEpoch,
                 lastSequence: producer.lastSequence ?? -1,
                 lastTimestamp: wallMs() - producer.idleMs,
-                coordinatorEpoch: -1, // not known
+                coordinatorEpoch: -1, // Not known.
                 currentTxnStartOffset: producer.transactionStart ?? -1,
               })),
             }))

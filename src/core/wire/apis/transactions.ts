@@ -1,6 +1,6 @@
 /**
- * The requests of transactional producers to their coordinator. Up to version 4 of EndTxn a producer keeps
- * its epoch (KIP-890).
+ * The APIs of transactional producers: AddPartitionsToTxn, AddOffsetsToTxn, EndTxn and TxnOffsetCommit. Up to EndTxn
+ * v4, a producer keeps its epoch across transactions (KIP-890).
  */
 import { epoch, offset } from '../../../base/id.ts'
 import { type CommitOffsetsRequest } from '../../api/group-offsets.ts'
@@ -16,13 +16,13 @@ import { byPartition } from './by-partition.ts'
 import { coordinatorErrorNumber, producerErrorOf } from './coordinator-error.ts'
 import { errorNumber, kafkaApi, noTopicId, possiblePartition } from './step.ts'
 
-/** The first version of these requests in which clients know PRODUCER_FENCED. */
+/** The first version of these APIs whose clients understand PRODUCER_FENCED. */
 const fencedFrom = 2
 
-/** The first version in which a producer gets a new epoch with each transaction. */
+/** The first version in which each transaction bumps the producer epoch. */
 const endTxnRaisesEpochFrom = 5
 
-/** The versions that clients use; later ones are for brokers. */
+/** Only the versions that clients use are served. Later versions are for brokers. */
 export const addPartitionsToTxn = kafkaApi(addPartitionsToTxnApi, {
   needs: ['add-partitions-to-transaction'],
   versions: '0-3',
@@ -91,8 +91,8 @@ export const endTxn = kafkaApi(endTxnApi, {
 })
 
 /**
- * Before this version the client adds the group to the transaction itself; from it on, the group's
- * coordinator does (KIP-890).
+ * Before this version the client adds the group to the transaction explicitly. From this version on, the group
+ * coordinator adds it (KIP-890).
  */
 const addsGroupBefore = 5
 
@@ -151,7 +151,7 @@ export const txnOffsetCommit = kafkaApi(txnOffsetCommitApi, {
   },
 })
 
-/** The first version in which clients know that a coordinator may still be loading. */
+/** The first version whose clients understand COORDINATOR_LOAD_IN_PROGRESS. */
 const loadingFrom = 2
 
 function commitErrorNumber(code: ErrorCode | undefined, version: number): number {

@@ -1,4 +1,7 @@
-/** DescribeUserScramCredentials and AlterUserScramCredentials, with which `kafka-configs.sh --entity-type users` keeps users. */
+/**
+ * DescribeUserScramCredentials and AlterUserScramCredentials, which `kafka-configs.sh --entity-type users` uses to
+ * manage SCRAM users.
+ */
 import { type ItemError } from '../../api/error-code.ts'
 import { type AlterUsersRequest } from '../../api/security.ts'
 import { mechanismNumbers, wordOf } from '../../security/numbers.ts'
@@ -13,7 +16,7 @@ export const describeUserScramCredentials = kafkaApi(describeUserScramCredential
   needs: ['describe-users'],
   plan: ({ users }) => ({
     operation: 'describe-users',
-    // Kafka describes everybody when nobody is named.
+    // As in Kafka, a null or empty list selects all users.
     request: users === null || users.length === 0 ? {} : { names: users.map(({ name }) => name) },
     next: (outcome) => {
       if (!outcome.ok) return { response: { ...errorFields(outcome), results: [] } }

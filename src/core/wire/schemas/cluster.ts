@@ -1,4 +1,4 @@
-/** Messages about the cluster: versions, features, brokers and the metadata quorum. Facts of Apache Kafka 4.3. */
+/** Kafka 4.3 message schemas for the cluster: API versions, metadata, features, brokers and the metadata quorum. */
 import { type Api, type Fields } from '../schema.ts'
 
 export const apiVersionsApi = {

@@ -1,4 +1,4 @@
-/** Messages about settings, quotas and the metrics of clients. Facts of Apache Kafka 4.3. */
+/** Kafka 4.3 message schemas for configs, client quotas and client telemetry. */
 import { type Api } from '../schema.ts'
 
 export const describeConfigsApi = {

@@ -1,6 +1,6 @@
 /**
- * Subscriptions and assignments of classic consumer groups, whose bytes the coordinator passes on. Facts of
- * Apache Kafka 4.3.
+ * Kafka 4.3 schemas for the subscriptions and assignments of classic consumer groups, which the coordinator relays as
+ * opaque bytes.
  */
 import { type Schema } from '../schema.ts'
 

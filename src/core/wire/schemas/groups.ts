@@ -1,4 +1,4 @@
-/** Messages of consumer groups, classic and KIP-848. Facts of Apache Kafka 4.3. */
+/** Kafka 4.3 message schemas for classic groups and KIP-848 consumer groups. */
 import { type Api, type Fields } from '../schema.ts'
 
 export const findCoordinatorApi = {

@@ -1,4 +1,6 @@
-/** Messages that touch partitions: write, read, look up and delete. Facts of Apache Kafka 4.3. */
+/**
+ * Kafka 4.3 message schemas for partition data: Produce, Fetch, ListOffsets, OffsetForLeaderEpoch and DeleteRecords.
+ */
 import { type Api } from '../schema.ts'
 
 export const produceApi = {

@@ -1,4 +1,4 @@
-/** Messages about the offsets that groups commit. Facts of Apache Kafka 4.3. */
+/** Kafka 4.3 message schemas for committed offsets. */
 import { type Api } from '../schema.ts'
 
 export const offsetCommitApi = {

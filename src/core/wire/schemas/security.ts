@@ -1,4 +1,4 @@
-/** Messages about who may do what: SASL, ACLs, passwords and delegation tokens. Facts of Apache Kafka 4.3. */
+/** Kafka 4.3 message schemas for SASL, ACLs, SCRAM credentials and delegation tokens. */
 import { type Api } from '../schema.ts'
 
 export const saslHandshakeApi = {

@@ -1,4 +1,4 @@
-/** Keys and values of the records that share groups keep in `__consumer_offsets`. Facts of Apache Kafka 4.3. */
+/** Kafka 4.3 schemas for the share group records in `__consumer_offsets`. */
 import { type Fields, type RecordSchemas } from '../schema.ts'
 
 const shareGroupCurrentMemberAssignmentValueTopicPartitions = {

@@ -1,4 +1,4 @@
-/** Messages of share groups (KIP-932). Facts of Apache Kafka 4.3. */
+/** Kafka 4.3 message schemas for share groups (KIP-932). */
 import { type Api, type Fields } from '../schema.ts'
 
 const shareGroupHeartbeatTopicPartitions = {

@@ -1,4 +1,4 @@
-/** Messages of streams groups (KIP-1071). Facts of Apache Kafka 4.3. */
+/** Kafka 4.3 message schemas for streams groups (KIP-1071). */
 import { type Api, type Fields } from '../schema.ts'
 
 const streamsGroupHeartbeatKeyValue = {

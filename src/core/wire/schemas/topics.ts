@@ -1,4 +1,4 @@
-/** Messages that make, change and place topics. Facts of Apache Kafka 4.3. */
+/** Kafka 4.3 message schemas for topic administration, leader election, reassignment and log directories. */
 import { type Api } from '../schema.ts'
 
 export const createTopicsApi = {

@@ -1,4 +1,4 @@
-/** Keys and values of the records in `__transaction_state`. Facts of Apache Kafka 4.3. */
+/** Kafka 4.3 schemas for the records in `__transaction_state`, and for transaction markers. */
 import { type RecordSchemas, type Schema } from '../schema.ts'
 
 export const transactionRecords = {

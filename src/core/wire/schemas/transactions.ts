@@ -1,4 +1,4 @@
-/** Messages of idempotent and transactional producers. Facts of Apache Kafka 4.3. */
+/** Kafka 4.3 message schemas for idempotent and transactional producers. */
 import { type Api, type Fields } from '../schema.ts'
 
 export const initProducerIdApi = {

@@ -1,11 +1,11 @@
-/** Kafka's clients are told of their own rights. */
+/** Tests the authorized operations that describe responses report to Kafka clients (KIP-430). */
 import { expect, test } from 'vitest'
 import { authorizedOperations } from '../../../../src/core/wire/apis/authorized-operations.ts'
 import { describeCluster, metadata } from '../../../../src/core/wire/apis/cluster.ts'
 import { type AskedOperation } from '../../../../src/core/security/acl.ts'
 import { planned } from './planned.ts'
 
-/** Kafka's numbers of the operations in a field of bits. */
+/** Returns the operation codes that are set in a bit field. */
 function numbersIn(bits: number): readonly number[] {
   return Array.from({ length: 32 }, (_, number) => number).filter(
     (number) => (bits & (1 << number)) !== 0,
@@ -17,11 +17,11 @@ test.each([
   ['group', [3, 6, 8, 10, 11]],
   ['cluster', [5, 7, 8, 9, 10, 11, 12]],
   ['transactional-id', [4, 8]],
-] as const)('without access control a client may do everything with a %s', (type, all) => {
+] as const)("without an authorizer, every operation on a %s is authorized", (type, all) => {
   expect(numbersIn(authorizedOperations({}, { type, name: 'x' }))).toEqual(all)
 })
 
-test('a client is told what it may do, if it asks', () => {
+test("authorized operations are returned only if the client requests them", () => {
   const names = {
     idOf: () => undefined,
     nameOf: () => undefined,

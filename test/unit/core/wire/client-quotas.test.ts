@@ -1,3 +1,4 @@
+/** Tests of DescribeClientQuotas and AlterClientQuotas. */
 import { expect, test } from 'vitest'
 import { type ConfigResource } from '../../../../src/core/api/cluster-admin.ts'
 import {
@@ -13,7 +14,7 @@ const named = (entityType: string, entityName: string | null): object => ({
   entityName,
 })
 
-test('an entity is a user, a client id, both in any order, or an address; what makes no sense is refused alone', () => {
+test("an entity is a user, a client ID, both, or an IP address, and an invalid entity fails individually", () => {
   const entities = [
     [named('client-id', 'c'), named('user', null)],
     [named('ip', '10.0.0.1')],
@@ -52,7 +53,7 @@ const owners: readonly ConfigResource[] = [
   { type: 'ip', name: '' },
 ]
 
-/** The entities that a filter selects, as places in `owners`, or the number of its error. */
+/** Returns the indexes in `quotaEntities` that a filter selects, or its error number. */
 function selected(
   components: readonly (readonly [entityType: string, matchType: number, match?: string])[],
   strict = false,
@@ -83,7 +84,7 @@ function selected(
   return response.entries?.map(({ values }) => values[0]?.value) ?? response.errorCode
 }
 
-test('a filter selects by type and name; a strict one only entities that have no other type', () => {
+test("a filter selects by type and name, and a strict filter excludes entities with other components", () => {
   expect(selected([])).toEqual([0, 1, 3, 4, 2])
   expect(selected([], true)).toEqual([])
   expect(selected([['user', all]])).toEqual([0, 1, 2])
@@ -100,7 +101,7 @@ test('a filter selects by type and name; a strict one only entities that have no
   expect(selected([['ip', 1]])).toEqual([4])
 })
 
-test('an answer has the components of an entity and its quotas in Kafka’s order', () => {
+test("a response lists entity components and quotas in Kafka’s order", () => {
   const keys = ['producer_byte_rate', 'consumer_byte_rate', 'request_percentage']
   const entries = keys.map((key) => ({ key, value: '1', source: 'user' }))
   const answer = { ok: true, value: { resources: [{ resource: owners[2], entries }] } } as const
@@ -111,7 +112,7 @@ test('an answer has the components of an entity and its quotas in Kafka’s orde
   )
 })
 
-test('a filter that makes no sense is refused with Kafka’s number', () => {
+test("an invalid filter is rejected with the same error as in Kafka", () => {
   expect(selected([['group', all]])).toBe(35)
   expect(
     selected([

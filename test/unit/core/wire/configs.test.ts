@@ -1,4 +1,4 @@
-/** Settings as Kafka's tools see and change them. */
+/** Tests how Kafka's tools describe and alter configs. */
 import { expect, test } from 'vitest'
 import { type ConfigResource } from '../../../../src/core/api/cluster-admin.ts'
 import {
@@ -15,7 +15,7 @@ import { planned } from './planned.ts'
 const [boolean, text, int, long, double, list] = [1, 2, 3, 5, 6, 7]
 const never = '9223372036854775807'
 
-/** Every setting that a topic has or had in a release of Kafka, with its type and its default. */
+/** Every topic setting of any Kafka release, with its type and default. */
 const kafkas: Readonly<Record<string, readonly [number | undefined, string]>> = {
   'cleanup.policy': [list, 'delete'],
   'compression.gzip.level': [int, '-1'],
@@ -56,11 +56,11 @@ const kafkas: Readonly<Record<string, readonly [number | undefined, string]>> = 
   'unclean.leader.election.enable': [boolean, 'false'],
 }
 
-/** Defaults that differ from Kafka's on purpose. */
+/** Defaults that deliberately differ from Kafka's. */
 const ownDefaults = {
-  'flush.messages': '1', // a record is synced before its answer
+  'flush.messages': '1', // Records are fsynced before they are acknowledged.
   'max.message.bytes': '1048576',
-  'min.insync.replicas': '2', // with three replicas
+  'min.insync.replicas': '2', // With three replicas.
 }
 
 const topic: ConfigResource = { type: 'topic', name: 't' }
@@ -77,7 +77,7 @@ interface Described {
   }[]
 }
 
-/** The answer to DescribeConfigs of a topic with three replicas, or of broker 1. */
+/** Returns the configs that DescribeConfigs reports for a topic with three replicas, or for broker 1. */
 function described(
   configs: Readonly<Record<string, Readonly<Record<string, string>>>>,
   { resource = topic, keys = null as readonly string[] | null } = {},
@@ -103,7 +103,7 @@ function described(
   return response.results[0]?.configs ?? []
 }
 
-test('every setting that Kafka knows for topics is taken, and shown with its type and value', () => {
+test("every Kafka topic setting is accepted, and described with its type and value", () => {
   const stored = Object.entries(kafkas).map(([kafkasName, [, kafkasValue]]) => {
     const { name, value } = fromKafka('topic', { name: kafkasName, value: kafkasValue })
     const checked = checkConfig(topic, name, value)
@@ -115,12 +115,12 @@ test('every setting that Kafka knows for topics is taken, and shown with its typ
   expect(Object.fromEntries(rows)).toEqual({ ...kafkas, 'min.insync.replicas': [int, '1'] })
 })
 
-test('defaults are Kafka’s, but for some', () => {
+test("defaults match Kafka’s, apart from the listed exceptions", () => {
   const different = described({}).filter(({ name, value }) => kafkas[name]?.[1] !== value)
   expect(Object.fromEntries(different.map(({ name, value }) => [name, value]))).toEqual(ownDefaults)
 })
 
-test('a value is shown with those that it hides, under the names that Kafka has for them', () => {
+test("synonyms list the overridden values under Kafka’s names", () => {
   const configs = {
     'topic/t': { 'cleanup.policy': 'compact' },
     'broker/1': { 'log.cleanup.policy': 'delete,compact' },
@@ -143,7 +143,7 @@ test.each([
   ['min.insync.replicas', {}, '2'],
   ['min.insync.replicas', { 'cluster/': { 'min.insync.replicas': '1' } }, '1'],
   ['min.insync.replicas', { 'topic/t': { 'min.insync.replicas': '7' } }, '3'],
-])('%s with %j is %s, the number in force', (name, configs, value) => {
+])("the effective %s with %j is %s", (name, configs, value) => {
   expect(described(configs, { keys: [name] })[0]?.value).toBe(value)
 })
 
@@ -156,7 +156,7 @@ test.each([
   ['leader.replication.throttled.replicas', appends, '0:1', '0:1'],
   ['retention.ms', appends, '1', undefined],
 ])(
-  '%s: operation %i with %s begins with the value in force',
+  "%s: operation %i with %s applies to the effective value",
   (name, configOperation, value, after) => {
     const entries = describeTopicConfig({ configs: new Map() }, viewer, {
       name: 't',
@@ -174,7 +174,7 @@ test.each([
   },
 )
 
-test('whoever makes a topic is told its settings, as DescribeConfigs tells them', () => {
+test("CreateTopics returns the same configs as DescribeConfigs", () => {
   const configs = { 'cluster/': { 'log.retention.ms': '5' }, 'topic/t': { 'segment.ms': '7' } }
   const entries = describeNodeConfig({ configs: new Map(Object.entries(configs)) }, viewer)
   const ofBroker = {
@@ -197,10 +197,10 @@ test('whoever makes a topic is told its settings, as DescribeConfigs tells them'
 
 test.each([
   ['loggers', 8, 0],
-  ['metrics of clients', 16, 0],
+  ['client metrics', 16, 0],
   ['groups', 32, 0],
-  ['nothing that Kafka has', 3, 42],
-])('%s (%i) have no settings, and asking for them is answered with error %i', (_, type, code) => {
+  ['unknown resource types', 3, 42],
+])("%s (%i) have no configs, and describing them returns error %i", (_, type, code) => {
   const resources = [{ resourceType: type, resourceName: 'x', configurationKeys: null }]
   const request = { resources, includeSynonyms: false, includeDocumentation: false }
   const nothing = { ok: true, value: { resources: [] } } as const

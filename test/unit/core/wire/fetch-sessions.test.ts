@@ -1,4 +1,4 @@
-/** Fetch sessions (KIP-227), as a consumer drives them. */
+/** Tests of incremental fetch sessions (KIP-227). */
 import { expect, test } from 'vitest'
 import { FetchSessions, type OpenedFetch } from '../../../../src/core/wire/apis/fetch-sessions.ts'
 
@@ -44,7 +44,7 @@ function partitionsOf(opened: OpenedFetch | number): readonly number[] {
   return typeof opened === 'number' ? [] : opened.wanted.map(({ asked }) => asked.partition)
 }
 
-test('a session remembers its partitions, and changes with what is named and forgotten', () => {
+test("a session keeps its partitions, and applies added and forgotten ones", () => {
   const sessions = new FetchSessions()
   const first = sessions.open(requestOf(0, 0, { named: [0, 1] }))
   expect(first).toMatchObject({ sessionId: 1, isIncremental: false })
@@ -54,33 +54,33 @@ test('a session remembers its partitions, and changes with what is named and for
   expect(partitionsOf(next)).toEqual([1, 2])
 })
 
-test('a partition whose records were sent comes last the next time', () => {
+test("a partition whose records were sent comes last in the next fetch", () => {
   const sessions = new FetchSessions()
   const opened = sessions.open(requestOf(0, 0, { named: [0, 1, 2] }))
   if (typeof opened !== 'number' && opened.wanted[0]) sessions.sent(opened.wanted[0])
   expect(partitionsOf(sessions.open(requestOf(1, 1)))).toEqual([1, 2, 0])
 })
 
-test('a session that is not known, or an epoch out of turn, makes the client begin anew', () => {
+test("an unknown session ID or a wrong session epoch returns an error", () => {
   const sessions = new FetchSessions()
   expect(sessions.open(requestOf(1, 5))).toBe(70)
   sessions.open(requestOf(0, 0, { named: [0] }))
   expect(sessions.open(requestOf(1, 7))).toBe(71)
 })
 
-test('a client that wants no session names its partitions each time', () => {
+test("a sessionless fetch creates no session", () => {
   const sessions = new FetchSessions()
   const opened = sessions.open(requestOf(0, -1, { named: [4] }))
   expect(opened).toMatchObject({ sessionId: 0, isIncremental: false })
   expect(sessions.open(requestOf(1, 1))).toBe(70)
 })
 
-test.each([0, -1])('with epoch %d, a partition that is named repeatedly is read once', (epoch) => {
+test.each([0, -1])("with epoch %d, a duplicated partition is read once", (epoch) => {
   const opened = new FetchSessions().open(requestOf(0, epoch, { named: [0, 1, 0, 0] }))
   expect(partitionsOf(opened)).toEqual([0, 1])
 })
 
-test('a session that grows beyond its partition limit ends', () => {
+test("a session that exceeds its partition limit is closed", () => {
   const sessions = new FetchSessions()
   const named = Array.from({ length: 10_000 }, (_, partition) => partition)
   expect(sessions.open(requestOf(0, 0, { named }))).toMatchObject({ sessionId: 1 })

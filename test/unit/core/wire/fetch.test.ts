@@ -1,11 +1,11 @@
-/** Answers to Fetch, as consumers of Kafka decide by them. */
+/** Tests the watermarks in Fetch responses, which Kafka consumers rely on. */
 import { expect, test } from 'vitest'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { fetch } from '../../../../src/core/wire/apis/fetch.ts'
 import { topicIdOf } from '../coordinator/group-clerk.ts'
 import { planned } from './planned.ts'
 
-test('a fetch that finds nothing tells both ends of the log, and where open transactions begin', () => {
+test("an empty fetch returns the log start offset, the high watermark and the last stable offset", () => {
   const partitions = [
     {
       partition: 0,

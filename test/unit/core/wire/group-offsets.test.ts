@@ -1,4 +1,4 @@
-/** Offsets that Kafka's clients commit and read, through the coordinator and the bytes of its log. */
+/** Tests OffsetCommit and OffsetFetch through the coordinator's state machine and the encoding of its records. */
 import { expect, test } from 'vitest'
 import {
   type CommitOffsetsRequest,
@@ -20,7 +20,7 @@ const topics = {
 }
 const nothing = refuse('NOT_READY', '')
 
-/** The coordinator after a commit, its records written and read again. */
+/** Returns the coordinator after a commit whose records were encoded, decoded and replayed. */
 function committed(committedOffset: number, retentionTimeMs: number): GroupClerk {
   const partitions = [
     { partitionIndex: 0, committedOffset, committedLeaderEpoch: -1, committedMetadata: null },
@@ -47,9 +47,9 @@ function committed(committedOffset: number, retentionTimeMs: number): GroupClerk
 test.each([
   [7, 7],
   [0, 0],
-  [-1, -1], // kafkajs: begin at the end
-  [-2, -2], // kafkajs: begin at the start
-])('a client that commits %i reads %i', (offset, read) => {
+  [-1, -1], // KafkaJS: reset to latest.
+  [-2, -2], // KafkaJS: reset to earliest.
+])("committing offset %i reads back as %i", (offset, read) => {
   const clerk = committed(offset, -1)
   const request = {
     groupId: 'g',
@@ -64,7 +64,7 @@ test.each([
   })
 })
 
-test('an old client says how long its offsets are kept', () => {
+test("the retention time in an old OffsetCommit version sets the offset’s expiry", () => {
   const stored = (retentionMs: number) => [...committed(7, retentionMs).groups.offsets('g')][0]
   const { timeMs } = new GroupClerk()
   expect(stored(5000)).toMatchObject({ offset: 7, expiresAtMs: timeMs + 5000 })

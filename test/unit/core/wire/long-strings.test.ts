@@ -1,4 +1,7 @@
-/** Strings beyond the 32,767 bytes of Kafka's protocol: responses stay readable, and records that earlier versions stored still open. */
+/**
+ * Tests strings beyond the 32,767-byte limit of Kafka's protocol: responses must stay parsable, and records stored by
+ * earlier releases must still decode.
+ */
 import { expect, test } from 'vitest'
 import { concatBytes, utf8 } from '../../../../src/base/bytes.ts'
 import { codecOf } from '../../../../src/core/wire/codecs.ts'
@@ -13,11 +16,11 @@ import { streamsGroupRecords } from '../../../../src/core/wire/schemas/streams-g
 import { transactionRecords } from '../../../../src/core/wire/schemas/transaction-records.ts'
 import { WireWriter } from '../../../../src/core/wire/writer.ts'
 
-/** As 16 bits these are negative, null, zero, a short length, and negative after seven wraps. */
+/** As an int16, these lengths are negative, null, zero, short, and negative after seven wraps. */
 const lengths = [40_000, 65_535, 65_536, 70_000, 500_000]
 
 test.each(['none', '0+'])(
-  'a message truncates a long string between two characters (flexible: %s)',
+  "a message truncates a long string at a character boundary (flexible: %s)",
   (flexible) => {
     const codec = codecOf(
       { flexible },
@@ -44,7 +47,7 @@ test.each([
     'transactionalId',
   ],
 ] as const)(
-  'a list leaves out an ID that Kafka’s protocol cannot carry (%#)',
+  "a list response omits an ID that Kafka’s protocol cannot carry (%#)",
   (api, request, list, id) => {
     const step = api.plan(request as never, {} as never)
     if (!('next' in step)) throw new Error('no operation')
@@ -58,7 +61,7 @@ test.each([
   },
 )
 
-test('a stored key has the bytes that earlier versions wrote, so that its tombstone compacts it away', () => {
+test("an overlong key is encoded as in earlier releases, so that its tombstone compacts it away", () => {
   const group = 'g'.repeat(70_000)
   const { key } = encodeRecord(groupRecords, { type: 'group-metadata', key: { group } })
   expect(Buffer.from(key).equals(concatBytes([Uint8Array.of(0, 2, 0x11, 0x70), utf8(group)]))).toBe(
@@ -66,7 +69,7 @@ test('a stored key has the bytes that earlier versions wrote, so that its tombst
   )
 })
 
-/** A structure with two elements in each list, in which `textOf` makes the strings. */
+/** Builds a structure with two elements in each array, and with strings from `textOf`. */
 function structOf(fields: Fields, textOf: (name: string) => string): Record<string, unknown> {
   const entries = Object.entries(fields).flatMap(([name, field]): [string, unknown][] => {
     if ('each' in field)
@@ -92,7 +95,7 @@ function readBack(table: RecordSchemas, record: object): unknown {
 }
 
 test.each(recordTypes)(
-  'a stored %s with over-long strings in its key is read back',
+  "a stored %s with overlong strings in its key round-trips",
   (type, schema, table) => {
     const names = Object.keys(structOf(schema.key.fields, String))
     for (const length of lengths)
@@ -109,7 +112,7 @@ test.each(recordTypes)(
 )
 
 test.each([['clientId', 'memberId', 'leader'], ['groupInstanceId'], ['protocol', 'protocolType']])(
-  'a stored classic group with an over-long %s is read back',
+  "a stored classic group with an overlong %s round-trips",
   (...long) => {
     for (const length of lengths.slice(0, 4)) {
       const { fields } = groupRecords['group-metadata'].value

@@ -1,4 +1,4 @@
-/** A plan of a Kafka API, carried out with a given answer. */
+/** Test helper that runs the plan of a Kafka API against a given operation outcome. */
 import { nodeId } from '../../../../src/base/id.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { FetchSessions } from '../../../../src/core/wire/apis/fetch-sessions.ts'
@@ -6,7 +6,10 @@ import { ShareSessions } from '../../../../src/core/wire/apis/share-sessions.ts'
 import { systemPasswords } from '../../../../src/edge/system/system-passwords.ts'
 import { type KafkaApi, type Surroundings } from '../../../../src/core/wire/apis/step.ts'
 
-/** Lists the requests to the node, and the response when it gives this answer. */
+/**
+ * Returns the plan's first operation request and the step that follows `outcome`. If the plan needs no operation,
+ * returns only its final step.
+ */
 export function planned(
   api: KafkaApi,
   request: unknown,

@@ -1,4 +1,7 @@
-/** Kafka's clients recover from a timeout or an operator's abort, and never from a newer instance (KIP-360, KIP-588). */
+/**
+ * Tests that Kafka producers recover from a transaction timeout or an operator's abort, but stay fenced by a newer
+ * instance (KIP-360, KIP-588).
+ */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { refuse } from '../../../../src/core/api/error-code.ts'
@@ -17,7 +20,10 @@ const transactionalId = 'ledger'
 const none = { producerId: -1, producerEpoch: -1 }
 type Response = ProducerIdentity & { readonly errorCode: number }
 
-/** A coordinator with a producer whose transaction is open. It reads its state back from bytes, as after a failover. */
+/**
+ * Creates a coordinator with one open transaction. Its records are encoded and decoded before replay, as after a
+ * failover.
+ */
 function withOpenTransaction(version: number) {
   const machine = new Transactions()
   let lastProducerId = 0

@@ -1,8 +1,9 @@
+/** Tests of DescribeQuorum. */
 import { expect, test } from 'vitest'
 import { describeQuorum } from '../../../../src/core/wire/apis/quorum.ts'
 import { planned } from './planned.ts'
 
-test('the quorum is told with the addresses of its voters', () => {
+test("DescribeQuorum returns the voters, the observers and the voters’ endpoints", () => {
   const replica = { directoryId: 'd', logEndOffset: 9, lagMs: 0, lastFetchMs: 0 }
   const endpoint = { listener: 'CONTROLLER', host: 'one', port: 7093 }
   const voters = [{ ...replica, nodeId: 1, endpoint }]

@@ -1,4 +1,4 @@
-/** Moves of partitions as Kafka's tools ask for them. */
+/** Tests of AlterPartitionReassignments and ListPartitionReassignments. */
 import { expect, test } from 'vitest'
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import {
@@ -7,7 +7,7 @@ import {
 } from '../../../../src/core/wire/apis/reassignments.ts'
 import { planned } from './planned.ts'
 
-test('a move without replicas cancels, and each partition has its own answer', () => {
+test("null replicas cancel a reassignment, and each partition has its own result", () => {
   const partitions = [
     { partitionIndex: 0, replicas: [4, 2] },
     { partitionIndex: 1, replicas: null },
@@ -35,7 +35,7 @@ test('a move without replicas cancels, and each partition has its own answer', (
   ])
 })
 
-test('the moves under way are listed by topic', () => {
+test("reassignments in progress are grouped by topic", () => {
   const lists = { replicas: [1, 4, 2], addingReplicas: [4], removingReplicas: [1] }
   const value = { partitions: [{ topic: 't', partition: 3, ...lists }] }
   expect(planned(listPartitionReassignments, { topics: null }, { ok: true, value })).toMatchObject([

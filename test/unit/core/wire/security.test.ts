@@ -1,3 +1,4 @@
+/** Tests of Kafka's ACL and SCRAM credential APIs. */
 import { expect, test } from 'vitest'
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import { createAcls, deleteAcls, describeAcls } from '../../../../src/core/wire/apis/acls.ts'
@@ -24,7 +25,7 @@ const every = {
   permissionType: 1,
 }
 
-test('entries are described by resource, and a filter may be about anything', () => {
+test("DescribeAcls groups ACLs by resource, and translates ANY and MATCH filters", () => {
   const write = { ...acl, operation: 'write' } as const
   const answer = { ok: true, value: { acls: [acl, write] } } as const
   const [asked, response] = planned(describeAcls, every, answer)
@@ -40,7 +41,7 @@ test('entries are described by resource, and a filter may be about anything', ()
   expect(refused).toMatchObject({ response: { errorCode: 54, resources: [] } })
 })
 
-test('entries about what does not exist here are refused, the others are made', () => {
+test("ACLs on unsupported resource types are rejected, and the others are created and deleted", () => {
   const creation = { ...entry, resourceType: 2, resourceName: 'or', resourcePatternType: 4 }
   const token = { ...creation, resourceType: 6 }
   const answer = { ok: true, value: { results: [{}] } } as const
@@ -53,7 +54,7 @@ test('entries about what does not exist here are refused, the others are made', 
   })
 })
 
-test('a salted password becomes a credential, from which nobody can log in', () => {
+test("a salted password is converted to a SCRAM credential and is not forwarded", () => {
   const bytes = { salt: Uint8Array.of(1), saltedPassword: Uint8Array.of(2) }
   const request = {
     deletions: [{ name: 'bob', mechanism: 2 }],

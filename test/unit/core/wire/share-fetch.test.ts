@@ -1,3 +1,4 @@
+/** Tests of ShareFetch, ShareAcknowledge and share sessions. */
 import { expect, test } from 'vitest'
 import { topicId as topicIdOf } from '../../../../src/base/id.ts'
 import { type ErrorCode, errorCodes, isRetriable } from '../../../../src/core/api/error-code.ts'
@@ -8,7 +9,10 @@ import { planned } from './planned.ts'
 const topicId = topicIdOf('B'.repeat(21) + 'A')
 const nothing = { lost: [], acquired: [], records: [] }
 
-/** Sends requests over one connection. Each gives the operation that was asked for, if any, and the response. */
+/**
+ * Returns a function that sends requests over one connection. Each call returns the requested operation, if any, and
+ * the response.
+ */
 function connection() {
   const facts = {
     shareSessions: new ShareSessions(),
@@ -46,7 +50,7 @@ function naming(acknowledgementBatches: readonly object[], ...indexes: readonly 
   return { topics: [{ topicId, partitions }] }
 }
 
-test('a session remembers its partitions, counts both kinds of request, and its end frees what the member holds', () => {
+test("a session keeps its partitions, shares its epoch between both APIs, and releases its records on close", () => {
   const send = connection()
   expect(send(shareFetch, 1).at(-1)).toMatchObject({ errorCode: 122 })
   send(shareFetch, 0, naming([], 0, 1))
@@ -60,7 +64,7 @@ test('a session remembers its partitions, counts both kinds of request, and its 
   expect(send(shareFetch, 3).at(-1)).toMatchObject({ errorCode: 122 })
 })
 
-test('acknowledgements become runs of equal words, and a late one is Kafka’s INVALID_RECORD_STATE', () => {
+test("acknowledgements are merged into runs of one type, and a late one gets INVALID_RECORD_STATE", () => {
   const send = connection()
   send(shareFetch, 0, naming([], 0))
   const batches = [
@@ -83,7 +87,7 @@ test('acknowledgements become runs of equal words, and a late one is Kafka’s I
   })
 })
 
-test('an error of a partition that passes by itself is one after which Kafka’s share consumer goes on', () => {
+test("every retriable partition error maps to a code that Kafka’s share consumer retries", () => {
   const numberOf = (code: ErrorCode): unknown => {
     const failed = { topicId, partition: 0, ...nothing, error: { code, message: '' } }
     const response = connection()(shareFetch, 0, naming([], 0), [failed]).at(-1)
@@ -93,7 +97,7 @@ test('an error of a partition that passes by itself is one after which Kafka’s
   expect(new Set(errorCodes.filter(isRetriable).map(numberOf))).toEqual(new Set([2, 3, 6, 56, 100]))
 })
 
-test('a request for no bytes gets no records, as in Kafka', () => {
+test("a request with maxBytes 0 acquires no records, as in Kafka", () => {
   const [asked] = connection()(shareFetch, 0, { ...naming([], 0), maxBytes: 0 })
   expect(asked).toMatchObject({ recordCountMax: 0 })
 })

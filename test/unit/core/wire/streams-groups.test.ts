@@ -1,4 +1,4 @@
-/** Heartbeats of Kafka Streams, as its processes send them and hear them answered. */
+/** Tests StreamsGroupHeartbeat as Kafka Streams clients send it. */
 import { expect, test } from 'vitest'
 import { partitionIndex } from '../../../../src/base/id.ts'
 import {
@@ -48,7 +48,7 @@ const joining = {
   shutdownApplication: false,
 }
 
-/** The next request to the node. */
+/** Asserts that the step requests this operation, and returns it. */
 function asked<A extends 'streams-group-heartbeat' | 'describe-groups'>(
   step: Step<unknown>,
   api: A,
@@ -94,12 +94,12 @@ const group: DescribedGroup = {
   members: [member],
 }
 
-/** The first step of a process that joins. */
+/** Returns the first step of the plan for a joining member. */
 function join(): Asks<unknown>['streams-group-heartbeat'] {
   return asked(streamsGroupHeartbeat.plan(joining as never, {} as never), 'streams-group-heartbeat')
 }
 
-/** What the process hears when the coordinator gives it `tasks`, in a group of which it is the only member. */
+/** Returns the response to a member that joins an empty group and is assigned `tasks`. */
 function answerToJoin(): Step<unknown> {
   const heartbeat = join()
   const describing = asked(
@@ -123,7 +123,7 @@ function answerToJoin(): Step<unknown> {
   })
 }
 
-test('topics that belong together are named, and an index that points at none is left out', () => {
+test("copartition indexes resolve to topic names, and an out-of-range index is dropped", () => {
   const request: StreamsGroupHeartbeatRequest = join().request
   const [part] = request.topology?.subtopologies ?? []
   expect(part?.copartitionGroups).toEqual([
@@ -131,11 +131,11 @@ test('topics that belong together are named, and an index that points at none is
   ])
 })
 
-test('a process that joins has no tasks', () => {
+test("a joining member owns no tasks", () => {
   expect(join().request.owned).toEqual({ active: [], standby: [], warmup: [] })
 })
 
-test('a process hears its tasks, and what its application waits for', () => {
+test("the response has the member’s tasks and the group’s status", () => {
   expect(answerToJoin()).toMatchObject({
     response: {
       errorCode: 0,
@@ -147,7 +147,7 @@ test('a process hears its tasks, and what its application waits for', () => {
   })
 })
 
-test('a process that answers queries hears where the stores of all partitions are', () => {
+test("a member with a query endpoint receives the partitions of each endpoint", () => {
   const activePartitions = [
     { topic: 'users', partitions: [2] },
     { topic: 'words-repartition', partitions: [2] },

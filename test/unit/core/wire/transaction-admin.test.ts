@@ -1,4 +1,4 @@
-/** Transactions as Kafka's tools name them. */
+/** Tests of the transaction admin APIs that `kafka-transactions.sh` uses. */
 import { expect, test } from 'vitest'
 import { partitionIndex, type TopicId, topicId } from '../../../../src/base/id.ts'
 import { refuse } from '../../../../src/core/api/error-code.ts'
@@ -12,7 +12,7 @@ import { planned } from './planned.ts'
 const topic = topicId('BBBBBBBBBBBBBBBBBBBBBB')
 const open = { transactionalId: 'ledger', producerId: 7, producerEpoch: 2 }
 
-test('states are filtered and told by Kafka’s names, and unknown ones are named', () => {
+test("ListTransactions uses Kafka’s state names, and reports unknown state filters", () => {
   const request = {
     stateFilters: ['PrepareCommit', 'Dead'],
     producerIdFilters: [],
@@ -33,7 +33,7 @@ test('states are filtered and told by Kafka’s names, and unknown ones are name
   ])
 })
 
-test('a transaction is described with its partitions, and an unknown one has its error', () => {
+test("DescribeTransactions returns a transaction’s partitions, or an error for an unknown ID", () => {
   const topics = [{ topic: 'orders', partitions: [partitionIndex(3)] }]
   const transaction = { ...open, state: 'ongoing', timeoutMs: 60_000, startedAtMs: 5, topics }
   const error = refuse('TRANSACTIONAL_ID_NOT_FOUND', 'no')
@@ -49,7 +49,7 @@ test('a transaction is described with its partitions, and an unknown one has its
   })
 })
 
-test('the producers of a partition have the time of their last batch, and the start of an open transaction', () => {
+test("DescribeProducers returns each producer’s last timestamp and open transaction start offset", () => {
   const idle = { producerId: 7, producerEpoch: 2, idleMs: 100 }
   const producers = [idle, { ...idle, lastSequence: 4, transactionStart: 9 }]
   const request = {
