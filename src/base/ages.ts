@@ -1,31 +1,35 @@
 /**
- * Tells how old things are that carry the time of day at which they were stored: records, committed offsets,
- * transactions. The time of day jumps when a clock is set, and two machines never agree on it. So it is asked
- * once for each thing, and from then on the age grows by the monotonic clock.
+ * Tracks the age of stored items that carry a wall-clock timestamp: records, committed offsets and transactions. The
+ * wall clock can jump, and hosts never agree on it exactly. It therefore gives each item its initial age, and from then
+ * on the age grows with the monotonic clock.
  *
- * A stored time that lies ahead of now counts as now. Example: a transaction began at 12:04, and then the clock
- * was set back to 12:00. At 12:00:10 it is 10 s old, not minus 4 minutes.
+ * An age is never less than the wall clock implies, so setting the clock forward does make items older.
+ *
+ * A timestamp in the future counts as now. For example, a transaction starts at 12:04 and the clock is then set back to
+ * 12:00. At 12:00:10 the transaction is 10 s old, not minus 4 minutes.
  */
 
-/** One instant on both clocks of a machine, in ms. */
+/** Simultaneous readings of a host's two clocks, in ms. */
 export interface Moment {
   /** The monotonic clock, which never jumps. */
   readonly nowMs: number
-  /** The time of day. */
+  /** The wall clock, since the Unix epoch. */
   readonly wallMs: number
 }
 
-/** How old the thing with this key is, in ms, if it was stored at `storedAtMs` by the time of day. */
+/** Returns the age in ms of the item with this key, which was stored at the wall-clock time `storedAtMs`. */
 export type AgeOf = (key: string, storedAtMs: number) => number
 
-/** A record timestamp as `AgeOf` takes it. Records without one (-1) age from the first time that they are asked about. */
+/**
+ * Converts a record timestamp for `AgeOf`. A record without a timestamp (-1) ages from the first time it is queried.
+ */
 export function storedTimeOf(timestampMs: number): number {
   return timestampMs < 0 ? Infinity : timestampMs
 }
 
 interface StoredAge {
   readonly storedAtMs: number
-  /** When its age was 0, by the monotonic clock. */
+  /** The monotonic time at which the item's age was 0. */
   readonly sinceMs: number
   wasAsked: boolean
 }
@@ -34,12 +38,12 @@ export class Ages {
   readonly #known = new Map<string, StoredAge>()
   readonly #startMsMax: number
 
-  /** `startMsMax`: the greatest age that a thing gets from the time of day. */
+  /** `startMsMax` caps the age that is derived from the wall clock. */
   constructor({ startMsMax = Infinity }: { readonly startMsMax?: number } = {}) {
     this.#startMsMax = startMsMax
   }
 
-  /** The ages at one instant. A thing that was stored anew has another time, and begins again. */
+  /** Returns the ages at one instant. If an item's `storedAtMs` has changed, it was rewritten and its age restarts. */
   at({ nowMs, wallMs }: Moment): AgeOf {
     return (key, storedAtMs) => {
       const byWallMs = Math.min(this.#startMsMax, Math.max(0, wallMs - storedAtMs))
@@ -49,12 +53,12 @@ export class Ages {
         this.#known.set(key, known)
       }
       known.wasAsked = true
-      // The monotonic clock of a machine stands still while it sleeps.
+      // The monotonic clock stops while a host is suspended, so the wall clock is a lower limit.
       return Math.max(nowMs - known.sinceMs, byWallMs)
     }
   }
 
-  /** Ends a round in which all things were asked about: forgets those that were not. */
+  /** Evicts the items that were not queried since the last sweep. Call it after a pass over all live items. */
   sweep(): void {
     for (const [key, known] of this.#known) {
       if (known.wasAsked) known.wasAsked = false

@@ -1,24 +1,24 @@
 /**
- * Defects: conditions that hold in correct code and did not. No code catches a `Defect`; the process logs its
- * state and exits. Expected answers are values (`core/api/error-code.ts`), never defects.
+ * Assertions. A failed assertion throws a `Defect`, which no code catches: the process logs its state and exits.
+ * Expected errors are returned as values instead (`core/api/error-code.ts`).
  */
 
-/** A bug in Sluice itself. Thrown only by `assert` and `unreachable`. */
+/** A bug in Sluice itself. Only the functions in this file throw it. */
 export class Defect extends Error {
   override readonly name = 'Defect'
 }
 
-/** Throws a `Defect` with `message` when the condition does not hold. */
+/** Throws a `Defect` with `message` if the condition is false. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new Defect(message)
 }
 
-/** Ends a `switch` over a union: the compiler proves that no variant is left. */
+/** Exhaustiveness check for a `switch` over a union: the call compiles only if every variant is handled. */
 export function unreachable(value: never): never {
   throw new Defect(`unreachable: ${JSON.stringify(value)}`)
 }
 
-/** The value, where the code around it proves that there is one; throws a `Defect` when there is none. */
+/** Asserts that `value` is defined and returns it. `what` names the value in the `Defect`. */
 export function present<T>(value: T | undefined, what: string): T {
   if (value === undefined) throw new Defect(`absent: ${what}`)
   return value

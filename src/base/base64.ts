@@ -1,4 +1,4 @@
-/** Bytes as base64 text (RFC 4648, with padding) and back. */
+/** Base64 encoding and decoding (RFC 4648, with padding). */
 
 const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
 const values = new Map(Array.from(alphabet, (letter, value) => [letter, value]))
@@ -16,7 +16,7 @@ export function toBase64(bytes: Uint8Array): string {
   return text
 }
 
-/** Undefined for a text that is no base64. */
+/** Returns undefined if the string is not valid base64. */
 export function fromBase64(text: string): Uint8Array | undefined {
   if (!pattern.test(text)) return undefined
   const letters = text.replace(/=+$/, '')

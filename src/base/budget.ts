@@ -1,11 +1,18 @@
 /**
- * Holds somebody to a rate. An amount is spent first and paid for by waiting: at 1000 bytes a second, 500 bytes cost 500 ms. So everything
- * passes, however large it is, and whoever comes next waits.
+ * A rate limiter for quotas and throttles. It never blocks: the caller records its usage and then reads how long to
+ * wait.
+ */
+
+/**
+ * Usage is recorded first and paid for by waiting afterwards: at 1000 bytes per second, 500 bytes cost 500 ms. An
+ * amount of any size is therefore admitted, and the next caller waits.
  */
 export interface BudgetOptions {
-  /** After a rest of any length, as much is free as the rate gives in this time. */
+  /**
+   * Burst allowance. However long the limiter was idle, at most this many ms of the rate can be spent without a wait.
+   */
   readonly spareMs: number
-  /** Longest wait. A rate that is far too small slows things down and never stops them. */
+  /** Maximum wait, so that a rate that is far too low slows the caller down but never stops it. */
   readonly waitMsMax: number
 }
 
@@ -18,7 +25,7 @@ export class Budget {
     this.#options = options
   }
 
-  /** Sets the rate; undefined: no limit. Under a new rate nothing is left to pay. */
+  /** Sets the rate, or removes the limit if it is undefined. A change of rate clears the outstanding debt. */
   limit(perSecond: number | undefined): void {
     if (perSecond === this.#perSecond) return
     this.#perSecond = perSecond
@@ -29,12 +36,12 @@ export class Budget {
     return this.#perSecond !== undefined
   }
 
-  /** The rate; infinite without a limit. */
+  /** Returns the rate, or Infinity if there is no limit. */
   perSecond(): number {
     return this.#perSecond ?? Infinity
   }
 
-  /** How long until all is paid for. */
+  /** Returns the time until all recorded usage is paid for. */
   waitMs(nowMs: number): number {
     return Math.max(0, Math.ceil(this.#paidAtMs - nowMs))
   }

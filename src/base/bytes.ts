@@ -1,22 +1,25 @@
 /**
- * Reads and writes big-endian fields and Kafka varints in byte arrays. The reader is for bytes from outside:
- * it never reads past the end, and throws `MalformedBytesError` with what is wrong, which the calling decoder
- * turns into its own answer.
+ * Reads and writes big-endian integers, Kafka varints and UTF-8 strings in byte arrays. `ByteReader` is safe for
+ * untrusted input: it never reads past the end, and throws `MalformedBytesError`, which the calling decoder converts to
+ * its own error.
  */
 
 import { assert } from './assert.ts'
 import { int16At, int32At, int64At, setInt16, setInt32, setInt64, uint32At } from './fields.ts'
 
-/** The bytes do not have the shape that the decoder expects. Caught by the decoder's caller. */
+/** The input does not have the format that the decoder expects. The decoder's caller catches this error. */
 export class MalformedBytesError extends Error {
   override readonly name = 'MalformedBytesError'
 }
 
 const encoder = new TextEncoder()
-// `ignoreBOM` keeps a U+FEFF at the start: it is a character like any other.
+// `ignoreBOM` preserves a leading U+FEFF instead of stripping it.
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** UTF-8 bytes of a text. Short ASCII texts, as most keys are, take a sixth of the encoder's time here. */
+/**
+ * Encodes a string as UTF-8. The fast path for short ASCII strings, which covers most keys, is six times as fast as
+ * `TextEncoder`.
+ */
 export function utf8(text: string): Uint8Array {
   if (text.length > 48) return encoder.encode(text)
   const bytes = new Uint8Array(text.length)
@@ -28,7 +31,7 @@ export function utf8(text: string): Uint8Array {
   return bytes
 }
 
-/** The text of UTF-8 bytes, every character of it; `MalformedBytesError` when they are not UTF-8. */
+/** Decodes UTF-8 losslessly. Throws `MalformedBytesError` if the bytes are not valid UTF-8. */
 export function textOf(bytes: Uint8Array): string {
   try {
     return shortAscii(bytes) ?? decoder.decode(bytes)
@@ -37,12 +40,15 @@ export function textOf(bytes: Uint8Array): string {
   }
 }
 
-/** One array for each length of a short text, which `shortAscii` fills with the characters. */
+/** Scratch arrays for `shortAscii`, one per string length. */
 const charactersByLength = Array.from({ length: 25 }, (_, length) =>
   Array.from({ length }, () => 0),
 )
 
-/** The text of up to 24 bytes of ASCII, as most keys are; else undefined. Takes a quarter of the decoder's time. */
+/**
+ * Decodes up to 24 ASCII bytes, which covers most keys, four times as fast as `TextDecoder`. Returns undefined for any
+ * other input.
+ */
 function shortAscii(bytes: Uint8Array): string | undefined {
   const characters = charactersByLength[bytes.length]
   if (characters === undefined) return undefined
@@ -55,10 +61,7 @@ function shortAscii(bytes: Uint8Array): string | undefined {
   return bits > 127 ? undefined : String.fromCharCode(...characters)
 }
 
-/**
- * An array of which many parts are taken, as plain `Uint8Array`s: that costs half as much as `subarray` of a
- * `Buffer`.
- */
+/** Creates many views of one array as plain `Uint8Array`s, at half the cost of `Buffer.subarray`. */
 export class SharedBytes {
   readonly whole: Uint8Array
   readonly #buffer: ArrayBufferLike
@@ -70,13 +73,16 @@ export class SharedBytes {
     this.#start = whole.byteOffset
   }
 
-  /** A view of `length` bytes from `at` on. */
+  /** Returns a view of `length` bytes that starts at index `at`. */
   part(at: number, length: number): Uint8Array {
     return new Uint8Array(this.#buffer, this.#start + at, length)
   }
 }
 
-/** Order of two byte strings, as LevelDB keeps them: negative, zero or positive. */
+/**
+ * Compares two byte strings lexicographically, which is LevelDB's key order. Returns a negative number, zero or a
+ * positive number.
+ */
 export function compareBytes(left: Uint8Array, right: Uint8Array): number {
   const shared = Math.min(left.length, right.length)
   for (let at = 0; at < shared; at++) {
@@ -86,12 +92,11 @@ export function compareBytes(left: Uint8Array, right: Uint8Array): number {
   return left.length - right.length
 }
 
-/** True when both hold the same bytes. */
 export function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
   return left.length === right.length && compareBytes(left, right) === 0
 }
 
-/** One array with the bytes of all the slices, in order. */
+/** Copies the slices, in order, into one new array. */
 export function concatBytes(slices: readonly Uint8Array[]): Uint8Array {
   let length = 0
   for (const slice of slices) length += slice.length
@@ -104,7 +109,7 @@ export function concatBytes(slices: readonly Uint8Array[]): Uint8Array {
   return whole
 }
 
-/** How many bytes the zigzag varint of a safe integer takes. */
+/** Returns the size of the zigzag varint encoding of a safe integer. */
 export function varintBytes(value: number): number {
   let rest = value < 0 ? -value * 2 - 1 : value * 2
   let count = 1
@@ -115,7 +120,7 @@ export function varintBytes(value: number): number {
   return count
 }
 
-/** A cursor over bytes from outside. Every read checks that the bytes are there. */
+/** A bounds-checked cursor over untrusted bytes. */
 export class ByteReader {
   readonly #bytes: Uint8Array
   #at: number
@@ -130,7 +135,6 @@ export class ByteReader {
     return this.#at
   }
 
-  /** How many bytes are left. */
   get remaining(): number {
     return this.#bytes.length - this.#at
   }
@@ -159,14 +163,15 @@ export class ByteReader {
     return uint32At(this.#bytes, this.#take(4))
   }
 
-  /** A signed 64-bit integer; `MalformedBytesError` when it is not a safe integer. */
+  /** Reads a signed 64-bit integer. Throws `MalformedBytesError` if it is not a safe integer. */
   int64(): number {
     const value = int64At(this.#bytes, this.#take(8))
-    if (!Number.isSafeInteger(value)) throw new MalformedBytesError('a number beyond 2^53')
+    if (!Number.isSafeInteger(value))
+      throw new MalformedBytesError('an int64 is outside the safe integer range')
     return value
   }
 
-  /** A zigzag varint of at most 10 bytes; `MalformedBytesError` from 2^52 on. */
+  /** Reads a zigzag varint of at most 10 bytes. Throws `MalformedBytesError` for magnitudes from 2^52 up. */
   varint(): number {
     let value = 0
     let scale = 1
@@ -174,33 +179,34 @@ export class ByteReader {
       const byte = this.uint8()
       value += (byte & 127) * scale
       if (byte < 128) {
-        if (value > Number.MAX_SAFE_INTEGER) throw new MalformedBytesError('a varint beyond 2^52')
+        if (value > Number.MAX_SAFE_INTEGER)
+          throw new MalformedBytesError('a varint is outside the range of ±2^52')
         return value % 2 === 0 ? value / 2 : -(value + 1) / 2
       }
       scale *= 128
     }
-    throw new MalformedBytesError('a varint of more than 10 bytes')
+    throw new MalformedBytesError('a varint is longer than 10 bytes')
   }
 
-  /** The next `length` bytes, as a view of the same memory. */
+  /** Returns the next `length` bytes as a view, without copying. */
   bytes(length: number): Uint8Array {
     const from = this.#take(length)
     return this.#bytes.subarray(from, from + length)
   }
 
-  /** A text with its length in bytes as a varint before it. */
+  /** Reads a UTF-8 string that is prefixed with its byte length as a varint. */
   text(): string {
     return textOf(this.bytes(this.count(1)))
   }
 
   /**
-   * A count of items that take at least `bytesMin` bytes each; `MalformedBytesError` when the bytes left are
-   * too few.
+   * Reads a count of items that take at least `bytesMin` bytes each. Throws `MalformedBytesError` if the remaining
+   * bytes cannot hold that many.
    */
   count(bytesMin: number): number {
     const value = this.varint()
     if (value < 0 || value * bytesMin > this.remaining) {
-      throw new MalformedBytesError(`a count of ${value} with ${this.remaining} bytes left`)
+      throw new MalformedBytesError(`invalid count ${value}: ${this.remaining} bytes remain`)
     }
     return value
   }
@@ -208,14 +214,16 @@ export class ByteReader {
   #take(length: number): number {
     const from = this.#at
     if (length < 0 || from + length > this.#bytes.length) {
-      throw new MalformedBytesError(`${length} bytes wanted, ${this.#bytes.length - from} left`)
+      throw new MalformedBytesError(
+        `cannot read ${length} bytes: ${this.#bytes.length - from} remain`,
+      )
     }
     this.#at = from + length
     return from
   }
 }
 
-/** A growing buffer for encoders off the hot path. */
+/** A growable buffer for encoders that are not on the hot path. */
 export class ByteWriter {
   #bytes: Uint8Array
   #length = 0
@@ -224,7 +232,6 @@ export class ByteWriter {
     this.#bytes = new Uint8Array(capacityBytes)
   }
 
-  /** How many bytes have been written. */
   get length(): number {
     return this.#length
   }
@@ -266,7 +273,7 @@ export class ByteWriter {
   }
 
   int64(value: number): this {
-    assert(Number.isSafeInteger(value), 'a number that is no safe integer was encoded')
+    assert(Number.isSafeInteger(value), 'an int64 to encode must be a safe integer')
     const at = this.#grow(8)
     setInt64(this.#bytes, at, value)
     return this
@@ -287,18 +294,21 @@ export class ByteWriter {
     return this
   }
 
-  /** A text with its length in bytes as a varint before it. */
+  /** Writes a UTF-8 string, prefixed with its byte length as a varint. */
   text(text: string): this {
     const bytes = utf8(text)
     return this.varint(bytes.length).bytes(bytes)
   }
 
-  /** The bytes written so far, as a view of the writer's memory: nothing may be written afterwards. */
+  /** Returns the written bytes as a view of the writer's buffer. The writer must not be used afterwards. */
   finish(): Uint8Array {
     return this.#bytes.subarray(0, this.#length)
   }
 
-  /** A copy of the bytes written so far. Up to 64 bytes that costs less than `finish`, whose view needs memory outside V8's heap. */
+  /**
+   * Returns a copy of the written bytes. Up to 64 bytes this is cheaper than `finish`, whose view needs memory outside
+   * the V8 heap.
+   */
   copy(): Uint8Array {
     return this.#bytes.slice(0, this.#length)
   }

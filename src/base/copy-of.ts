@@ -1,19 +1,21 @@
 /**
- * Copies what one part of the program keeps and another may change: an object that a user's function gets is
- * the function's own. A copy costs about a tenth of what reading the object from JSON does.
+ * Defensive deep copies, so that a user function can mutate its arguments without corrupting stored state. A copy costs
+ * about a tenth as much as parsing the object from JSON.
  */
 import { isReader, type Serde } from './serde.ts'
 
-/** Deeper objects are taken for ones that contain themselves, and copied more slowly. */
+/**
+ * An object that is nested deeper than this is assumed to be cyclic, and is copied again with slower cycle tracking.
+ */
 const depthMax = 100
-const tooDeep = new RangeError('the object is too deep')
+const tooDeep = new RangeError('the object is nested too deeply')
 const plain = Object.prototype
-/** Counts the objects that were not copied. */
+/** Counts the class instances that were shared instead of copied. */
 let sharedCount = 0
 
 /**
- * A copy of data at any depth: objects, arrays, maps, sets, dates and bytes. An object of another class comes as it
- * is, since only its class knows how to copy it.
+ * Deep-copies plain objects, arrays, maps, sets, dates and byte arrays. Instances of other classes are shared, because
+ * only the class knows how to copy them.
  */
 export function copyOf<T>(value: T): T {
   if (typeof value !== 'object' || value === null) return value
@@ -25,17 +27,20 @@ export function copyOf<T>(value: T): T {
   }
 }
 
-/** As `copyOf`; with objects of other classes the value is written and read anew. */
+/** Like `copyOf`, but falls back to a round trip through the serde if the value contains instances of other classes. */
 export function copyWith<T>(serde: Serde<T>, value: T): T {
   const before = sharedCount
   const copy = copyOf(value)
   return sharedCount === before ? copy : serde.deserialize(serde.serialize(value))
 }
 
-/** Blocks for copies of bytes: an array with memory of its own takes ten times as long to make. */
+/**
+ * Size of the blocks from which small arrays are allocated. An array with its own `ArrayBuffer` takes ten times as long
+ * to create.
+ */
 const blockBytes = 65_536
 let block = new ArrayBuffer(0)
-/** Beyond the end at first, so that the first array makes a block. */
+/** Starts beyond the end, so that the first allocation creates a block. */
 let usedBytes = blockBytes + 1
 
 export function copyOfBytes(bytes: Uint8Array): Uint8Array {
@@ -44,7 +49,10 @@ export function copyOfBytes(bytes: Uint8Array): Uint8Array {
   return copy
 }
 
-/** A new array. A small one is part of a block, all of which stays in memory for as long as the array does. */
+/**
+ * Allocates an array. A small array is a view of a shared block, and keeps the entire block in memory while it is
+ * reachable.
+ */
 export function pooledBytes(length: number): Uint8Array {
   if (length > blockBytes / 16) return new Uint8Array(length)
   if (usedBytes + length > blockBytes) {
@@ -57,8 +65,8 @@ export function pooledBytes(length: number): Uint8Array {
 }
 
 /**
- * The serde for what stays in a store: a user's own serde may change what it is given. Its values are copied
- * before they are written, its bytes before they are read.
+ * Wraps a user's serde, which may mutate its input, for use in a state store. Values are copied before they are
+ * serialized, and bytes before they are deserialized.
  */
 export function keeping<T>(serde: Serde<T>): Serde<T> {
   if (isReader(serde)) return serde
@@ -68,7 +76,7 @@ export function keeping<T>(serde: Serde<T>): Serde<T> {
   }
 }
 
-/** `seen` has the copies made so far, for objects that contain themselves. */
+/** `seen` maps each visited object to its copy. It is set only on the second attempt, for cyclic objects. */
 function copied(value: object, depth: number, seen: Map<object, object> | undefined): object {
   if (seen === undefined) {
     if (depth > depthMax) throw tooDeep
@@ -96,7 +104,7 @@ function copied(value: object, depth: number, seen: Map<object, object> | undefi
   return copy
 }
 
-/** True for the objects of JSON, also for those that another realm made, as test runners do. */
+/** Returns true for plain objects, including those from another realm, such as a test runner's. */
 function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === plain || prototype === null) return true
@@ -109,7 +117,7 @@ function copyOfClass(value: object, depth: number, seen: Map<object, object> | u
   const prototype: unknown = Object.getPrototypeOf(value)
   if (value instanceof Uint8Array) {
     const copy = copyOfBytes(value)
-    if (prototype !== Uint8Array.prototype) Object.setPrototypeOf(copy, prototype as object) // a `Buffer`
+    if (prototype !== Uint8Array.prototype) Object.setPrototypeOf(copy, prototype as object) // Keeps a `Buffer` a `Buffer`.
     return copy
   }
   if (value instanceof Float64Array) return value.slice()

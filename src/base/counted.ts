@@ -1,6 +1,6 @@
-/** Writes a count with its noun for messages. */
+/** Formats a count with its noun for user-facing messages. */
 
-/** `1 record`, `1,200 records`. The noun's plural must end in a plain `s`. */
+/** Returns, for example, `1 record` or `1,200 records`. The noun must form its plural with a plain `s`. */
 export function counted(count: number, noun: string): string {
   return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`
 }

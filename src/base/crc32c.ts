@@ -1,9 +1,10 @@
 /**
- * CRC32C (Castagnoli), the checksum of record batches, rows and journal groups. The slicing-by-8
- * tables below run at about 1 GB/s anywhere; a host may install a native function, which is used
- * from 256 bytes on (a native call costs about half a microsecond). Both give the same values, so
- * installing one changes speed and nothing else.
+ * CRC32C (Castagnoli), the checksum of record batches, index rows and journal groups.
+ *
+ * The portable slicing-by-8 implementation runs at about 1 GB/s. The host may install a native function, which is used
+ * for inputs of 256 bytes or more, because a native call costs about half a microsecond. Both return the same values.
  */
+
 type NativeCrc32c = (bytes: Uint8Array, seed?: number) => number
 
 const nativeBytesMin = 256
@@ -35,18 +36,18 @@ const [t0, t1, t2, t3, t4, t5, t6, t7] = tables as readonly [
   Int32Array, Int32Array, Int32Array, Int32Array, Int32Array, Int32Array, Int32Array, Int32Array,
 ] // prettier-ignore
 
-/** Lets the host install a faster function that gives the same values. */
+/** Installs a faster implementation, which must return the same values. */
 export function installNativeCrc32c(implementation: NativeCrc32c): void {
   native = implementation
 }
 
-/** CRC32C of `bytes`, as an unsigned 32-bit number; `seed` continues an earlier checksum. */
+/** Returns the CRC32C of `bytes` as an unsigned 32-bit integer. Pass an earlier checksum as `seed` to continue it. */
 export function crc32c(bytes: Uint8Array, seed = 0): number {
   if (native !== undefined && bytes.length >= nativeBytesMin) return native(bytes, seed) >>> 0
   return portableCrc32c(bytes, seed)
 }
 
-/** The table implementation by itself, for the test that compares it with the native one. */
+/** The table-driven implementation. It is exported for the test that compares it with the native one. */
 export function portableCrc32c(bytes: Uint8Array, seed = 0): number {
   let crc = ~seed
   let at = 0

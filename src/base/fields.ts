@@ -1,7 +1,7 @@
 /**
- * Reads and writes big-endian integers in byte arrays, byte by byte: a `DataView` costs more to make than a
- * dozen fields take. Lengths are not checked: bytes from outside go through `ByteReader`, or the caller
- * checks their length first.
+ * Reads and writes big-endian integers in byte arrays, byte by byte, because creating a `DataView` costs more than
+ * accessing a dozen fields. There are no bounds checks: read untrusted bytes through `ByteReader`, or check their
+ * length first.
  */
 
 const two32 = 4294967296
@@ -10,12 +10,10 @@ function byteAt(bytes: Uint8Array, at: number): number {
   return bytes[at] ?? 0
 }
 
-/** A signed 16-bit integer. */
 export function int16At(bytes: Uint8Array, at: number): number {
   return ((byteAt(bytes, at) << 24) >> 16) | byteAt(bytes, at + 1)
 }
 
-/** A signed 32-bit integer. */
 export function int32At(bytes: Uint8Array, at: number): number {
   return (
     (byteAt(bytes, at) << 24) |
@@ -25,12 +23,11 @@ export function int32At(bytes: Uint8Array, at: number): number {
   )
 }
 
-/** An unsigned 32-bit integer. */
 export function uint32At(bytes: Uint8Array, at: number): number {
   return int32At(bytes, at) >>> 0
 }
 
-/** A signed 64-bit integer; beyond 2^53 the nearest number. */
+/** Reads a signed 64-bit integer. Beyond 2^53 the result is rounded to the nearest double. */
 export function int64At(bytes: Uint8Array, at: number): number {
   return int32At(bytes, at) * two32 + uint32At(bytes, at + 4)
 }
@@ -41,7 +38,7 @@ export function setInt16(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 1] = value
 }
 
-/** Writes the lower 32 bits, so that unsigned integers may be given too. */
+/** Writes the lower 32 bits, so it also works for unsigned integers. */
 export function setInt32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value >>> 24
   bytes[at + 1] = value >>> 16
@@ -49,7 +46,7 @@ export function setInt32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value
 }
 
-/** Writes a safe integer, negative ones in two's complement. */
+/** Writes a safe integer in two's complement. */
 export function setInt64(bytes: Uint8Array, at: number, value: number): void {
   setInt32(bytes, at, Math.floor(value / two32))
   setInt32(bytes, at + 4, value >>> 0)

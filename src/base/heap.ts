@@ -1,4 +1,6 @@
-/** A binary min-heap in the order that its caller gives; equal items come out in any order. */
+/** A binary min-heap, for use as a priority queue. */
+
+/** Items are ordered by the caller's `isBefore`. Equal items are popped in no particular order. */
 export class Heap<T> {
   readonly #items: T[] = []
   readonly #isBefore: (left: T, right: T) => boolean
@@ -7,17 +9,15 @@ export class Heap<T> {
     this.#isBefore = isBefore
   }
 
-  /** How many items it holds. */
   get size(): number {
     return this.#items.length
   }
 
-  /** The first item, left in place. */
+  /** Returns the smallest item without removing it. */
   peek(): T | undefined {
     return this.#items[0]
   }
 
-  /** Adds an item. */
   push(item: T): void {
     const items = this.#items
     let at = items.length
@@ -32,7 +32,7 @@ export class Heap<T> {
     items[at] = item
   }
 
-  /** Takes the first item out. */
+  /** Removes and returns the smallest item. */
   pop(): T | undefined {
     const items = this.#items
     const first = items[0]

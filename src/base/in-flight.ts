@@ -1,43 +1,42 @@
 /**
- * Holds things that come and go by the thousand a second: requests, batches, deadlines. In a plain `Map` or
- * `Set` they outlive their use. When V8 rebuilds a hash table, the old one keeps a pointer to the new one;
- * once an old one has reached the old space, each collection of young objects keeps all tables after it, with
- * everything that was ever in them, until the next full collection. Here the table holds a slot for each
- * item, and `take` empties the slot.
+ * A map for short-lived items that turn over thousands of times per second: requests, batches and deadlines.
+ *
+ * A plain `Map` or `Set` retains such items after their removal. When V8 rehashes a table, the old table keeps a
+ * pointer to the new one. Once an old table has been promoted to the old space, every minor GC retains all later
+ * tables, and everything they ever held, until the next major GC. This map therefore stores each item in a slot, which
+ * `take` empties.
  */
 
 interface ItemSlot<T> {
   item: T | undefined
 }
 
-/** Items by number, in the order in which they were added. */
+/** Items by numeric ID, in insertion order. */
 export class InFlight<T extends object> {
   readonly #slots = new Map<number, ItemSlot<T>>()
   #lastId = 0
 
-  /** How many there are. */
   get size(): number {
     return this.#slots.size
   }
 
-  /** Adds an item under a number of its own, which it returns. Not to be mixed with `put`. */
+  /** Adds an item under a generated ID and returns the ID. Do not mix it with `put` on one instance. */
   add(item: T): number {
     this.#lastId += 1
     this.put(this.#lastId, item)
     return this.#lastId
   }
 
-  /** Adds an item under a number that is not in use. */
+  /** Adds an item under an ID that must not be in use. */
   put(id: number, item: T): void {
     this.#slots.set(id, { item })
   }
 
-  /** Whether there is an item of this number. */
   has(id: number): boolean {
     return this.#slots.has(id)
   }
 
-  /** Takes an item out; undefined when it is not there any more. */
+  /** Removes and returns an item. Returns undefined if it was already removed. */
   take(id: number): T | undefined {
     const slot = this.#slots.get(id)
     if (slot === undefined) return undefined
@@ -47,12 +46,12 @@ export class InFlight<T extends object> {
     return item
   }
 
-  /** Numbers and items; what is taken out meanwhile is skipped. */
+  /** Iterates over IDs and items. Items that are removed during the iteration are skipped. */
   *entries(): IterableIterator<readonly [number, T]> {
     for (const [id, { item }] of this.#slots) if (item !== undefined) yield [id, item]
   }
 
-  /** The items; what is taken out meanwhile is skipped. */
+  /** Items that are removed during the iteration are skipped. */
   *[Symbol.iterator](): IterableIterator<T> {
     for (const { item } of this.#slots.values()) if (item !== undefined) yield item
   }

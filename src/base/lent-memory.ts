@@ -1,32 +1,32 @@
 /**
- * Frees the memory of large reads as soon as their last user is done. Left to the garbage collector, it caused a
- * collection of the whole heap for every 200 MB that a consumer read. Freed here, a broker that serves such
- * consumers has 170 MB resident instead of 330, and uses about 5 % less CPU time.
+ * Reference counting for large read buffers, so that each is freed as soon as its last user is done. Without it, every
+ * 200 MB that a consumer reads triggers a major GC. With it, a broker that serves such consumers has 170 MB resident
+ * instead of 330 MB, and uses about 5% less CPU time.
  *
- * `hold` is called for every slice that is handed on. A user who is done with it may call `letGo`. The memory of
- * slices that nobody lets go is left to the garbage collector, so whoever does not know of this loses nothing.
+ * Call `retainSlice` for every slice that is passed on, and `releaseSlice` when done with it. Releasing is optional: a
+ * buffer with unreleased slices is left to the garbage collector, so code that ignores this module is still correct.
  */
 
 interface Lent {
   userCount: number
 }
 
-/** ES2024. Node 20 does not have it, and leaves everything to the garbage collector. */
+/** `ArrayBuffer.transfer` is ES2024. Node 20 lacks it, so there all buffers are left to the garbage collector. */
 interface Freeable {
   readonly transfer?: (byteLength: number) => unknown
 }
 
 const lentBuffers = new WeakMap<ArrayBufferLike, Lent>()
-/** By slice: one that was not handed on here, or was let go before, frees nothing. */
+/** Keyed by slice, so that releasing a slice twice, or one that was never retained, has no effect. */
 const heldSlices = new WeakMap<Uint8Array, Lent>()
 
-/** Lends memory that nobody else has a view of, in these slices. */
+/** Starts reference counting for a buffer. `slices` must be its only views. */
 export function lend(memory: ArrayBufferLike, slices: readonly Uint8Array[]): void {
   lentBuffers.set(memory, { userCount: 0 })
   for (const slice of slices) hold(slice)
 }
 
-/** Notes a new slice that is handed to one more user. Does nothing when its memory is not lent. */
+/** Adds a reference for a new slice that is passed to another user. Does nothing if its buffer is not tracked. */
 export function hold(slice: Uint8Array): void {
   const lent = lentBuffers.get(slice.buffer)
   if (lent === undefined) return
@@ -34,7 +34,10 @@ export function hold(slice: Uint8Array): void {
   heldSlices.set(slice, lent)
 }
 
-/** Its user needs the slice no more, nor any view of its bytes. The last one frees the memory. */
+/**
+ * Drops the slice's reference, and frees the buffer if it was the last. The caller must no longer use the slice or any
+ * view of it.
+ */
 export function letGo(slice: Uint8Array): void {
   const lent = heldSlices.get(slice)
   if (lent === undefined) return

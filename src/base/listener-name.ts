@@ -1,9 +1,12 @@
 /**
- * Finds listeners by name, for the settings and for all code that looks for a listener of another node. Each node tells its names as
- * its own `listeners` spells them, and may have two that differ only in case.
+ * Looks up listeners by name, both in the settings and among the endpoints of another node. Each node advertises its
+ * listener names as spelled in its own `listeners` setting, and two of them may differ only in case.
  */
 
-/** The listener with exactly this name, else the first whose name differs only in case, as Kafka would take it. */
+/**
+ * Prefers an exact match. Otherwise returns the first case-insensitive match, since Kafka ignores case in listener
+ * names.
+ */
 export function findListener<T extends string | { readonly listener: string }>(
   listeners: readonly T[],
   name: string,

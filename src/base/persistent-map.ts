@@ -1,7 +1,7 @@
 /**
- * An immutable map that shares structure with the one it was made from: a hash trie of 32-way
- * nodes. `set` and `delete` cost a path of a few small arrays, whatever the size. Keys are numbers
- * or strings. The order of `entries` depends on the keys alone, never on the history.
+ * An immutable map with structural sharing, implemented as a 32-way hash array mapped trie (HAMT). `set` and `delete`
+ * copy only the few small arrays on the path to the key. Keys are numbers or strings. The iteration order depends only
+ * on the keys, never on the order of updates.
  */
 
 type Key = number | string
@@ -9,7 +9,7 @@ type Key = number | string
 interface Leaf<K, V> {
   readonly kind: 'leaf'
   readonly hash: number
-  /** More than one only when hashes collide; sorted by key text. */
+  /** Has more than one pair only if hashes collide. Sorted by the key as a string. */
   readonly pairs: readonly (readonly [K, V])[]
 }
 
@@ -24,7 +24,6 @@ type MapNode<K, V> = Leaf<K, V> | Branch<K, V>
 const bitsPerLevel = 5
 const hashBits = 32
 
-/** An immutable map. */
 export class PersistentMap<K extends Key, V> {
   readonly #root: MapNode<K, V> | undefined
   readonly size: number
@@ -34,12 +33,10 @@ export class PersistentMap<K extends Key, V> {
     this.size = size
   }
 
-  /** The map without entries. */
   static empty<K extends Key, V>(): PersistentMap<K, V> {
     return new PersistentMap<K, V>(undefined, 0)
   }
 
-  /** The value of a key. */
   get(key: K): V | undefined {
     const hash = hashOf(key)
     let node = this.#root
@@ -51,18 +48,17 @@ export class PersistentMap<K extends Key, V> {
     return node.pairs.find(([candidate]) => candidate === key)?.[1]
   }
 
-  /** True when the key has a value. */
   has(key: K): boolean {
     return this.get(key) !== undefined
   }
 
-  /** The map with this value for the key. */
+  /** Returns a new map in which `key` has this value. */
   set(key: K, value: V): PersistentMap<K, V> {
     const root = insert(this.#root, { key, value, hash: hashOf(key) }, 0)
     return new PersistentMap(root, this.has(key) ? this.size : this.size + 1)
   }
 
-  /** The map without the key. */
+  /** Returns a map without `key`. */
   delete(key: K): PersistentMap<K, V> {
     if (this.#root === undefined || !this.has(key)) return this
     return new PersistentMap(
@@ -71,17 +67,14 @@ export class PersistentMap<K extends Key, V> {
     )
   }
 
-  /** Every key with its value. */
   *entries(): Generator<readonly [K, V]> {
     if (this.#root !== undefined) yield* walk(this.#root)
   }
 
-  /** Every key. */
   *keys(): Generator<K> {
     for (const [key] of this.entries()) yield key
   }
 
-  /** Every value. */
   *values(): Generator<V> {
     for (const [, value] of this.entries()) yield value
   }

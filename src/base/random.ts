@@ -1,21 +1,20 @@
 /**
- * A small seeded random source (sfc32). Each user takes a stream of its own with `fork`, so that one more
- * draw in one place does not change the numbers in another.
+ * A small seeded pseudorandom number generator (sfc32). Each component forks its own stream, so that an additional draw
+ * in one component does not change the numbers in another.
  */
 
-/** A deterministic stream of numbers: the same seed and calls give the same values. */
+/** A deterministic stream of numbers: the same seed and sequence of calls produce the same values. */
 export interface Random {
-  /** A number in [0, 1). */
+  /** Returns a number in [0, 1). */
   readonly next: () => number
-  /** A whole number in [0, bound). */
+  /** Returns an integer in [0, bound). */
   readonly below: (bound: number) => number
-  /** True with the given probability. */
+  /** Returns true with the given probability. */
   readonly chance: (probability: number) => boolean
-  /** An independent stream: its numbers depend only on the seed and the name. */
+  /** Returns an independent stream that depends only on the seed and the name. */
   readonly fork: (name: string) => Random
 }
 
-/** The stream of `seed` (any text or number). */
 export function seededRandom(seed: string | number): Random {
   const text = String(seed)
   let a = hash(text, 0x9e3779b9)

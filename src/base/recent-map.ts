@@ -1,7 +1,9 @@
-/** A map with room for so many entries: a new one takes the place of the one that was set the longest time ago. */
+/** A bounded map for caches. */
+
+/** Holds at most `countMax` entries, and evicts the least recently set entry. `get` does not refresh an entry. */
 export class RecentMap<K, V> {
   readonly #countMax: number
-  /** The map keeps its keys in the order in which they were set. */
+  /** Relies on the insertion order of `Map`: the first key is the oldest. */
   readonly #entries = new Map<K, V>()
 
   constructor(countMax: number) {

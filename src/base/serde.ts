@@ -1,6 +1,6 @@
 /**
- * Serdes turn values into bytes and back. The SDK's topics and the stores of stream processors share this
- * interface, and the two serdes here, which write Kafka's formats.
+ * The `Serde` interface, which converts values to and from bytes for SDK topics and Streams state stores. This file
+ * also tracks internal properties of serdes, and defines the int64 and windowed serdes, which use Kafka's formats.
  */
 import { concatBytes, MalformedBytesError } from './bytes.ts'
 import { int64At, setInt64 } from './fields.ts'
@@ -15,32 +15,35 @@ export interface Serde<T> {
 
 const formats = new WeakMap<object, string>()
 
-/** Serdes that leave what they are given as it is, and keep no part of it. */
+/** Serdes that neither mutate nor retain their input. */
 const readers = new WeakSet<object>()
 
-/** Marks a serde that changes neither the values nor the bytes that it gets: whoever keeps them need not copy them. */
+/** Marks a serde that neither mutates nor retains its input, so that callers can skip defensive copies. */
 export function readsOnly<T>(serde: Serde<T>): Serde<T> {
   readers.add(serde)
   return serde
 }
 
-/** False for the serdes of users, which may do what they like. */
+/** Returns false for user-defined serdes, which may mutate their input. */
 export function isReader(serde: object): boolean {
   return readers.has(serde)
 }
 
-/** Names the format of a serde, by which stores tell that another one wrote their rows. */
+/** Names a serde's format, so that a state store can detect rows that were written with a different serde. */
 export function named<T>(format: string, serde: Serde<T>): Serde<T> {
   formats.set(serde, format)
   return serde
 }
 
-/** Absent for the serdes of users. */
+/** Returns undefined for user-defined serdes. */
 export function formatOf(serde: object): string | undefined {
   return formats.get(serde)
 }
 
-/** The serdes that others are made of, and how to make each anew around another one. */
+/**
+ * For each serde that wraps another: the inner serde, and a function that builds the same wrapper around a different
+ * one.
+ */
 const wrappers = new WeakMap<object, Wrapper>()
 
 interface Wrapper {
@@ -48,23 +51,25 @@ interface Wrapper {
   readonly wrap: (inner: Serde<unknown>) => Serde<unknown>
 }
 
-/** Notes that `wrap` has made a serde of `inner`, so that a serde with a schema is found within it. */
+/** Records that `serde` is `wrap(inner)`, so that a schema-based serde can be found inside it. */
 export function around<T, I>(
   serde: Serde<T>,
   inner: Serde<I>,
   wrap: (inner: Serde<I>) => Serde<T>,
 ): Serde<T> {
-  wrappers.set(serde, { inner, wrap } as unknown as Wrapper) // `rebuilt` keeps the types
+  wrappers.set(serde, { inner, wrap } as unknown as Wrapper) // `withInnermostSerde` preserves the types.
   return serde
 }
 
-/** The innermost serde: itself, unless it was made of another. */
+/** Unwraps a serde completely. Returns the serde itself if it wraps no other. */
 export function leafOf(serde: object): object {
   const inner = wrappers.get(serde)?.inner
   return inner === undefined ? serde : leafOf(inner)
 }
 
-/** The same serde around another innermost one, which has the same type. */
+/**
+ * Rebuilds a serde with `leaf` as its innermost serde. `leaf` must have the same value type as the serde it replaces.
+ */
 export function rebuilt<T>(serde: Serde<T>, leaf: Serde<unknown>): Serde<T> {
   const wrapper = wrappers.get(serde)
   return (wrapper === undefined ? leaf : wrapper.wrap(rebuilt(wrapper.inner, leaf))) as Serde<T>
@@ -72,7 +77,7 @@ export function rebuilt<T>(serde: Serde<T>, leaf: Serde<unknown>): Serde<T> {
 
 const rehearsed = new WeakSet<object>()
 
-/** Lets the serdes of a topic or store work without a cluster, although they have schemas: for tests. */
+/** Allows the schema-based serdes of a topic or store to work without a cluster. Used for tests. */
 export function rehearse({ key, value }: { readonly key?: object; readonly value?: object }): void {
   for (const serde of [key, value]) if (serde !== undefined) rehearsed.add(leafOf(serde))
 }
@@ -102,19 +107,21 @@ const int64: Serde<number> = {
     return bytes
   },
   deserialize: (bytes) => {
-    if (bytes?.length !== 8) throw new MalformedBytesError(`${sizeOf(bytes)} where 8 are an int64`)
+    if (bytes?.length !== 8)
+      throw new MalformedBytesError(`an int64 must be 8 bytes, not ${sizeOf(bytes)}`)
     const value = int64At(bytes, 0)
-    if (!Number.isSafeInteger(value)) throw new MalformedBytesError('a number beyond 2^53')
+    if (!Number.isSafeInteger(value))
+      throw new MalformedBytesError('an int64 is outside the safe integer range')
     return value
   },
 }
 
-/** Whole numbers up to 2^53, as 8 bytes: what Kafka calls a long. */
+/** Safe integers as 8 big-endian bytes, the format of Kafka's `LongSerializer`. */
 export const int64Serde = named('int64', readsOnly(int64))
 
 /**
- * Keys in windows: the key's bytes, then the start. For windows of one size the end is left out; without a
- * size (sessions) it comes before the start.
+ * Serde for windowed keys: the key's bytes, followed by the window start. If `sizeMs` is given, the end is derived from
+ * it. Otherwise, as for session windows, the end is stored before the start.
  */
 export function windowedSerde<K>(key: Serde<K>, sizeMs?: number): Serde<Windowed<K>> {
   const timeBytes = sizeMs === undefined ? 16 : 8
@@ -127,7 +134,7 @@ export function windowedSerde<K>(key: Serde<K>, sizeMs?: number): Serde<Windowed
     },
     deserialize: (bytes) => {
       if (bytes === undefined || bytes.length < timeBytes) {
-        throw new MalformedBytesError(`${sizeOf(bytes)} are no key in a window`)
+        throw new MalformedBytesError(`too short for a windowed key: ${sizeOf(bytes)}`)
       }
       const startMs = int64At(bytes, bytes.length - 8)
       return {

@@ -1,32 +1,33 @@
 /**
- * Patterns of topic names, in the common part of RE2: characters, `.`, classes, `\d \w \s`, groups, `|`,
- * `* + ? {n,m}` and the anchors. A pattern matches whole names. Patterns come from
- * clients, so the time to match grows with pattern times name, never more: all ways through the
- * pattern are followed at once (Thompson's construction) instead of tried one after the other.
+ * Regular expressions for topic names, in a subset of RE2: literals, `.`, character classes, `\d \w \s`, groups, `|`,
+ * `* + ? {n,m}` and anchors. A pattern must match the entire name.
+ *
+ * Patterns come from clients, so matching must not backtrack. The pattern is compiled to an NFA (Thompson's
+ * construction), and matching takes time proportional to the pattern's size times the name's length.
  */
 
-/** A function that matches names, or why the pattern cannot be read. */
+/** The compiled pattern, or the reason why it is invalid. */
 export type ParsedPattern =
   | {
       readonly ok: true
       readonly matches: (name: string) => boolean
-      /** Whether it matches any name that is not empty and has only these letters. */
+      /** Returns true if the pattern matches at least one non-empty name that consists only of these characters. */
       readonly canMatch: (letters: string) => boolean
     }
   | { readonly ok: false; readonly message: string }
 
-/** The longest pattern. With its repetitions written out it may have `stateCountMax` states. */
+/** Maximum length of a pattern. With its repetitions expanded, it may have at most `stateCountMax` states. */
 const patternLengthMax = 1000
 const stateCountMax = 5000
 
 type CharTest = (code: number) => boolean
 
-/** The place in a name at which an anchor holds. */
+/** The position in a name at which an anchor matches. */
 type Anchor = 'start' | 'end'
 
 /**
- * A state reads one character that passes `test` and goes to `next`, or goes to all of `next` at once; one with an
- * anchor only at that place.
+ * An NFA state. With `test`, it consumes one matching character and moves to `next`. Without `test`, it has epsilon
+ * transitions to all of `next`. With `anchor`, those transitions apply only at that position.
  */
 interface PatternState {
   readonly test?: CharTest
@@ -94,7 +95,7 @@ class Program {
     const codes = Array.from({ length: letters.length }, (_, index) => letters.charCodeAt(index))
     const met = this.#reach([this.#start], { start: true, end: false })
     const afterLetter: number[] = []
-    // Repetitions share their tests: `[…]{2000}` is tried once.
+    // The states of a repetition share one test, so `[…]{2000}` is evaluated once.
     const tests = new Set(this.#states.flatMap(({ test }) => test ?? []))
     const passed = new Set([...tests].filter((test) => codes.some(test)))
     for (const at of met) {
@@ -106,7 +107,10 @@ class Program {
     return this.#reach(afterLetter, { start: false, end: true }).has(this.#end)
   }
 
-  /** All states that are reached from these without reading a character, at this place. */
+  /**
+   * Returns the epsilon closure of `from`: all states that are reachable at this position without consuming a
+   * character.
+   */
   #reach(from: readonly number[], isAt: Readonly<Record<Anchor, boolean>>): Set<number> {
     const reached = new Set(from)
     for (const at of reached) {
@@ -124,7 +128,7 @@ class Program {
     return this.#states.push(state) - 1
   }
 
-  /** Adds the states of a node, which lead on to `next`, and returns the first. */
+  /** Adds the states for a node, which continue at `next`, and returns the entry state. */
   #build(node: PatternNode, next: number): number {
     switch (node.type) {
       case 'char':
@@ -180,7 +184,7 @@ class Parser {
 
   parse(): PatternNode {
     const node = this.#choice(0)
-    if (this.#at < this.#text.length) throw new PatternError('a ) closes nothing')
+    if (this.#at < this.#text.length) throw new PatternError('a ) has no matching (')
     return node
   }
 

@@ -1,16 +1,13 @@
-/**
- * Sixteen random bytes as the 22 base64url characters that Kafka prints for an id, and back.
- */
+/** Converts between 16-byte IDs and the 22 base64url characters that Kafka's `Uuid` prints. */
 import { assert } from './assert.ts'
 
 const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_'
-/** Value of each letter by its character code; -1 for others. */
+/** Maps a character code to its 6-bit value, or to -1 if it is not in the alphabet. */
 const values = new Int8Array(128).fill(-1)
 for (let value = 0; value < 64; value++) values[alphabet.charCodeAt(value)] = value
 
-/** The 22 characters of a 16-byte id. */
 export function uuidFromBytes(bytes: Uint8Array): string {
-  assert(bytes.length === 16, `an id has 16 bytes, not ${bytes.length}`)
+  assert(bytes.length === 16, `an ID must have 16 bytes, not ${bytes.length}`)
   let text = ''
   let held = 0
   let heldBits = 0
@@ -26,16 +23,15 @@ export function uuidFromBytes(bytes: Uint8Array): string {
   return text + alphabet.charAt((held << (6 - heldBits)) & 63)
 }
 
-/** The 16 bytes of a 22-character id. */
 export function uuidToBytes(text: string): Uint8Array {
-  assert(text.length === 22, `an id has 22 characters, not ${text.length}`)
+  assert(text.length === 22, `an ID must have 22 characters, not ${text.length}`)
   const bytes = new Uint8Array(16)
   let held = 0
   let heldBits = 0
   let at = 0
   for (let index = 0; index < 22; index++) {
     const value = values[text.charCodeAt(index)] ?? -1
-    // The text of the message is made only when it is needed: there are 22 letters an id.
+    // This runs 22 times per ID, so the message is built only on failure.
     if (value < 0) assert(false, `not base64url: ${text}`)
     held = (held << 6) | value
     heldBits += 6

@@ -1,13 +1,13 @@
 /**
- * Finds texts that UTF-8 cannot hold. `'😀'.slice(0, 1)` is half a surrogate pair, and an encoder writes U+FFFD in its
- * place without a word: two different keys become one.
+ * Detects strings that UTF-8 cannot encode. `'😀'.slice(0, 1)` is a lone surrogate, which an encoder silently replaces
+ * with U+FFFD, so two different keys would become the same key.
  */
 /// <reference lib="es2024.string" />
 
-/** The words for such a text in a refusal, after the name of its place. */
-export const halfCharacter = 'has half a character (a lone surrogate), which UTF-8 cannot hold'
+/** The end of the error message for such a string. The caller prepends the name of the field. */
+export const halfCharacter = 'contains a lone surrogate, which UTF-8 cannot encode'
 
-/** True when the text is read back from UTF-8 as it is. V8 answers at once for a text of one byte a character. */
+/** Returns true if the string survives a UTF-8 round trip. V8 checks a one-byte string in constant time. */
 export function isWholeText(text: string): boolean {
   return text.isWellFormed()
 }

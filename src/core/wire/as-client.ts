@@ -38,7 +38,8 @@ export function readResponse<A extends Api>(
   frame: Uint8Array,
 ): Read<A['response']> {
   const from = new WireReader(frame)
-  if (from.int32() !== correlationId) throw new MalformedBytesError('the correlation ID does not match the request')
+  if (from.int32() !== correlationId)
+    throw new MalformedBytesError('the correlation ID does not match the request')
   if (isFlexible(api, version) && api.key !== apiVersionsApi.key) skipTagged(from)
   return codecOf<A['response']>(api, api.response, version).read(from)
 }

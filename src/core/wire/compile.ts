@@ -150,7 +150,8 @@ export function skipTagged(from: WireReader): void {
 
 function readTagged(from: WireReader, members: readonly TaggedMember[], struct: Struct): void {
   const count = from.uvarint()
-  if (count > tagCountMax) throw new MalformedBytesError(`${count} tagged fields exceed the limit of ${tagCountMax}`)
+  if (count > tagCountMax)
+    throw new MalformedBytesError(`${count} tagged fields exceed the limit of ${tagCountMax}`)
   from.items?.add(count)
   for (let index = 0; index < count; index++) {
     const tag = from.uvarint()
@@ -159,7 +160,10 @@ function readTagged(from: WireReader, members: readonly TaggedMember[], struct: 
     const member = members.find((known) => known.tag === tag)
     if (member === undefined) from.bytes(length)
     else struct[member.name] = member.codec.read(from)
-    if (from.at !== end) throw new MalformedBytesError(`tagged field ${tag} does not match its declared length of ${length} bytes`)
+    if (from.at !== end)
+      throw new MalformedBytesError(
+        `tagged field ${tag} does not match its declared length of ${length} bytes`,
+      )
   }
 }
 

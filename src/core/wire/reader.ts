@@ -122,7 +122,9 @@ export class WireReader {
   #take(length: number): number {
     const from = this.#at
     if (length < 0 || from + length > this.#bytes.length) {
-      throw new MalformedBytesError(`cannot read ${length} bytes: ${this.#bytes.length - from} remain`)
+      throw new MalformedBytesError(
+        `cannot read ${length} bytes: ${this.#bytes.length - from} remain`,
+      )
     }
     this.#at = from + length
     return from

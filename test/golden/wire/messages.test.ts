@@ -69,18 +69,21 @@ function isFlexibleRequest(apiKey: number, version: number): boolean {
 describe.each(filesIn('messages'))('%s', (file) => {
   const cases = casesIn(file) as MessageCases
 
-  test("the schema has Kafka’s name and version range", () => {
+  test('the schema has Kafka’s name and version range', () => {
     const { name, versions } = apiOf(cases.apiKey)
     const [from, to] = cases.versions
     expect([name, versions]).toEqual([cases.api, from === to ? `${from}` : `${from}-${to}`])
   })
 
-  test.each(['request', 'response'] as const)("every %s is decoded and encoded as in Kafka", (kind) => {
-    const api = apiOf(cases.apiKey)
-    for (const sample of cases[kind]) checkCase(api, api[kind], sample)
-  })
+  test.each(['request', 'response'] as const)(
+    'every %s is decoded and encoded as in Kafka',
+    (kind) => {
+      const api = apiOf(cases.apiKey)
+      for (const sample of cases[kind]) checkCase(api, api[kind], sample)
+    },
+  )
 
-  test("headers are decoded and encoded as in Kafka", () => {
+  test('headers are decoded and encoded as in Kafka', () => {
     for (const { version, json, hex } of cases.requestHeader) {
       const from = new WireReader(fromHex(hex))
       const header = readRequestHeader(from, isFlexibleRequest)
@@ -100,7 +103,7 @@ describe.each(filesIn('messages'))('%s', (file) => {
     }
   })
 
-  test.runIf(cases.unsupportedVersion)("an unsupported version gets a version 0 response", () => {
+  test.runIf(cases.unsupportedVersion)('an unsupported version gets a version 0 response', () => {
     const api = apiOf(cases.apiKey)
     for (const { askedVersion, requestHeaderHex, responseHex } of cases.unsupportedVersion ?? []) {
       const header = readRequestHeader(new WireReader(fromHex(requestHeaderHex)), isFlexibleRequest)

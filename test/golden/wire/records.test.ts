@@ -34,22 +34,25 @@ function checkAfter(prefix: number, schema: Schema, sample: Case): void {
 test.each([
   ['__consumer_offsets', { ...groupRecords, ...shareGroupRecords, ...streamsGroupRecords }],
   ['__transaction_state', transactionRecords],
-] as const)("records of %s are decoded and encoded as in Kafka", (topic, schemas: RecordSchemas) => {
-  for (const { recordType, key, value } of golden[topic]) {
-    const schema = Object.values(schemas).find(({ type }) => type === recordType)
-    if (schema === undefined) throw new Error(`no schema has record type ${recordType}`)
-    checkAfter(recordType, schema.key, { ...key, version: 0 })
-    if (value !== null) checkAfter(value.version, schema.value, value)
+] as const)(
+  'records of %s are decoded and encoded as in Kafka',
+  (topic, schemas: RecordSchemas) => {
+    for (const { recordType, key, value } of golden[topic]) {
+      const schema = Object.values(schemas).find(({ type }) => type === recordType)
+      if (schema === undefined) throw new Error(`no schema has record type ${recordType}`)
+      checkAfter(recordType, schema.key, { ...key, version: 0 })
+      if (value !== null) checkAfter(value.version, schema.value, value)
 
-    const bytes = { key: fromHex(key.hex), ...(value && { value: fromHex(value.hex) }) }
-    const record = decodeRecord(schemas, bytes)
-    if (record === undefined) throw new Error('the record was not recognised')
-    expect(toHex(encodeRecord(schemas, record).key)).toBe(key.hex)
-    expect(record.value === undefined).toBe(value === null)
-  }
-})
+      const bytes = { key: fromHex(key.hex), ...(value && { value: fromHex(value.hex) }) }
+      const record = decodeRecord(schemas, bytes)
+      if (record === undefined) throw new Error('the record was not recognised')
+      expect(toHex(encodeRecord(schemas, record).key)).toBe(key.hex)
+      expect(record.value === undefined).toBe(value === null)
+    }
+  },
+)
 
-test("subscriptions and assignments are decoded and encoded as in Kafka", () => {
+test('subscriptions and assignments are decoded and encoded as in Kafka', () => {
   for (const sample of golden.ConsumerProtocolSubscription) {
     checkAfter(sample.version, consumerSubscription, sample)
   }
@@ -58,11 +61,11 @@ test("subscriptions and assignments are decoded and encoded as in Kafka", () => 
   }
 })
 
-test("a record of an unknown type decodes to undefined", () => {
+test('a record of an unknown type decodes to undefined', () => {
   expect(decodeRecord(groupRecords, { key: fromHex('7fff0001') })).toBeUndefined()
 })
 
-test("fields omitted from an offset commit are decoded with their defaults", () => {
+test('fields omitted from an offset commit are decoded with their defaults', () => {
   const commit = { offset: 42, metadata: '', commitTimestamp: 7 }
   const key = { group: 'billing', topic: 'orders', partition: 0 }
   const written = encodeRecord(groupRecords, { type: 'offset-commit', key, value: commit })

@@ -1,22 +1,23 @@
+/** Tests that ages keep growing with the monotonic clock when the wall clock is set back. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Ages } from '../../../src/base/ages.ts'
 
 const hourMs = 3_600_000
 
-test('a thing is as old as the time since it was stored', () => {
+test('an item’s age is the time since it was stored', () => {
   const ages = new Ages()
   expect(ages.at({ nowMs: 0, wallMs: 5000 })('a', 2000)).toBe(3000)
   expect(ages.at({ nowMs: 10, wallMs: 5010 })('a', 2000)).toBe(3010)
 })
 
-test('a time that lies ahead of now counts as now, and the age grows from there', () => {
+test('a timestamp in the future counts as now, and the age grows from there', () => {
   const ages = new Ages()
   expect(ages.at({ nowMs: 0, wallMs: 5000 })('a', 5000 + hourMs)).toBe(0)
   expect(ages.at({ nowMs: 700, wallMs: 5700 })('a', 5000 + hourMs)).toBe(700)
 })
 
-test('a thing that is stored anew begins again, and one that nobody asks about is forgotten', () => {
+test('the age restarts when an item is rewritten, or evicted because it was not queried', () => {
   const ages = new Ages()
   const ask = (nowMs: number, storedAtMs: number): number =>
     ages.at({ nowMs, wallMs: 1000 })('a', storedAtMs)
@@ -28,13 +29,13 @@ test('a thing that is stored anew begins again, and one that nobody asks about i
   expect(ask(700, 1001)).toBe(0)
 })
 
-test('with a greatest start, the time of day makes nothing older than that', () => {
+test('the age derived from the wall clock is capped at startMsMax', () => {
   const ages = new Ages({ startMsMax: 1000 })
   expect(ages.at({ nowMs: 0, wallMs: hourMs })('a', 0)).toBe(1000)
   expect(ages.at({ nowMs: 5, wallMs: 2 * hourMs })('a', 0)).toBe(1005)
 })
 
-test('however clocks are set back, a wait that was seen to begin ends within its length', () => {
+test('setting the wall clock back does not slow the aging of a tracked item', () => {
   fc.assert(
     fc.property(fc.array(fc.nat(hourMs)), (jumps) => {
       const ages = new Ages()

@@ -1,3 +1,4 @@
+/** Tests of `ByteReader`, `ByteWriter` and the byte array functions. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
@@ -11,7 +12,7 @@ import {
   varintBytes,
 } from '../../../src/base/bytes.ts'
 
-test('what a writer wrote, a reader reads back', () => {
+test('values round-trip through ByteWriter and ByteReader', () => {
   fc.assert(
     fc.property(
       fc.record({
@@ -39,7 +40,7 @@ test('what a writer wrote, a reader reads back', () => {
   )
 })
 
-test('bytes become the text that they were made of, short or long, ASCII or not', () => {
+test('strings round-trip through UTF-8, whether short or long, ASCII or not', () => {
   const text = fc.oneof(fc.string({ maxLength: 60 }), fc.string({ unit: 'grapheme' }))
   fc.assert(
     fc.property(text, (value) => {
@@ -48,7 +49,7 @@ test('bytes become the text that they were made of, short or long, ASCII or not'
   )
 })
 
-test('a varint takes as many bytes as varintBytes says', () => {
+test('varintBytes matches the encoded size of a varint', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1 - 2 ** 52, max: 2 ** 52 - 1 }), (value) => {
       expect(new ByteWriter().varint(value).length).toBe(varintBytes(value))
@@ -56,13 +57,13 @@ test('a varint takes as many bytes as varintBytes says', () => {
   )
 })
 
-test('a reader refuses to run past the end', () => {
+test('truncated or invalid input throws MalformedBytesError', () => {
   expect(() => new ByteReader(Uint8Array.of(1, 2)).int32()).toThrow(MalformedBytesError)
   expect(() => new ByteReader(Uint8Array.of(200, 1, 7)).text()).toThrow(MalformedBytesError)
   expect(() => new ByteReader(Uint8Array.of(2, 255)).text()).toThrow(MalformedBytesError)
 })
 
-test('a reader never crashes on bytes from outside', () => {
+test('arbitrary input throws only MalformedBytesError', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
       const reader = new ByteReader(bytes)
@@ -75,13 +76,13 @@ test('a reader never crashes on bytes from outside', () => {
   )
 })
 
-test('byte strings are ordered as unsigned bytes, a prefix first', () => {
+test('byte strings compare as unsigned bytes, and a prefix sorts first', () => {
   expect(compareBytes(Uint8Array.of(1), Uint8Array.of(255))).toBeLessThan(0)
   expect(compareBytes(Uint8Array.of(1, 0), Uint8Array.of(1))).toBeGreaterThan(0)
   expect(compareBytes(Uint8Array.of(7), Uint8Array.of(7))).toBe(0)
 })
 
-test('slices are joined in order', () => {
+test('slices are concatenated in order', () => {
   expect(concatBytes([Uint8Array.of(1), new Uint8Array(0), Uint8Array.of(2, 3)])).toEqual(
     Uint8Array.of(1, 2, 3),
   )

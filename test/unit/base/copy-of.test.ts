@@ -1,3 +1,4 @@
+/** Tests of deep copies and defensive serdes. */
 import { expect, test } from 'vitest'
 import { copyOf, copyWith, keeping } from '../../../src/base/copy-of.ts'
 import { type Serde } from '../../../src/base/serde.ts'
@@ -23,20 +24,20 @@ test.each([
   ['floats', Float64Array.of(1.5)],
   ['a date', new Date(5)],
   ['a map', new Map([['a', new Set([{ b: 1 }])]])],
-])('%s is copied, and equals the copy', (_, value) => {
+])('the copy of %s is equal but not identical', (_, value) => {
   const copy = copyOf(value)
   expect(copy).toEqual(value)
   expect(copy).not.toBe(value)
 })
 
-test('what has methods of its own keeps them', () => {
+test('a Buffer stays a Buffer, and instances of other classes are shared', () => {
   expect(copyOf({ hex: Buffer.from('ff', 'hex') }).hex.toString('hex')).toBe('ff')
   expect(copyOf(new Counter([['a', 2]])).sum()).toBe(2)
   const money = new Money(5)
   expect(copyOf({ money }).money).toBe(money)
 })
 
-test('an object of a class is read anew with its serde', () => {
+test('copyWith copies a class instance through its serde', () => {
   const serde: Serde<Money> = {
     serialize: ({ cents }) => Uint8Array.of(cents),
     deserialize: (bytes) => new Money(bytes?.[0] ?? 0),
@@ -47,7 +48,7 @@ test('an object of a class is read anew with its serde', () => {
   expect(copy).not.toBe(money)
 })
 
-test('an object that contains itself has a copy that does so too', () => {
+test('the copy of a cyclic object is cyclic', () => {
   const ring: { next?: unknown; name: string } = { name: 'a' }
   ring.next = { children: [ring, ring] }
   const copy = copyOf(ring) as { next: { children: unknown[] } }
@@ -55,7 +56,7 @@ test('an object that contains itself has a copy that does so too', () => {
   expect(copy.next.children[1]).toBe(copy)
 })
 
-test('serdes that may change what they are given get copies, and those that only read do not', () => {
+test('only serdes that may mutate their input are wrapped with defensive copies', () => {
   const schema = { '~standard': { validate: (value: unknown) => ({ value }) } }
   const [text, json] = [serde.string, serde.json()]
   const readers: readonly unknown[] = [

@@ -1,7 +1,8 @@
+/** Tests of the `InFlight` map. */
 import { expect, test } from 'vitest'
 import { InFlight } from '../../../src/base/in-flight.ts'
 
-test('items come out once, in the order in which they came', () => {
+test('an item can be taken only once, and iteration follows insertion order', () => {
   const requests = new InFlight<{ readonly name: string }>()
   const ids = ['a', 'b', 'c'].map((name) => requests.add({ name }))
   expect(requests.take(ids[1] ?? 0)).toEqual({ name: 'b' })
@@ -13,7 +14,7 @@ test('items come out once, in the order in which they came', () => {
   expect([...requests.entries()].map(([id]) => id)).toEqual([ids[0], ids[2], 9])
 })
 
-test('what is taken out while others are looked at is not seen any more', () => {
+test('an item that is removed during iteration is skipped', () => {
   const requests = new InFlight<{ readonly name: string }>()
   const ids = ['a', 'b', 'c'].map((name) => requests.add({ name }))
   const seen: string[] = []

@@ -1,7 +1,8 @@
+/** Tests of reference counting for read buffers. */
 import { expect, test } from 'vitest'
 import { hold, lend, letGo } from '../../../src/base/lent-memory.ts'
 
-test('lent memory is freed when its last user has let it go', () => {
+test('a tracked buffer is freed when its last slice is released', () => {
   const memory = new ArrayBuffer(100)
   const [one, other] = [new Uint8Array(memory, 0, 50), new Uint8Array(memory, 50)]
   lend(memory, [one, other])
@@ -16,7 +17,7 @@ test('lent memory is freed when its last user has let it go', () => {
   expect(memory.byteLength).toBe(0)
 })
 
-test('memory that was not lent is never freed', () => {
+test('an untracked buffer is never freed', () => {
   const bytes = new Uint8Array(100)
   hold(bytes)
   letGo(bytes)

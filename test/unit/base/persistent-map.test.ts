@@ -1,3 +1,4 @@
+/** Tests `PersistentMap` against a plain `Map` as the model. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { PersistentMap } from '../../../src/base/persistent-map.ts'
@@ -7,7 +8,7 @@ const change = fc.record({
   value: fc.option(fc.integer(), { nil: undefined }),
 })
 
-test('it holds what a plain map holds after any changes, and older versions stay as they were', () => {
+test('it matches a plain Map after any updates, and earlier versions are unchanged', () => {
   fc.assert(
     fc.property(fc.array(change, { maxLength: 200 }), (changes) => {
       let map = PersistentMap.empty<number | string, number>()
@@ -28,12 +29,12 @@ test('it holds what a plain map holds after any changes, and older versions stay
   )
 })
 
-test('a number and the text of its digits are two keys', () => {
+test('a number and its string form are distinct keys', () => {
   const map = PersistentMap.empty<number | string, string>().set(1, 'number').set('1', 'text')
   expect([map.get(1), map.get('1'), map.size]).toEqual(['number', 'text', 2])
 })
 
-test('the order of entries does not depend on how the map came about', () => {
+test('the iteration order does not depend on the order of updates', () => {
   const keys = Array.from({ length: 500 }, (_, index) => index)
   const build = (order: readonly number[]): PersistentMap<number, number> =>
     order.reduce((map, key) => map.set(key, key), PersistentMap.empty<number, number>())

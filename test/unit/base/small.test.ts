@@ -1,3 +1,4 @@
+/** Tests of the small modules in `base`: assertions, IDs, the heap and the seeded random generator. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { assert, Defect, present, unreachable } from '../../../src/base/assert.ts'
@@ -6,7 +7,7 @@ import * as id from '../../../src/base/id.ts'
 import { seededRandom } from '../../../src/base/random.ts'
 import { uuidFromBytes, uuidToBytes } from '../../../src/base/uuid.ts'
 
-test('what must hold and does not is a defect', () => {
+test('a failed assertion throws a Defect', () => {
   expect(() => {
     assert(false, 'broken')
   }).toThrow(Defect)
@@ -17,14 +18,14 @@ test('what must hold and does not is a defect', () => {
   expect(present(0, 'zero')).toBe(0)
 })
 
-test('ids and offsets take only numbers they can hold', () => {
+test('ID and offset constructors reject invalid values', () => {
   expect(id.offset(2 ** 53 - 1)).toBe(2 ** 53 - 1)
   for (const bad of [-1, 0.5, 2 ** 53, Number.NaN]) expect(() => id.offset(bad)).toThrow(Defect)
   expect(() => id.nodeId(2 ** 31)).toThrow(Defect)
   expect(() => id.topicId('short')).toThrow(Defect)
 })
 
-test('an id survives the way from bytes to text and back', () => {
+test('a UUID round-trips between bytes and base64url', () => {
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 16, maxLength: 16 }), (bytes) => {
       const text = uuidFromBytes(bytes)
@@ -34,7 +35,7 @@ test('an id survives the way from bytes to text and back', () => {
   )
 })
 
-test('a heap hands out items in the order of its rule', () => {
+test('a heap pops items in sorted order', () => {
   fc.assert(
     fc.property(fc.array(fc.integer()), (items) => {
       const heap = new Heap<number>((left, right) => left < right)
@@ -46,7 +47,7 @@ test('a heap hands out items in the order of its rule', () => {
   )
 })
 
-test('the same seed gives the same numbers, another name others', () => {
+test('the same seed produces the same numbers, and another seed or fork name does not', () => {
   const draw = (seed: string): readonly number[] => {
     const random = seededRandom(seed)
     return Array.from({ length: 20 }, () => random.below(1000))
@@ -56,7 +57,7 @@ test('the same seed gives the same numbers, another name others', () => {
   expect(seededRandom(7).fork('disk').next()).not.toBe(seededRandom(7).fork('network').next())
 })
 
-test('numbers of a stream are spread evenly', () => {
+test('random numbers are uniformly distributed', () => {
   const random = seededRandom('spread')
   const counts = new Array<number>(10).fill(0)
   for (let draw = 0; draw < 100_000; draw++) {

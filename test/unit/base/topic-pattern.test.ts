@@ -1,3 +1,4 @@
+/** Tests the topic pattern matcher against JavaScript's `RegExp`. */
 import { expect, test } from 'vitest'
 import { parseTopicPattern } from '../../../src/base/topic-pattern.ts'
 
@@ -7,7 +8,7 @@ function matches(pattern: string, name: string): boolean {
   return parsed.matches(name)
 }
 
-test('a pattern matches whole names, as the regular expressions of the language do', () => {
+test('a pattern matches the same names as an anchored RegExp', () => {
   const patterns = [
     'orders',
     'orders.*',
@@ -19,7 +20,7 @@ test('a pattern matches whole names, as the regular expressions of the language 
     '(ab*)+c',
     '(?:log|metric)s?\\.\\w+',
     '.{2}',
-    // Anchors, as librdkafka and others write them.
+    // Anchors, as librdkafka and other clients write them.
     ...[
       '(^orders.*)',
       '(^a.*)|(^bc$)',
@@ -58,14 +59,14 @@ test('a pattern matches whole names, as the regular expressions of the language 
   }
 })
 
-test('a pattern that would take a backtracking matcher for ever is done at once', () => {
+test('a pattern that causes catastrophic backtracking in other matchers completes quickly', () => {
   expect(matches('(a+)+(a+)+b', 'a'.repeat(249))).toBe(false)
 })
 
-test('what cannot be read is refused with the reason', () => {
+test('an invalid pattern is rejected with the reason', () => {
   const faults = {
     '(a': 'a ( is not closed',
-    'a)': 'a ) closes nothing',
+    'a)': 'a ) has no matching (',
     '[a': 'a [ is not closed',
     '*a': 'unexpected *',
     'a(?=b)': 'a (? is not supported',

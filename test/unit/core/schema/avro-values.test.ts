@@ -47,8 +47,11 @@ test.each([
   ['{"id":1.5,"reals":[]}', 'value.id is 1.5, but must be long'],
   ['{"id":1,"reals":["a"]}', 'value.reals[0] is "a", but must be float or double or int'],
   ['{"id":1,"reals":[1e999]}', 'value.reals[0] is 1e999, but must be float or double or int'],
-  ['{"id":1,"reals":[],"tags":{"\\ud83d":null}}', 'value.tags has a key that has half a character'],
-  ['{"id":1,"reals":[],"tags":{"a":"\\ud83d"}}', 'value.tags.a has half a character'],
+  [
+    '{"id":1,"reals":[],"tags":{"\\ud83d":null}}',
+    'value.tags has a key that contains a lone surrogate',
+  ],
+  ['{"id":1,"reals":[],"tags":{"a":"\\ud83d"}}', 'value.tags.a contains a lone surrogate'],
   ['{"id":1,"reals":[],"knd":"A"}', 'value has "knd", which is not a field of Order'],
 ])('%s is refused with the field', (json, message) => {
   expect(() => avroFromJson(parsed(order), parseJson(json))).toThrow(message)

@@ -4,7 +4,7 @@ import { DayHistory, seriesCountMax } from '../../../../src/core/web/day-history
 
 const [minute, day] = [60_000, 86_400_000]
 
-test("a point is the time-weighted average of its step, or null without samples", () => {
+test('a point is the time-weighted average of its step, or null without samples', () => {
   const history = new DayHistory()
   history.add(0, 30_000, new Map([['a', 10]]))
   history.add(30_000, 90_000, new Map([['a', 20]]))
@@ -17,14 +17,14 @@ test("a point is the time-weighted average of its step, or null without samples"
   expect(history.trend(['a'], 119_000)).toEqual([10, 20, 20, 0])
 })
 
-test("reading several series returns the sum of only those series", () => {
+test('reading several series returns the sum of only those series', () => {
   const history = new DayHistory()
   history.add(0, minute, new Map(Object.entries({ a: 1, b: 2, c: 4 })))
   expect(history.read(['a', 'c', 'never'], 'day', 0).points.at(-1)).toBe(5)
   expect(history.trend(['a', 'b'], 59_000)).toEqual([3, 3])
 })
 
-test("a slot from the previous day is not reported as current", () => {
+test('a slot from the previous day is not reported as current', () => {
   const history = new DayHistory()
   history.add(0, minute, new Map([['a', 5]]))
   expect(new Set(history.read(['a'], 'day', day + 5 * minute).points)).toEqual(new Set([null]))
@@ -32,7 +32,7 @@ test("a slot from the previous day is not reported as current", () => {
   expect(history.read(['a'], 'day', day).points.at(-1)).toBe(7)
 })
 
-test("series beyond the limit are dropped until others have been 0 for a day", () => {
+test('series beyond the limit are dropped until others have been 0 for a day', () => {
   const history = new DayHistory()
   history.add(
     0,

@@ -54,7 +54,7 @@ test.each([
   expect(finds(text)).toBe(isFound)
 })
 
-test("non-JSON, binary, empty and null values can be searched", () => {
+test('non-JSON, binary, empty and null values can be searched', () => {
   const avro = Uint8Array.of(0, 255, 6, 116, 101, 97)
   expect([finds('tea is:binary', avro), finds('value.item=tea', avro)]).toEqual([true, false])
   expect([finds('-is:json', '{"a":'), finds('is:tombstone', null)]).toEqual([true, true])
@@ -67,11 +67,11 @@ test.each([
   ['value.total > 100', 'without spaces'],
   ['is:avro', 'takes json, text'],
   ['a '.repeat(17), 'at most 16 terms'],
-])("%s is rejected", (text, why) => {
+])('%s is rejected', (text, why) => {
   expect(finds(text)).toContain(why)
 })
 
-test("any string is either parsed or rejected, and any quoted value matches itself", () => {
+test('any string is either parsed or rejected, and any quoted value matches itself', () => {
   const piece = fc.constantFrom(
     'key',
     'value',

@@ -26,7 +26,7 @@ test.each([
   expect(standstillOf({ state, memberCount }, [{ ...stuck, ...facts }])?.cause).toBe(cause)
 })
 
-test("the stuck partition with the largest lag is reported", () => {
+test('the stuck partition with the largest lag is reported', () => {
   const partitions = [
     stuck,
     { ...stuck, partition: 1, offset: 2 },

@@ -5,13 +5,13 @@ import { surveyPauseMs } from '../../../../src/core/web/survey-pace.ts'
 const minute = 60_000
 const unwatched = { tookMs: 100, unwatchedMs: Infinity }
 
-test("the total polling rate does not grow with the cluster", () => {
+test('the total polling rate does not grow with the cluster', () => {
   expect(surveyPauseMs({ ...unwatched, brokerCount: 3, itemCount: 100 })).toBe(minute)
   expect(surveyPauseMs({ ...unwatched, brokerCount: 3, itemCount: 10_000 })).toBe(10 * minute)
   expect(surveyPauseMs({ ...unwatched, brokerCount: 30, itemCount: 10_000 })).toBe(100 * minute)
 })
 
-test("a broker polls more often for an hour after its console is used", () => {
+test('a broker polls more often for an hour after its console is used', () => {
   const large = { brokerCount: 30, itemCount: 10_000 }
   expect(surveyPauseMs({ ...large, tookMs: 100, unwatchedMs: 59 * minute })).toBe(minute)
   expect(surveyPauseMs({ ...large, tookMs: 6000, unwatchedMs: 0 })).toBe(5 * minute)

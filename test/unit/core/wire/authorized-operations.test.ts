@@ -17,11 +17,11 @@ test.each([
   ['group', [3, 6, 8, 10, 11]],
   ['cluster', [5, 7, 8, 9, 10, 11, 12]],
   ['transactional-id', [4, 8]],
-] as const)("without an authorizer, every operation on a %s is authorized", (type, all) => {
+] as const)('without an authorizer, every operation on a %s is authorized', (type, all) => {
   expect(numbersIn(authorizedOperations({}, { type, name: 'x' }))).toEqual(all)
 })
 
-test("authorized operations are returned only if the client requests them", () => {
+test('authorized operations are returned only if the client requests them', () => {
   const names = {
     idOf: () => undefined,
     nameOf: () => undefined,

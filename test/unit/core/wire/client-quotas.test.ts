@@ -14,7 +14,7 @@ const named = (entityType: string, entityName: string | null): object => ({
   entityName,
 })
 
-test("an entity is a user, a client ID, both, or an IP address, and an invalid entity fails individually", () => {
+test('an entity is a user, a client ID, both, or an IP address, and an invalid entity fails individually', () => {
   const entities = [
     [named('client-id', 'c'), named('user', null)],
     [named('ip', '10.0.0.1')],
@@ -84,7 +84,7 @@ function selected(
   return response.entries?.map(({ values }) => values[0]?.value) ?? response.errorCode
 }
 
-test("a filter selects by type and name, and a strict filter excludes entities with other components", () => {
+test('a filter selects by type and name, and a strict filter excludes entities with other components', () => {
   expect(selected([])).toEqual([0, 1, 3, 4, 2])
   expect(selected([], true)).toEqual([])
   expect(selected([['user', all]])).toEqual([0, 1, 2])
@@ -101,7 +101,7 @@ test("a filter selects by type and name, and a strict filter excludes entities w
   expect(selected([['ip', 1]])).toEqual([4])
 })
 
-test("a response lists entity components and quotas in Kafka’s order", () => {
+test('a response lists entity components and quotas in Kafka’s order', () => {
   const keys = ['producer_byte_rate', 'consumer_byte_rate', 'request_percentage']
   const entries = keys.map((key) => ({ key, value: '1', source: 'user' }))
   const answer = { ok: true, value: { resources: [{ resource: owners[2], entries }] } } as const
@@ -112,7 +112,7 @@ test("a response lists entity components and quotas in Kafka’s order", () => {
   )
 })
 
-test("an invalid filter is rejected with the same error as in Kafka", () => {
+test('an invalid filter is rejected with the same error as in Kafka', () => {
   expect(selected([['group', all]])).toBe(35)
   expect(
     selected([

@@ -103,7 +103,7 @@ function described(
   return response.results[0]?.configs ?? []
 }
 
-test("every Kafka topic setting is accepted, and described with its type and value", () => {
+test('every Kafka topic setting is accepted, and described with its type and value', () => {
   const stored = Object.entries(kafkas).map(([kafkasName, [, kafkasValue]]) => {
     const { name, value } = fromKafka('topic', { name: kafkasName, value: kafkasValue })
     const checked = checkConfig(topic, name, value)
@@ -115,12 +115,12 @@ test("every Kafka topic setting is accepted, and described with its type and val
   expect(Object.fromEntries(rows)).toEqual({ ...kafkas, 'min.insync.replicas': [int, '1'] })
 })
 
-test("defaults match Kafka’s, apart from the listed exceptions", () => {
+test('defaults match Kafka’s, apart from the listed exceptions', () => {
   const different = described({}).filter(({ name, value }) => kafkas[name]?.[1] !== value)
   expect(Object.fromEntries(different.map(({ name, value }) => [name, value]))).toEqual(ownDefaults)
 })
 
-test("synonyms list the overridden values under Kafka’s names", () => {
+test('synonyms list the overridden values under Kafka’s names', () => {
   const configs = {
     'topic/t': { 'cleanup.policy': 'compact' },
     'broker/1': { 'log.cleanup.policy': 'delete,compact' },
@@ -143,7 +143,7 @@ test.each([
   ['min.insync.replicas', {}, '2'],
   ['min.insync.replicas', { 'cluster/': { 'min.insync.replicas': '1' } }, '1'],
   ['min.insync.replicas', { 'topic/t': { 'min.insync.replicas': '7' } }, '3'],
-])("the effective %s with %j is %s", (name, configs, value) => {
+])('the effective %s with %j is %s', (name, configs, value) => {
   expect(described(configs, { keys: [name] })[0]?.value).toBe(value)
 })
 
@@ -156,7 +156,7 @@ test.each([
   ['leader.replication.throttled.replicas', appends, '0:1', '0:1'],
   ['retention.ms', appends, '1', undefined],
 ])(
-  "%s: operation %i with %s applies to the effective value",
+  '%s: operation %i with %s applies to the effective value',
   (name, configOperation, value, after) => {
     const entries = describeTopicConfig({ configs: new Map() }, viewer, {
       name: 't',
@@ -174,7 +174,7 @@ test.each([
   },
 )
 
-test("CreateTopics returns the same configs as DescribeConfigs", () => {
+test('CreateTopics returns the same configs as DescribeConfigs', () => {
   const configs = { 'cluster/': { 'log.retention.ms': '5' }, 'topic/t': { 'segment.ms': '7' } }
   const entries = describeNodeConfig({ configs: new Map(Object.entries(configs)) }, viewer)
   const ofBroker = {
@@ -200,7 +200,7 @@ test.each([
   ['client metrics', 16, 0],
   ['groups', 32, 0],
   ['unknown resource types', 3, 42],
-])("%s (%i) have no configs, and describing them returns error %i", (_, type, code) => {
+])('%s (%i) have no configs, and describing them returns error %i', (_, type, code) => {
   const resources = [{ resourceType: type, resourceName: 'x', configurationKeys: null }]
   const request = { resources, includeSynonyms: false, includeDocumentation: false }
   const nothing = { ok: true, value: { resources: [] } } as const

@@ -15,7 +15,7 @@ function updatesOf(levels: Readonly<Record<string, number>>): object {
   return { featureUpdates, validateOnly: false, timeoutMs: 1 }
 }
 
-test("an upgrade to a release raises the mutable features and accepts the fixed ones", () => {
+test('an upgrade to a release raises the mutable features and accepts the fixed ones', () => {
   const levels = { 'metadata.version': 30, 'transaction.version': 2 }
   const fixed = { 'kraft.version': 1, 'group.version': 1, 'streams.version': 1, 'share.version': 1 }
   const updates = [
@@ -31,7 +31,7 @@ test("an upgrade to a release raises the mutable features and accepts the fixed 
 test.each([
   [{ 'metadata.version': 30, 'share.version': 2 }, /^share.version cannot .* always at 1/],
   [{ 'group.version': 0 }, /^group.version cannot .* always at 1/],
-])("nothing changes if a fixed feature is set to another level: %j", (levels, errorMessage) => {
+])('nothing changes if a fixed feature is set to another level: %j', (levels, errorMessage) => {
   expect(planned(updateFeatures, updatesOf(levels), done)).toMatchObject([
     { response: { errorCode: 95, errorMessage: expect.stringMatching(errorMessage) as string } },
   ])

@@ -44,7 +44,7 @@ function partitionsOf(opened: OpenedFetch | number): readonly number[] {
   return typeof opened === 'number' ? [] : opened.wanted.map(({ asked }) => asked.partition)
 }
 
-test("a session keeps its partitions, and applies added and forgotten ones", () => {
+test('a session keeps its partitions, and applies added and forgotten ones', () => {
   const sessions = new FetchSessions()
   const first = sessions.open(requestOf(0, 0, { named: [0, 1] }))
   expect(first).toMatchObject({ sessionId: 1, isIncremental: false })
@@ -54,33 +54,33 @@ test("a session keeps its partitions, and applies added and forgotten ones", () 
   expect(partitionsOf(next)).toEqual([1, 2])
 })
 
-test("a partition whose records were sent comes last in the next fetch", () => {
+test('a partition whose records were sent comes last in the next fetch', () => {
   const sessions = new FetchSessions()
   const opened = sessions.open(requestOf(0, 0, { named: [0, 1, 2] }))
   if (typeof opened !== 'number' && opened.wanted[0]) sessions.sent(opened.wanted[0])
   expect(partitionsOf(sessions.open(requestOf(1, 1)))).toEqual([1, 2, 0])
 })
 
-test("an unknown session ID or a wrong session epoch returns an error", () => {
+test('an unknown session ID or a wrong session epoch returns an error', () => {
   const sessions = new FetchSessions()
   expect(sessions.open(requestOf(1, 5))).toBe(70)
   sessions.open(requestOf(0, 0, { named: [0] }))
   expect(sessions.open(requestOf(1, 7))).toBe(71)
 })
 
-test("a sessionless fetch creates no session", () => {
+test('a sessionless fetch creates no session', () => {
   const sessions = new FetchSessions()
   const opened = sessions.open(requestOf(0, -1, { named: [4] }))
   expect(opened).toMatchObject({ sessionId: 0, isIncremental: false })
   expect(sessions.open(requestOf(1, 1))).toBe(70)
 })
 
-test.each([0, -1])("with epoch %d, a duplicated partition is read once", (epoch) => {
+test.each([0, -1])('with epoch %d, a duplicated partition is read once', (epoch) => {
   const opened = new FetchSessions().open(requestOf(0, epoch, { named: [0, 1, 0, 0] }))
   expect(partitionsOf(opened)).toEqual([0, 1])
 })
 
-test("a session that exceeds its partition limit is closed", () => {
+test('a session that exceeds its partition limit is closed', () => {
   const sessions = new FetchSessions()
   const named = Array.from({ length: 10_000 }, (_, partition) => partition)
   expect(sessions.open(requestOf(0, 0, { named }))).toMatchObject({ sessionId: 1 })

@@ -5,7 +5,7 @@ import { fetch } from '../../../../src/core/wire/apis/fetch.ts'
 import { topicIdOf } from '../coordinator/group-clerk.ts'
 import { planned } from './planned.ts'
 
-test("an empty fetch returns the log start offset, the high watermark and the last stable offset", () => {
+test('an empty fetch returns the log start offset, the high watermark and the last stable offset', () => {
   const partitions = [
     {
       partition: 0,

@@ -49,7 +49,7 @@ test.each([
   [0, 0],
   [-1, -1], // KafkaJS: reset to latest.
   [-2, -2], // KafkaJS: reset to earliest.
-])("committing offset %i reads back as %i", (offset, read) => {
+])('committing offset %i reads back as %i', (offset, read) => {
   const clerk = committed(offset, -1)
   const request = {
     groupId: 'g',
@@ -64,7 +64,7 @@ test.each([
   })
 })
 
-test("the retention time in an old OffsetCommit version sets the offset’s expiry", () => {
+test('the retention time in an old OffsetCommit version sets the offset’s expiry', () => {
   const stored = (retentionMs: number) => [...committed(7, retentionMs).groups.offsets('g')][0]
   const { timeMs } = new GroupClerk()
   expect(stored(5000)).toMatchObject({ offset: 7, expiresAtMs: timeMs + 5000 })

@@ -20,7 +20,7 @@ import { WireWriter } from '../../../../src/core/wire/writer.ts'
 const lengths = [40_000, 65_535, 65_536, 70_000, 500_000]
 
 test.each(['none', '0+'])(
-  "a message truncates a long string at a character boundary (flexible: %s)",
+  'a message truncates a long string at a character boundary (flexible: %s)',
   (flexible) => {
     const codec = codecOf(
       { flexible },
@@ -47,7 +47,7 @@ test.each([
     'transactionalId',
   ],
 ] as const)(
-  "a list response omits an ID that Kafka’s protocol cannot carry (%#)",
+  'a list response omits an ID that Kafka’s protocol cannot carry (%#)',
   (api, request, list, id) => {
     const step = api.plan(request as never, {} as never)
     if (!('next' in step)) throw new Error('no operation')
@@ -61,7 +61,7 @@ test.each([
   },
 )
 
-test("an overlong key is encoded as in earlier releases, so that its tombstone compacts it away", () => {
+test('an overlong key is encoded as in earlier releases, so that its tombstone compacts it away', () => {
   const group = 'g'.repeat(70_000)
   const { key } = encodeRecord(groupRecords, { type: 'group-metadata', key: { group } })
   expect(Buffer.from(key).equals(concatBytes([Uint8Array.of(0, 2, 0x11, 0x70), utf8(group)]))).toBe(
@@ -95,7 +95,7 @@ function readBack(table: RecordSchemas, record: object): unknown {
 }
 
 test.each(recordTypes)(
-  "a stored %s with overlong strings in its key round-trips",
+  'a stored %s with overlong strings in its key round-trips',
   (type, schema, table) => {
     const names = Object.keys(structOf(schema.key.fields, String))
     for (const length of lengths)
@@ -112,7 +112,7 @@ test.each(recordTypes)(
 )
 
 test.each([['clientId', 'memberId', 'leader'], ['groupInstanceId'], ['protocol', 'protocolType']])(
-  "a stored classic group with an overlong %s round-trips",
+  'a stored classic group with an overlong %s round-trips',
   (...long) => {
     for (const length of lengths.slice(0, 4)) {
       const { fields } = groupRecords['group-metadata'].value

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { describeQuorum } from '../../../../src/core/wire/apis/quorum.ts'
 import { planned } from './planned.ts'
 
-test("DescribeQuorum returns the voters, the observers and the voters’ endpoints", () => {
+test('DescribeQuorum returns the voters, the observers and the voters’ endpoints', () => {
   const replica = { directoryId: 'd', logEndOffset: 9, lagMs: 0, lastFetchMs: 0 }
   const endpoint = { listener: 'CONTROLLER', host: 'one', port: 7093 }
   const voters = [{ ...replica, nodeId: 1, endpoint }]

@@ -7,7 +7,7 @@ import {
 } from '../../../../src/core/wire/apis/reassignments.ts'
 import { planned } from './planned.ts'
 
-test("null replicas cancel a reassignment, and each partition has its own result", () => {
+test('null replicas cancel a reassignment, and each partition has its own result', () => {
   const partitions = [
     { partitionIndex: 0, replicas: [4, 2] },
     { partitionIndex: 1, replicas: null },
@@ -35,7 +35,7 @@ test("null replicas cancel a reassignment, and each partition has its own result
   ])
 })
 
-test("reassignments in progress are grouped by topic", () => {
+test('reassignments in progress are grouped by topic', () => {
   const lists = { replicas: [1, 4, 2], addingReplicas: [4], removingReplicas: [1] }
   const value = { partitions: [{ topic: 't', partition: 3, ...lists }] }
   expect(planned(listPartitionReassignments, { topics: null }, { ok: true, value })).toMatchObject([

@@ -25,7 +25,7 @@ const every = {
   permissionType: 1,
 }
 
-test("DescribeAcls groups ACLs by resource, and translates ANY and MATCH filters", () => {
+test('DescribeAcls groups ACLs by resource, and translates ANY and MATCH filters', () => {
   const write = { ...acl, operation: 'write' } as const
   const answer = { ok: true, value: { acls: [acl, write] } } as const
   const [asked, response] = planned(describeAcls, every, answer)
@@ -41,7 +41,7 @@ test("DescribeAcls groups ACLs by resource, and translates ANY and MATCH filters
   expect(refused).toMatchObject({ response: { errorCode: 54, resources: [] } })
 })
 
-test("ACLs on unsupported resource types are rejected, and the others are created and deleted", () => {
+test('ACLs on unsupported resource types are rejected, and the others are created and deleted', () => {
   const creation = { ...entry, resourceType: 2, resourceName: 'or', resourcePatternType: 4 }
   const token = { ...creation, resourceType: 6 }
   const answer = { ok: true, value: { results: [{}] } } as const
@@ -54,7 +54,7 @@ test("ACLs on unsupported resource types are rejected, and the others are create
   })
 })
 
-test("a salted password is converted to a SCRAM credential and is not forwarded", () => {
+test('a salted password is converted to a SCRAM credential and is not forwarded', () => {
   const bytes = { salt: Uint8Array.of(1), saltedPassword: Uint8Array.of(2) }
   const request = {
     deletions: [{ name: 'bob', mechanism: 2 }],

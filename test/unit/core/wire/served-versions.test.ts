@@ -14,7 +14,7 @@ const others = {
   Produce: '0-13', // As in Kafka, version 0 is advertised but not served.
 }
 
-test("the advertised versions match Kafka’s, apart from the listed differences", () => {
+test('the advertised versions match Kafka’s, apart from the listed differences', () => {
   const told = kafkaApis.map(({ schema, versions, toldFrom }) => {
     const [min = '', max = min] = (versions ?? schema.versions).split('-')
     return { name: schema.name, told: `${toldFrom ?? min}-${max}`, kafkas: schema.versions }
@@ -35,7 +35,7 @@ const unserved = [
   'ReadShareGroupStateSummary',
 ]
 
-test("every Kafka broker API either has a schema with Kafka’s versions or is listed as unserved", () => {
+test('every Kafka broker API either has a schema with Kafka’s versions or is listed as unserved', () => {
   const golden = new URL('../../../golden/wire/apis-of-kafka-4.3.txt', import.meta.url)
   const [, ...kafkas] = readFileSync(golden, 'utf8').trim().split('\n')
   const ours = kafkaApis.map(({ schema }) => `${schema.name} ${schema.versions}`)

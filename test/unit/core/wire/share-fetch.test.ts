@@ -50,7 +50,7 @@ function naming(acknowledgementBatches: readonly object[], ...indexes: readonly 
   return { topics: [{ topicId, partitions }] }
 }
 
-test("a session keeps its partitions, shares its epoch between both APIs, and releases its records on close", () => {
+test('a session keeps its partitions, shares its epoch between both APIs, and releases its records on close', () => {
   const send = connection()
   expect(send(shareFetch, 1).at(-1)).toMatchObject({ errorCode: 122 })
   send(shareFetch, 0, naming([], 0, 1))
@@ -64,7 +64,7 @@ test("a session keeps its partitions, shares its epoch between both APIs, and re
   expect(send(shareFetch, 3).at(-1)).toMatchObject({ errorCode: 122 })
 })
 
-test("acknowledgements are merged into runs of one type, and a late one gets INVALID_RECORD_STATE", () => {
+test('acknowledgements are merged into runs of one type, and a late one gets INVALID_RECORD_STATE', () => {
   const send = connection()
   send(shareFetch, 0, naming([], 0))
   const batches = [
@@ -87,7 +87,7 @@ test("acknowledgements are merged into runs of one type, and a late one gets INV
   })
 })
 
-test("every retriable partition error maps to a code that Kafka’s share consumer retries", () => {
+test('every retriable partition error maps to a code that Kafka’s share consumer retries', () => {
   const numberOf = (code: ErrorCode): unknown => {
     const failed = { topicId, partition: 0, ...nothing, error: { code, message: '' } }
     const response = connection()(shareFetch, 0, naming([], 0), [failed]).at(-1)
@@ -97,7 +97,7 @@ test("every retriable partition error maps to a code that Kafka’s share consum
   expect(new Set(errorCodes.filter(isRetriable).map(numberOf))).toEqual(new Set([2, 3, 6, 56, 100]))
 })
 
-test("a request with maxBytes 0 acquires no records, as in Kafka", () => {
+test('a request with maxBytes 0 acquires no records, as in Kafka', () => {
   const [asked] = connection()(shareFetch, 0, { ...naming([], 0), maxBytes: 0 })
   expect(asked).toMatchObject({ recordCountMax: 0 })
 })

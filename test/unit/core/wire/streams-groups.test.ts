@@ -123,7 +123,7 @@ function answerToJoin(): Step<unknown> {
   })
 }
 
-test("copartition indexes resolve to topic names, and an out-of-range index is dropped", () => {
+test('copartition indexes resolve to topic names, and an out-of-range index is dropped', () => {
   const request: StreamsGroupHeartbeatRequest = join().request
   const [part] = request.topology?.subtopologies ?? []
   expect(part?.copartitionGroups).toEqual([
@@ -131,11 +131,11 @@ test("copartition indexes resolve to topic names, and an out-of-range index is d
   ])
 })
 
-test("a joining member owns no tasks", () => {
+test('a joining member owns no tasks', () => {
   expect(join().request.owned).toEqual({ active: [], standby: [], warmup: [] })
 })
 
-test("the response has the member’s tasks and the group’s status", () => {
+test('the response has the member’s tasks and the group’s status', () => {
   expect(answerToJoin()).toMatchObject({
     response: {
       errorCode: 0,
@@ -147,7 +147,7 @@ test("the response has the member’s tasks and the group’s status", () => {
   })
 })
 
-test("a member with a query endpoint receives the partitions of each endpoint", () => {
+test('a member with a query endpoint receives the partitions of each endpoint', () => {
   const activePartitions = [
     { topic: 'users', partitions: [2] },
     { topic: 'words-repartition', partitions: [2] },

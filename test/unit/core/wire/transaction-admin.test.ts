@@ -12,7 +12,7 @@ import { planned } from './planned.ts'
 const topic = topicId('BBBBBBBBBBBBBBBBBBBBBB')
 const open = { transactionalId: 'ledger', producerId: 7, producerEpoch: 2 }
 
-test("ListTransactions uses Kafka’s state names, and reports unknown state filters", () => {
+test('ListTransactions uses Kafka’s state names, and reports unknown state filters', () => {
   const request = {
     stateFilters: ['PrepareCommit', 'Dead'],
     producerIdFilters: [],
@@ -33,7 +33,7 @@ test("ListTransactions uses Kafka’s state names, and reports unknown state fil
   ])
 })
 
-test("DescribeTransactions returns a transaction’s partitions, or an error for an unknown ID", () => {
+test('DescribeTransactions returns a transaction’s partitions, or an error for an unknown ID', () => {
   const topics = [{ topic: 'orders', partitions: [partitionIndex(3)] }]
   const transaction = { ...open, state: 'ongoing', timeoutMs: 60_000, startedAtMs: 5, topics }
   const error = refuse('TRANSACTIONAL_ID_NOT_FOUND', 'no')
@@ -49,7 +49,7 @@ test("DescribeTransactions returns a transaction’s partitions, or an error for
   })
 })
 
-test("DescribeProducers returns each producer’s last timestamp and open transaction start offset", () => {
+test('DescribeProducers returns each producer’s last timestamp and open transaction start offset', () => {
   const idle = { producerId: 7, producerEpoch: 2, idleMs: 100 }
   const producers = [idle, { ...idle, lastSequence: 4, transactionStart: 9 }]
   const request = {

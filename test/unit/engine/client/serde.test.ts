@@ -66,7 +66,7 @@ test.each(Object.entries(placesOfText))(
       const refusal = codeOf(() => (read = readBack(text)))
       if (refusal === 'none') expect(read).toBe(text)
       else {
-        expect(refusal).toMatch(/^SERIALIZATION_FAILED.* has half a character/)
+        expect(refusal).toMatch(/^SERIALIZATION_FAILED.* contains a lone surrogate/)
         expect(text).toMatch(/\p{Surrogate}/u)
       }
     })
