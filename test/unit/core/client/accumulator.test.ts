@@ -1,3 +1,7 @@
+/**
+ * Tests the producer's record accumulator: batching, lingering, sticky partitioning, memory limits, splitting and
+ * retries. A frame is one produce request, and a run is the consecutive batches of one partition in it.
+ */
 import { expect, test } from 'vitest'
 import { nodeId, type NodeId } from '../../../../src/base/id.ts'
 import { Accumulator, type Frame } from '../../../../src/core/client/accumulator.ts'
@@ -51,7 +55,7 @@ function partitionsOf(frame: Frame<string>): readonly number[] {
 
 const leaders = (count: number): readonly NodeId[] => Array.from({ length: count }, () => leader)
 
-test('records of a busy producer do not go in small requests to one idle broker after the other', () => {
+test("a busy producer does not send small requests to each idle broker in turn", () => {
   const target = accumulator()
   const other = nodeId(2)
   target.setTopic('t', [leader, other])
@@ -66,7 +70,7 @@ test('records of a busy producer do not go in small requests to one idle broker 
   expect(target.drain(other, 3, false)?.bytes).toBeGreaterThan(0)
 })
 
-test('an idle producer sends a record at once; a busy one waits until it has lingered', () => {
+test("an idle producer sends a record at once, and a busy one waits for the linger time", () => {
   const target = accumulator()
   target.setTopic('t', leaders(2))
   put(target, 0, new Uint8Array(10))
@@ -78,7 +82,7 @@ test('an idle producer sends a record at once; a busy one waits until it has lin
   expect(partitionsOf(drained(target, 6))).toEqual([1])
 })
 
-test('a busy lane sends what is sealed once a good frame of it is there', () => {
+test("a busy lane sends without lingering once sealed batches fill enough of a frame", () => {
   const target = accumulator({ frameBytesMax: 10_000 })
   target.setTopic('t', leaders(3))
   put(target, 0, new Uint8Array(10))
@@ -87,10 +91,10 @@ test('a busy lane sends what is sealed once a good frame of it is there', () => 
   const frame = drained(target, 1)
   expect(partitionsOf(frame)).toEqual([1])
   expect(frame.bytes).toBeGreaterThan(5000)
-  expect(frame.runs[0]?.batches).toHaveLength(8) // a long run takes its open batch along
+  expect(frame.runs[0]?.batches).toHaveLength(8) // a long run includes its open batch
 })
 
-test('a transaction keeps its records without a key together, and sixteen in a row begin in one partition', () => {
+test("a transaction keeps its keyless records together, and sixteen consecutive transactions start in the same partition", () => {
   const target = accumulator({ isIdempotent: true, frameBytesMax: 80_000 })
   const partitions = [14, 15, 16].map((producerEpoch) => {
     target.beginTransaction({ producerId: 6, producerEpoch })
@@ -104,7 +108,7 @@ test('a transaction keeps its records without a key together, and sixteen in a r
     )
     return partitionsOf(frame)
   })
-  // A run has an eighth of the bytes of a frame: ten of the twelve records.
+  // A run holds an eighth of a frame's bytes, which is ten of the twelve records.
   expect(partitions).toEqual([
     [0, 1],
     [0, 1],
@@ -134,7 +138,7 @@ test('one run of a partition is in flight at a time, and a retry goes first', ()
   expect(again.runs[0]?.batches.map((batch) => batch.mayHaveHappened)).toEqual([true, false])
 })
 
-test('a frame stays within its bound and at least one batch goes, however large', () => {
+test("a frame respects its size limit, but always carries at least one batch", () => {
   const target = accumulator({ frameBytesMax: 3000 })
   target.setTopic('t', leaders(2))
   for (let index = 0; index < 8; index++) put(target, 0, new Uint8Array(900))
@@ -144,7 +148,7 @@ test('a frame stays within its bound and at least one batch goes, however large'
   expect(target.drain(leader, 100, true)).toBeUndefined() // two frames are in flight
 })
 
-test('without memory nothing is appended; settling gives it back', () => {
+test("a full buffer rejects appends until a batch completes", () => {
   const target = accumulator({ bufferBytesMax: 16_384, batchBytesMax: 16_384 })
   target.setTopic('t', leaders(1))
   expect(put(target, 0, new Uint8Array(16_000))).toBe('opened')
@@ -157,14 +161,14 @@ test('without memory nothing is appended; settling gives it back', () => {
   expect(put(target, 0, new Uint8Array(16_000))).toBe('opened')
 })
 
-test('a record larger than all memory is taken when nothing else is there', () => {
+test("a record larger than the buffer is accepted when the buffer is empty", () => {
   const target = accumulator({ bufferBytesMax: 16_384 })
   target.setTopic('t', leaders(1))
   expect(put(target, 0, new Uint8Array(2_000_000))).toBe('opened')
   expect(put(target, 0, new Uint8Array(1))).toBe('full')
 })
 
-test('records without a key fill a batch before they go elsewhere, and all partitions get some', () => {
+test("keyless records fill a batch before switching partition, and reach all partitions", () => {
   const target = accumulator({ framesInFlightMax: 1, frameBytesMax: 16_000 })
   target.setTopic('t', leaders(4))
   for (let index = 0; index < 40; index++) put(target, undefined, new Uint8Array(400))
@@ -175,7 +179,7 @@ test('records without a key fill a batch before they go elsewhere, and all parti
   expect(counts.reduce((sum, count) => sum + count, 0)).toBe(36)
 })
 
-test('a producer with most of its memory free spreads them batch by batch', () => {
+test("a producer with a mostly empty buffer switches partition after each batch", () => {
   const target = accumulator({ framesInFlightMax: 1, frameBytesMax: 80_000, bufferBytesMax: 1e7 })
   target.setTopic('t', leaders(100))
   for (let index = 0; index < 20; index++) put(target, undefined, new Uint8Array(400))
@@ -184,18 +188,18 @@ test('a producer with most of its memory free spreads them batch by batch', () =
   expect(runs.every(({ bytes }) => bytes.length <= 1000)).toBe(true)
 })
 
-test('of a busy producer they fill a request with one run before they go elsewhere, however many brokers there are', () => {
+test("a busy producer fills a request with keyless records before switching partition, for any number of brokers", () => {
   const target = accumulator({ frameBytesMax: 80_000, bufferBytesMax: 2_000_000 })
   target.setTopic('t', [undefined, ...[1, 2, 3, 4, 5, 6, 7, 8].map(nodeId)])
-  put(target, 0, new Uint8Array(300_000)) // it has no leader, and keeps the producer busy
+  put(target, 0, new Uint8Array(300_000)) // this partition has no leader, so it keeps the producer busy
   for (let index = 0; index < 1000; index++) put(target, undefined, new Uint8Array(400))
   const frames = target.brokers().flatMap((id) => target.drain(id, 0, true) ?? [])
   expect(frames.map(({ runs }) => runs.length)).toEqual([1, 1, 1, 1, 1, 1, 1])
-  // The first run begins in a small chunk, and the last one has the rest.
+  // The first run starts in a small chunk, and the last run holds the remainder.
   for (const { bytes } of frames.slice(1, -1)) expect(bytes).toBeGreaterThan(69_000)
 })
 
-test('the last free memory is taken in a few large chunks, so that it travels in few requests', () => {
+test("the last free memory is allocated in a few large chunks, so that it is sent in few requests", () => {
   const target = accumulator({ frameBytesMax: 2 ** 20, bufferBytesMax: 2 ** 21 })
   const topic = target.setTopic('t', [leader, undefined, undefined])
   put(target, 1, new Uint8Array(1_500_000))
@@ -211,7 +215,7 @@ test('the last free memory is taken in a few large chunks, so that it travels in
   expect(frameCount).toBeLessThanOrEqual(5)
 })
 
-test('records without a key that are sent at once go to one partition after the other', () => {
+test("keyless records that are sent immediately rotate through the partitions", () => {
   const target = accumulator()
   target.setTopic('t', leaders(100))
   const partitions = [1, 2, 3].map(() => {
@@ -223,7 +227,7 @@ test('records without a key that are sent at once go to one partition after the 
   expect(new Set(partitions).size).toBe(3)
 })
 
-test('records wait while nobody leads, and go to whoever leads then', () => {
+test("records wait while a partition is leaderless, and then go to the current leader", () => {
   const target = accumulator()
   target.setTopic('t', [undefined])
   put(target, 0, new Uint8Array(1))
@@ -235,7 +239,7 @@ test('records wait while nobody leads, and go to whoever leads then', () => {
   expect(partitionsOf(drained(target))).toEqual([0])
 })
 
-test('what is too old is taken out, in flight or not being the difference', () => {
+test("expired batches are removed unless they are in flight", () => {
   const target = accumulator()
   target.setTopic('t', leaders(2))
   put(target, 0, new Uint8Array(1), 10)
@@ -248,7 +252,7 @@ test('what is too old is taken out, in flight or not being the difference', () =
   expect(target.unsettledCount).toBe(1)
 })
 
-test('a run that is too large for the broker comes back in pieces that keep order and tokens', () => {
+test("a run that is too large for the broker is split, preserving order and tokens", () => {
   const target = accumulator({ batchBytesMax: 4000 })
   target.setTopic('t', leaders(1))
   for (let index = 0; index < 4; index++) put(target, 0, new Uint8Array([index]))
@@ -269,7 +273,7 @@ test('a run that is too large for the broker comes back in pieces that keep orde
   expect(target.usedBytes).toBe(0)
 })
 
-test('batches that were too large are made small, and grow again second by second', () => {
+test("the batch size shrinks after an oversized batch, and grows back each second", () => {
   const target = accumulator({ batchBytesMax: 4000 })
   target.setTopic('t', leaders(1))
   const fill = (nowMs: number): number => {
@@ -289,7 +293,7 @@ test('batches that were too large are made small, and grow again second by secon
   expect(counts.at(-1)).toBe(10)
 })
 
-test('a chunk whose bytes a transport may still read is never written again', () => {
+test("a chunk that a transport may still read is never reused", () => {
   const target = accumulator({ bufferBytesMax: 16_384 })
   target.setTopic('t', leaders(1))
   put(target, 0, new Uint8Array([1]))
@@ -305,7 +309,7 @@ test('a chunk whose bytes a transport may still read is never written again', ()
   }
 })
 
-test('a run of which the next leader has the first batch only comes again batch by batch, under its numbers', () => {
+test("if the new leader has only the first batch of a run, the run is resent batch by batch with its original sequence numbers", () => {
   const target = accumulator({ isIdempotent: true })
   target.setProducerId(7)
   target.setTopic('t', leaders(1))

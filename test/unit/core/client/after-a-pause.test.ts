@@ -1,4 +1,7 @@
-/** An accumulator sends to a broker's state of producers: what one assumes of the other holds. */
+/**
+ * Tests the accumulator after the broker's state has changed under it: the producer state has expired, or the topic was
+ * recreated.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -28,7 +31,7 @@ const recordOf = (text: string): RecordInput => {
   }
 }
 
-test('records after a long pause keep their order at a broker that has forgotten their producer', () => {
+test("records keep their order after a pause in which the broker expired the producer state", () => {
   const day = 86_400_000
   let nowMs = 0
   const state = new ProducerState(offset(0))
@@ -59,17 +62,17 @@ test('records after a long pause keep their order at a broker that has forgotten
   state.expire(nowMs, day)
   const second = present(send('b'), 'a frame')
   const third = send('c')
-  arrive(second, false) // NOT_ENOUGH_REPLICAS, for a moment
+  arrive(second, false) // a transient NOT_ENOUGH_REPLICAS
   if (third !== undefined) arrive(third)
   for (let frame; (frame = client.drain(leader, nowMs, true)) !== undefined;) arrive(frame)
   expect(log).toEqual(['a', 'b', 'c'])
 })
 
-test('a record without key never goes to a partition that its topic has no more', () => {
+test("a keyless record never goes to a partition that no longer exists", () => {
   const client = new Accumulator<string>({ ...options, isIdempotent: false })
-  const topic = client.setTopic('t', [undefined, leader]) // 0 has no leader: 1 is chosen
+  const topic = client.setTopic('t', [undefined, leader]) // partition 0 has no leader, so 1 is chosen
   client.append({ topic, partition: undefined }, recordOf('a'), () => 0, 'a')
-  client.setTopic('t', [leader]) // deleted, and created anew with one partition
+  client.setTopic('t', [leader]) // the topic is recreated with one partition
   client.append({ topic, partition: undefined }, recordOf('b'), () => 0, 'b')
   const runs = client.drain(leader, 0, true)?.runs ?? []
   expect(runs.flatMap(({ batches }) => batches.flatMap(({ tokens }) => tokens))).toContain('b')

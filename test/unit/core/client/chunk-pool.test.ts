@@ -1,10 +1,10 @@
-/** How the memory of a producer is divided among its partitions. */
+/** Tests how a producer's buffer memory is divided among its partitions. */
 import { expect, test } from 'vitest'
 import { ChunkPool, chunkBytesMax } from '../../../../src/core/client/chunk-pool.ts'
 
 const mib = 1_048_576
 
-test('the fair size of a chunk depends on how many partitions write, not on how many chunks are out', () => {
+test("the fair chunk size depends on the number of active partitions, not on the number of chunks in use", () => {
   const pool = new ChunkPool(32 * mib)
   for (let count = 0; count < 6; count++) pool.noteHolder(1)
   const before = pool.fairBytes
@@ -17,10 +17,10 @@ test('the fair size of a chunk depends on how many partitions write, not on how 
   expect(pool.fairBytes).toBe(before)
 })
 
-test('a chunk that is there is taken rather than one made, also if it is a size larger', () => {
+test("a pooled chunk is reused instead of allocating, even if it is one size larger", () => {
   const pool = new ChunkPool(32 * mib)
   const chunk = pool.take(mib)
-  if (chunk === undefined) throw new Error('no room in an empty pool')
+  if (chunk === undefined) throw new Error('an unused pool must have capacity')
   pool.give(chunk)
   expect(pool.take(mib / 2)?.bytes).toBe(chunk.bytes)
   expect(pool.usedBytes).toBe(mib)

@@ -1,3 +1,4 @@
+/** Tests which metadata responses the client's cache accepts. */
 import { expect, test } from 'vitest'
 import {
   clusterId,
@@ -38,7 +39,7 @@ function answer(at: number, leader: number, cluster = 'AAAAAAAAAAAAAAAAAAAACQ'):
   }
 }
 
-test('an answer of a broker that lags never replaces a newer one', () => {
+test("a response from a lagging broker never replaces a newer one", () => {
   const cache = new MetadataCache()
   expect(cache.learn(answer(10, 1))).toBe(true)
   expect(cache.learn(answer(5, 2))).toBe(true)
@@ -47,14 +48,14 @@ test('an answer of a broker that lags never replaces a newer one', () => {
   expect(cache.leaderOf('t', 0)?.leader).toBe(3)
 })
 
-test('an answer of another cluster changes nothing', () => {
+test("a response from another cluster is ignored", () => {
   const cache = new MetadataCache()
   cache.learn(answer(10, 1))
   expect(cache.learn(answer(20, 2, 'AAAAAAAAAAAAAAAAAAAADQ'))).toBe(false)
   expect(cache.leaderOf('t', 0)?.leader).toBe(1)
 })
 
-test('what was never asked for is not known', () => {
+test("a topic or partition that no response mentioned is unknown", () => {
   const cache = new MetadataCache()
   cache.learn(answer(10, 1))
   expect(cache.leaderOf('t', 1)).toBeUndefined()

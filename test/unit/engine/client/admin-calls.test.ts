@@ -1,4 +1,7 @@
-/** Rules that hold for every call of the admin: a lost answer is asked for again, and all calls take the same words. */
+/**
+ * Tests rules that apply to every admin call: a request is retried after a lost response, and all calls accept the same
+ * topic handles and options.
+ */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
@@ -25,10 +28,10 @@ const text = { text: '"string"' }
 
 interface Change {
   readonly api: ApiName
-  /** `name` is a topic of one partition on broker 1, a group with an offset in it, and a user. */
+  /** `name` names a topic with one partition on broker 1, a group with an offset in that topic, and a user. */
   readonly make: (admin: Admin, name: string) => Promise<unknown>
   readonly isMade: (admin: Admin, name: string) => Promise<boolean>
-  /** The code with which a second try is refused, where the call cannot know that the first has done it. */
+  /** The error code of the retry, for calls that cannot know that the first attempt succeeded. */
   readonly unsure?: string
 }
 
@@ -141,7 +144,7 @@ async function prepare(cluster: TestCluster, { api }: Change, name: string): Pro
 }
 
 test.each(['before it happened', 'after it happened'] as const)(
-  'a change whose answer is lost %s is made, and its caller has to look nothing up',
+  "a change whose response is lost %s is applied, with no follow-up by the caller",
   async (when) => {
     await using cluster = await startCluster(4, { settings: secured })
     await cluster
@@ -174,7 +177,7 @@ type Mirrors = MirrorStage['mirrors']
 
 const copying = { from: simKafkaAddress, topics: 'a,b,c', syncMs: 200 }
 
-/** One after the other: each change of a mirror, and the phases that it and its topics have afterwards. */
+/** Consecutive mirror changes, each with the resulting phases of the mirror and its topics. */
 const mirrorChanges: readonly (readonly [(mirrors: Mirrors) => Promise<unknown>, string])[] = [
   [async (mirrors) => mirrors.start(copying), 'running: copying,copying,copying'],
   [async (mirrors) => mirrors.promote({ topics: 'a' }), 'running: promoted,copying,copying'],
@@ -188,7 +191,7 @@ const mirrorChanges: readonly (readonly [(mirrors: Mirrors) => Promise<unknown>,
 ]
 
 test.each(['before it happened', 'after it happened'] as const)(
-  'a change of a mirror whose answer is lost %s is made; only a restart is not sent again',
+  "a mirror change whose response is lost %s is applied, and only a restart is not retried",
   async (when) => {
     await besideKafka(1, async (stage) => {
       for (const name of ['a', 'b', 'c']) stage.fill(stage.log(name), 1)
@@ -227,16 +230,16 @@ test.each(['before it happened', 'after it happened'] as const)(
   },
 )
 
-test('only deletions are not asked for again: they could take what was made since', () => {
+test("only deletions are not retried, because a retry could delete something created since", () => {
   const once = apiNames.filter((api) => {
     const { viaBrokers, isRead, isRepeatable } = operationOf(api)
     return viaBrokers === true && isRead !== true && isRepeatable !== true
   })
-  // The restart of a mirror deletes its copies. The SDK repeats the other actions of that request.
+  // Restarting a mirror deletes its mirror topics. The SDK retries the other actions of that request.
   expect(once.filter((api) => !api.startsWith('delete-'))).toEqual(['alter-mirror'])
 })
 
-/** Calls about the topic `t`, which has one partition. */
+/** Calls that take the topic `t`, which has one partition. */
 const calls: Readonly<
   Record<string, (admin: Admin, t: NamedTopic, options: CallOptions) => Promise<unknown>>
 > = {
@@ -264,7 +267,7 @@ const calls: Readonly<
   'deadLetters.delete': async (admin, t, options) => admin.deadLetters.delete(t, options),
 }
 
-test('each call about a topic takes its handle, heeds its signal, and ends with its client', async () => {
+test("every call that takes a topic accepts its handle, honours its signal, and fails once the client is closed", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -286,7 +289,7 @@ test('each call about a topic takes its handle, heeds its signal, and ends with 
   await expect(noPartition).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
 })
 
-/** Calls about no topic. */
+/** Calls that take no topic. */
 const otherCalls: Readonly<
   Record<string, (admin: Admin, options: CallOptions) => Promise<unknown>>
 > = {
@@ -309,7 +312,7 @@ const otherCalls: Readonly<
   'mirrors.stop': async (admin, options) => admin.mirrors.stop(options),
 }
 
-test('each other call heeds its signal, and ends with its client', async () => {
+test("every other call honours its signal, and fails once the client is closed", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -326,7 +329,7 @@ test('each other call heeds its signal, and ends with its client', async () => {
 })
 
 test.each([{}, { group: 'g' }])(
-  'a consumer with %j takes handles for its partitions',
+  "a consumer with %j accepts topic handles in partition arguments",
   async (of) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()

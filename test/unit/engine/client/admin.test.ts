@@ -1,3 +1,4 @@
+/** Tests the admin client's topic, configuration, offset and cluster calls. */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
@@ -33,7 +34,7 @@ test('a topic is created, listed, described, given more partitions and deleted',
   expect(await admin.listTopics()).toEqual([])
 })
 
-test('refusals carry the code of whoever refused', async () => {
+test("a rejection carries the error code of the server", async () => {
   await using cluster = await startCluster(1)
   const { admin } = cluster.client()
   await admin.createTopic('taken')
@@ -54,7 +55,7 @@ test('configs are set, read with their source, and unset', async () => {
   await admin.createTopic('tuned')
   const topic = { type: 'topic', name: 'tuned' } as const
   const find = async (): Promise<readonly [string, string] | undefined> => {
-    await cluster.advance(200) // the broker that answers learns of the change by replay
+    await cluster.advance(200) // the responding broker learns of the change by metadata replay
     const entry = (await admin.describeConfig(topic)).find(({ key }) => key === 'max.message.bytes')
     return entry && [entry.value, entry.source]
   }
@@ -65,7 +66,7 @@ test('configs are set, read with their source, and unset', async () => {
   expect(await codeOf(admin.alterConfig(topic, { 'no.such.key': '1' }))).toBe('INVALID_CONFIG')
 })
 
-test('offsets are told by start, end and time', async () => {
+test("offsets are listed by earliest, latest and timestamp", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('timed', { partitions: 1 })
@@ -85,7 +86,7 @@ test('offsets are told by start, end and time', async () => {
   ])
 })
 
-test('cluster and quorum are described, also after the active controller is gone', async () => {
+test("the cluster and the quorum are described, even after a controller failover", async () => {
   await using cluster = await startCluster(3)
   const { admin } = cluster.client()
   const before = await admin.describeQuorum()
@@ -98,7 +99,7 @@ test('cluster and quorum are described, also after the active controller is gone
   expect(brokers.filter(({ isFenced }) => isFenced).map(({ id }) => id)).toEqual([before.leaderId])
 })
 
-test('a client that met a single broker asks the others too once it has heard of them', async () => {
+test("a client that first saw a single broker also queries brokers that it discovers later", async () => {
   await using cluster = await startCluster(2, { controllers: 3 })
   const servingCount = async (): Promise<number> =>
     (await admin.describeCluster()).brokers.filter(({ isFenced }) => !isFenced).length
@@ -109,7 +110,7 @@ test('a client that met a single broker asks the others too once it has heard of
   await cluster.start(2)
   while ((await servingCount()) < 2) await cluster.advance(100)
   cluster.partition([1], [2, 3, 4, 5])
-  // The first broker goes on answering from what it knows: that it serves.
+  // The isolated first broker keeps responding from stale metadata, in which it is not fenced.
   let seen = 2
   for (let tries = 0; seen === 2 && tries < 200; tries += 1) {
     await cluster.advance(100)
@@ -118,7 +119,7 @@ test('a client that met a single broker asks the others too once it has heard of
   expect(seen).toBe(1)
 })
 
-test('a topic may be given by its handle wherever its name may', async () => {
+test("a topic handle is accepted wherever a topic name is", async () => {
   await using cluster = await startCluster(1)
   const { admin } = cluster.client()
   const orders = topic('orders', { key: serde.string })

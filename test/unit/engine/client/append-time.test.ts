@@ -1,4 +1,4 @@
-/** `message.timestamp.type`, as producers and consumers see it. */
+/** Tests `message.timestamp.type` as producers and consumers see it, and starting a consumer at a timestamp. */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
@@ -16,7 +16,7 @@ async function timesOf(client: Client, count: number): Promise<readonly number[]
   return times
 }
 
-test('LogAppendTime counts from the change on: producers are told it, consumers read it from whoever leads', async () => {
+test("LogAppendTime applies from the config change on, is returned to producers, and survives a failover", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   const { admin } = client
@@ -32,7 +32,7 @@ test('LogAppendTime counts from the change on: producers are told it, consumers 
   let count = 1
   let time = await send()
   for (; time === undefined; count++) {
-    await cluster.advance(20) // the leader learns of the change by replay
+    await cluster.advance(20) // the leader learns of the change by metadata replay
     time = await send()
   }
   const wanted = [...new Array<number>(count).fill(5), time]
@@ -45,7 +45,7 @@ test('LogAppendTime counts from the change on: producers are told it, consumers 
   expect(await admin.listOffsets(topic, { type: 'max-timestamp' })).toEqual([found])
 })
 
-test('a consumer begins at the very record of a time, also inside a batch, and else at the end', async () => {
+test("a consumer starts at the exact record for a timestamp, even inside a batch, or at the end if there is none", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic(topic, { partitions: 1 })

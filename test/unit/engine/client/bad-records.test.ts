@@ -1,4 +1,7 @@
-/** One bad record costs only itself: if a broker refuses a batch for any reason, its other records are stored. */
+/**
+ * Checks that a bad record fails alone: if a broker rejects a batch for any reason, the other records of the batch are
+ * stored.
+ */
 import { expect, test } from 'vitest'
 import { type HeadersInput } from '../../../../src/engine/client/records.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -17,8 +20,8 @@ import { type Between, clientBehind, startCluster } from './start-cluster.ts'
 type Bytes = ProducerRecord<Uint8Array, Uint8Array>
 
 /**
- * Sends ten records at once, with `bad` in the one at `badIndex`. Returns for each its stored value, or the
- * code of its error.
+ * Sends ten records at once, with the fields of `bad` in the one at `badIndex`. Returns `'stored'` or the error code
+ * for each record.
  */
 async function sendTen(
   client: Client,
@@ -57,13 +60,13 @@ const realCases: readonly {
   readonly bad: Partial<Bytes>
 }[] = [
   {
-    name: 'a time in microseconds',
+    name: 'a timestamp in microseconds',
     code: 'INVALID_TIMESTAMP',
     config: {},
     bad: { timestampMs: 1_797_638_400_000_000 },
   },
   {
-    name: 'a time too long ago',
+    name: 'a timestamp that is too old',
     code: 'INVALID_TIMESTAMP',
     config: { 'message.timestamp.before.max.ms': '3600000' },
     bad: { timestampMs: 1 },
@@ -75,7 +78,7 @@ const realCases: readonly {
     bad: { key: undefined },
   },
   {
-    name: 'more bytes than the topic takes',
+    name: 'a value above max.message.bytes',
     code: 'MESSAGE_TOO_LARGE',
     config: { 'max.message.bytes': '2000' },
     bad: { value: new Uint8Array(5000) },
@@ -98,7 +101,7 @@ test.each(realCases)(
   },
 )
 
-/** Refuses every batch that holds the value, in its leader's place. */
+/** Returns an interceptor that acts as the leader and rejects every batch that contains the value. */
 function refusing(value: string, code: ErrorCode): Between {
   const isBad = (records: Uint8Array): boolean => {
     let isFound = false
@@ -120,7 +123,7 @@ function refusing(value: string, code: ErrorCode): Between {
   }
 }
 
-/** All codes with which a broker refuses a batch: the compiler complains when a new one is missing here. */
+/** All codes with which a broker rejects a batch. The type makes the compiler report a missing one. */
 const claimCodes: Readonly<Record<ClaimRefusal['code'], true>> = {
   CORRUPT_MESSAGE: true,
   INVALID_RECORD: true,
@@ -130,7 +133,7 @@ const claimCodes: Readonly<Record<ClaimRefusal['code'], true>> = {
 }
 
 test.each(Object.keys(claimCodes) as (keyof typeof claimCodes)[])(
-  'whichever record a broker answers with %s, the nine others of its batch are stored',
+  "whichever record a broker rejects with %s, the other nine of its batch are stored",
   async (code) => {
     await using cluster = await startCluster(1)
     await using client = clientBehind(cluster, refusing('bad', code))
@@ -144,7 +147,7 @@ test.each(Object.keys(claimCodes) as (keyof typeof claimCodes)[])(
   },
 )
 
-test('the error of a refused record names it, also when nobody waited for that record alone', async () => {
+test("the error identifies the rejected record, even if it was sent with sendMany", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -160,7 +163,7 @@ test('the error of a refused record names it, also when nobody waited for that r
   )
 })
 
-test('a record that no reader could open is refused before it is compressed', async () => {
+test("a record too large for a consumer to decompress is rejected before compression", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -169,7 +172,7 @@ test('a record that no reader could open is refused before it is compressed', as
   await expect(sent).rejects.toMatchObject({ code: 'MESSAGE_TOO_LARGE', outcome: 'refused' })
 })
 
-test('a hundred thousand sends as the first act of a producer are all written', async () => {
+test("100,000 concurrent sends on a new producer are all written", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 3 })
@@ -179,7 +182,7 @@ test('a hundred thousand sends as the first act of a producer are all written', 
   expect(await Promise.all(sends)).toHaveLength(100_000)
 })
 
-test('sendMany takes all records but those that make no sense, and says how many those were', async () => {
+test("sendMany accepts the valid records and reports the number of invalid ones", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -202,8 +205,8 @@ test('sendMany takes all records but those that make no sense, and says how many
 })
 
 test.each<[string, HeadersInput]>([
-  ['a map', new Map([['a', 'b']])],
-  ['those of fetch', new Headers({ a: 'b' })],
+  ['a Map', new Map([['a', 'b']])],
+  ['a Headers object of the Fetch API', new Headers({ a: 'b' })],
   ['a list of pairs', [['a', 'b']]],
   ['an iterator', new Map([['a', 'b']]).entries()],
 ])('headers may be %s', async (_, given) => {

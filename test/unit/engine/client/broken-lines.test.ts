@@ -1,4 +1,7 @@
-/** The connection of a group's member is its sign of life: who is dead is replaced at once, and who comes back has lost nothing. */
+/**
+ * Tests how a group treats a member that loses its connection or stalls. The connection is a liveness signal: a dead
+ * member is replaced quickly, and a member that reconnects in time keeps its partitions.
+ */
 import { expect, test } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
@@ -10,7 +13,7 @@ import { type Channel, type Transport } from '../../../../src/engine/ports/trans
 import { Bell } from '../../../../src/engine/runtime/bell.ts'
 import { type Between, clientBehind, startCluster, transportBehind } from './start-cluster.ts'
 
-/** A client on a host of its own, and the line to it: `cut` breaks its connections and keeps it from making others, until `mend`. */
+/** Returns a client on a separate host. `disconnect` closes its connections and blocks new ones until `heal`. */
 function onWeakLine(cluster: TestCluster) {
   const parts = cluster.parts()
   const { transport, ...ports } = parts.clientPorts()
@@ -28,7 +31,7 @@ function onWeakLine(cluster: TestCluster) {
       peer: () => channel?.peer(),
       close: async () => channel?.close(),
       request: async (api, request, how) => {
-        if (isCut) throw new TransportFault('disconnected', 'the line is cut')
+        if (isCut) throw new TransportFault('disconnected', 'the network is down')
         channel ??= transport.connect(to)
         return channel.request(api, request, how)
       },
@@ -46,7 +49,7 @@ function onWeakLine(cluster: TestCluster) {
   return { client, cut, mend }
 }
 
-/** Two members that share four partitions, and the events of the one whose line is weak. */
+/** Runs `work` with two members that share four partitions, and the events of the member with the flaky network. */
 async function withTwo(
   work: (parts: {
     readonly cluster: TestCluster
@@ -73,7 +76,7 @@ async function withTwo(
   await Promise.all(running)
 }
 
-test('the partitions of a member that is killed go to others within two seconds', async () => {
+test("the partitions of a killed member are reassigned within two seconds", async () => {
   await withTwo(async ({ cluster, line, other }) => {
     const startMs = cluster.nowMs()
     await line.cut()
@@ -96,7 +99,10 @@ test.each([0, 100, 300, 500])(
   },
 )
 
-/** A client whose clock is `stoodStillMs()` ahead of the cluster's, and whose requests pass through `between`. */
+/**
+ * Returns a client whose clock is `stalledMs()` ahead of the cluster's, and whose requests pass through the
+ * interceptor.
+ */
 function standingStill(cluster: TestCluster, stoodStillMs: () => number, between: Between): Client {
   const parts = cluster.parts()
   const { clock, transport, ...ports } = parts.clientPorts()
@@ -109,7 +115,7 @@ function standingStill(cluster: TestCluster, stoodStillMs: () => number, between
 }
 
 test.each(['partition', 'key'] as const)(
-  'by %s, a member that stood still for longer than its session gets no record before it has heard what became of it',
+  "by %s, a member that stalled past its session timeout gets no record until it learns whether it is still a member",
   async (by) => {
     const settings = { 'group.consumer.session.timeout.ms': 6000 }
     await using cluster = await startCluster(1, { settings })
@@ -137,7 +143,8 @@ test.each(['partition', 'key'] as const)(
     const consumer = client.consumer({ group: 'g', from: 'earliest', onEvent })
     const seen: number[] = []
     const handler = ({ offset }: { readonly offset: number }): void => {
-      // The first takes long enough for a rest, so by key all others rest together.
+      // The first record takes long enough for the run to yield, so with concurrency by key all other records yield
+      // together.
       if (seen.push(offset) === 1) stoodStillMs = 500
       if (seen.length === 3) stoodStillMs = 9000
     }
@@ -149,8 +156,8 @@ test.each(['partition', 'key'] as const)(
   },
 )
 
-// Seed 7720002 of the scenario groups.
-test('a record that comes while others wait for the answer of the group waits too', async () => {
+// Found by seed 7720002 of the `groups` scenario.
+test("a record that arrives while others wait for a heartbeat response waits too", async () => {
   const settings = { 'group.consumer.session.timeout.ms': 6000 }
   await using cluster = await startCluster(1, { settings })
   await cluster.client().admin.createTopic('t', { partitions: 2 })
@@ -186,8 +193,9 @@ test('a record that comes while others wait for the answer of the group waits to
   await running
 })
 
-test('a member that has lost its partitions by a commit goes on to another topic, past what it had fetched', async () => {
-  // A loop that spins lets no timer end the test. `batches` looks at its signal in each turn, so it comes first.
+test("a member that lost its partitions on a commit can switch topic, and its buffered records are discarded", async () => {
+  // A busy loop would starve the timer that ends the test. `batches` checks its signal on each iteration, which can
+  // break such a loop, so it runs first.
   await goOnToOtherTopic(async (consumer) => {
     for await (const batch of consumer.batches('b', { signal: signalThatEndsSpinning() }))
       return [...batch][0]
@@ -199,7 +207,7 @@ test('a member that has lost its partitions by a commit goes on to another topic
   })
 })
 
-/** A signal that never aborts, and throws at the 1000th look at it. */
+/** Returns a signal that never aborts, and throws the 1000th time that `aborted` is read. */
 function signalThatEndsSpinning(): AbortSignal {
   let lookCount = 0
   const get = (): boolean => {
@@ -209,7 +217,10 @@ function signalThatEndsSpinning(): AbortSignal {
   return Object.defineProperty(new AbortController().signal, 'aborted', { get })
 }
 
-/** Lets a member lose topic `a` by a commit, with a record in memory. `firstOf` must then get the first record of `b`. */
+/**
+ * Makes a member lose topic `a` on a commit, with a record still buffered. `firstOf` must then return the first record
+ * of `b`.
+ */
 async function goOnToOtherTopic(
   firstOf: (consumer: GroupConsumer) => Promise<unknown>,
 ): Promise<void> {
@@ -234,7 +245,7 @@ async function goOnToOtherTopic(
   const committing = consumer.commit().catch(() => undefined)
   await cluster.waitUntil(() => consumer.assignment().length === 0)
   const next = firstOf(consumer)
-  // The loop waits, and lets other work go on.
+  // The loop must wait without blocking other work.
   for (let count = 0; count < 5; count++) await client.admin.listOffsets('b', { type: 'latest' })
   isOut = false
   heard.ring()

@@ -1,4 +1,7 @@
-/** Waits on a cluster whose clocks jump: each lasts as long as it says, and nothing that should stay goes early. */
+/**
+ * Tests every kind of timeout and retention period while the wall clocks of the cluster jump. Each must last its
+ * configured duration: it neither ends early nor overruns.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
@@ -12,13 +15,13 @@ import { onCluster, type Stage } from './cluster.ts'
 const hourMs = 3_600_000
 const minuteMs = 60_000
 
-/** Something that waits for its end on a cluster, and how long it may take. */
+/** A timed wait on the cluster, and its expected duration. */
 interface Wait {
   readonly name: string
   readonly ms: number
-  /** Begins to wait. Resolves with a look at whether it still does. */
+  /** Starts the wait. Resolves with a function that reports whether it is still in progress. */
   readonly begin: (client: ClusterClient, stage: Stage) => Promise<() => Promise<boolean>>
-  /** Settings of the node, beside those that all have. */
+  /** Node settings in addition to the shared ones. */
   readonly more?: Readonly<Record<string, string>>
   /** Default 1. */
   readonly nodeCount?: number
@@ -32,7 +35,7 @@ const settings = {
 
 const member = { groupId: 'g', memberId: 'ann', memberEpoch: 0, rebalanceTimeoutMs: minuteMs }
 
-/** For each kind of group, a member joins the group `g` and is never heard of again. */
+/** For each group type, a function that joins a member to the group `g`. The member then stays silent. */
 const joins: Readonly<Record<string, (client: ClusterClient) => Promise<unknown>>> = {
   consumer: async (client) =>
     askGroup(client, 'consumer-group-heartbeat', { ...member, topicNames: ['orders'] }),
@@ -73,9 +76,9 @@ const joins: Readonly<Record<string, (client: ClusterClient) => Promise<unknown>
 }
 
 const waits: readonly Wait[] = [
-  // Container seed 22845.1: the clocks came back from 244 s ahead, and a transaction stayed open as long.
+  // Found by container seed 22845.1: the clocks stepped back by 244 s, and a transaction stayed open that much longer.
   {
-    name: 'a transaction whose producer is gone',
+    name: 'the timeout of an abandoned transaction',
     ms: 10_000,
     begin: async (client) => {
       await client.admin.createTopic('ledger', { partitions: 1 })
@@ -101,7 +104,7 @@ const waits: readonly Wait[] = [
     },
   },
   {
-    name: 'a transactional id that nobody uses',
+    name: 'the expiry of an unused transactional ID',
     ms: 20_000,
     more: { 'transactional.id.expiration.ms': '20000' },
     begin: async (client) => {
@@ -114,7 +117,7 @@ const waits: readonly Wait[] = [
     },
   },
   {
-    name: 'the least lag of compaction',
+    name: 'the minimum compaction lag',
     ms: 20_000,
     more: { 'log.cleaner.backoff.ms': '500' },
     begin: async (client, stage) => {
@@ -128,7 +131,7 @@ const waits: readonly Wait[] = [
       await client.admin.createTopic('prices', { partitions: 1, config })
       const producer = client.producer()
       await producer.send('prices', { key: 'tea', value: 'old' })
-      await stage.sleep(1000) // the next record begins a segment, and the first one may be compacted
+      await stage.sleep(1000) // the next record rolls a new segment, so the first can be compacted
       await producer.send('prices', { key: 'tea', value: 'new' })
       const parts = stage.cluster.partsOf(await stage.leaderOf(client, 'prices', 0))
       const hosted = [...(parts?.hosted() ?? [])].find(({ topicName }) => topicName === 'prices')
@@ -136,7 +139,7 @@ const waits: readonly Wait[] = [
     },
   },
   {
-    name: 'the offsets of a group without members',
+    name: 'the offset retention of an empty group',
     ms: minuteMs,
     begin: async (client) => {
       await client.admin.createTopic('orders', { partitions: 1 })
@@ -145,7 +148,7 @@ const waits: readonly Wait[] = [
     },
   },
   {
-    name: 'records that retention deletes',
+    name: 'log retention',
     ms: 20_000,
     begin: async (client) => {
       const config = { 'retention.ms': '20000', 'message.timestamp.type': 'LogAppendTime' }
@@ -158,7 +161,7 @@ const waits: readonly Wait[] = [
     },
   },
   {
-    name: 'the delay of a record for later',
+    name: 'the delay of a scheduled record',
     ms: 20_000,
     begin: async (client) => {
       await client.admin.createTopic('jobs', { partitions: 1 })
@@ -170,7 +173,7 @@ const waits: readonly Wait[] = [
     },
   },
   {
-    name: 'the pause of a queue before its next try',
+    name: 'the retry backoff of a queue',
     ms: 20_000,
     begin: async (client) => {
       await client.admin.createTopic('jobs', { partitions: 1 })
@@ -188,7 +191,7 @@ const waits: readonly Wait[] = [
     },
   },
   {
-    name: 'records in an object store that retention deletes',
+    name: 'retention in tiered storage',
     ms: 20_000,
     more: storeSettings,
     begin: async (client, stage) => {
@@ -200,7 +203,7 @@ const waits: readonly Wait[] = [
     },
   },
   {
-    name: 'the objects of a deleted topic',
+    name: 'the retention of remote objects of a deleted topic',
     ms: 20_000,
     more: { ...storeSettings, 'remote.log.keep.after.delete.ms': '20000' },
     begin: async (client, stage) => {
@@ -223,12 +226,12 @@ const waits: readonly Wait[] = [
     },
   })),
   {
-    name: 'the session of a broker that has lost its power',
+    name: 'the session of a broker after a power loss',
     ms: 10_000,
     nodeCount: 3,
     more: { 'broker.session.timeout.ms': '10000', 'broker.heartbeat.interval.ms': '500' },
     begin: async (client, { cluster }) => {
-      // A new controller would begin all sessions anew, so the controller stays.
+      // A new controller would restart all sessions, so the active controller stays up.
       const { leaderId } = await client.admin.describeQuorum()
       const lost = present(
         cluster.nodes.find(({ planned }) => planned.id !== leaderId),
@@ -245,8 +248,8 @@ const waits: readonly Wait[] = [
     },
   },
   {
-    name: 'the memory of a producer that writes nothing',
-    // Partitions look for idle producers every 10 s from the start of the node: the look at 20 s finds this one.
+    name: 'the state of an idle producer',
+    // Partitions check for idle producers every 10 s from node startup. The check at 20 s expires this one.
     ms: 19_000,
     more: { 'producer.id.expiration.ms': '19000' },
     begin: async (client, stage) => {
@@ -258,13 +261,14 @@ const waits: readonly Wait[] = [
     },
   },
   ...['leader', 'follower'].map((end): Wait => ({
-    name: `a move that is throttled at the ${end}`,
+    name: `a reassignment that is throttled at the ${end}`,
     ms: 10_000,
     nodeCount: 2,
     begin: async (client) => {
       await client.admin.createTopic('orders', { assignments: [[1]] })
       const producer = client.producer()
-      // A fetch holds one of the two. The first goes at once, and the second when the rate has paid for the first.
+      // A fetch holds one of the two records. The first is sent at once, and the second when the throttle has paid for
+      // the first.
       for (const letter of 'ab') await producer.send('orders', { value: letter.repeat(600_000) })
       const rate = { [`${end}.replication.throttled.rate`]: '60000' }
       for (const name of ['1', '2']) await client.admin.alterConfig({ type: 'broker', name }, rate)
@@ -273,7 +277,7 @@ const waits: readonly Wait[] = [
     },
   })),
   {
-    name: 'the interval between snapshots of the metadata',
+    name: 'the metadata snapshot interval',
     ms: 20_000,
     more: { 'metadata.log.max.snapshot.interval.ms': '20000' },
     begin: async (client, { cluster }) => {
@@ -284,7 +288,7 @@ const waits: readonly Wait[] = [
   },
 ]
 
-/** Asks the coordinator of the group `g`, and fails when it refuses. */
+/** Sends a request to the coordinator of the group `g`, and throws if it is rejected. */
 async function askGroup<A extends AnsweredBy<'group-coordinator'>>(
   client: ClusterClient,
   api: A,
@@ -297,7 +301,7 @@ async function askGroup<A extends AnsweredBy<'group-coordinator'>>(
   return outcome.value
 }
 
-/** Puts a record into the object store that is to stay for 20 s. */
+/** Uploads a record with a retention of 20 s to the object store. */
 async function upload(client: ClusterClient, stage: Stage): Promise<void> {
   const config = { ...tiered, 'retention.ms': '20000', 'message.timestamp.type': 'LogAppendTime' }
   await client.admin.createTopic('events', { partitions: 1, config })
@@ -309,7 +313,7 @@ function hasUploads({ cluster }: Stage): boolean {
   return [...cluster.objectStore.objects.keys()].some((key) => key.endsWith('.records'))
 }
 
-test('records are taken though the clocks of all brokers are an hour behind for a while', async () => {
+test("records are accepted while the clocks of all brokers are temporarily an hour behind", async () => {
   await onCluster(1, async (stage) => {
     await using client = stage.newClient()
     await client.admin.createTopic('orders', { partitions: 1 })
@@ -329,7 +333,7 @@ function setClocks({ cluster }: Stage, aheadMs: number): void {
 }
 
 for (const { name, ms, begin, more, nodeCount = 1 } of waits) {
-  test(`${name}: ends in time though all clocks were an hour ahead when it began`, async () => {
+  test(`${name}: ends on time even if all clocks were an hour ahead at its start`, async () => {
     await onCluster(
       nodeCount,
       async (stage) => {
@@ -346,7 +350,7 @@ for (const { name, ms, begin, more, nodeCount = 1 } of waits) {
     )
   })
 
-  test(`${name}: does not end early though all clocks are an hour ahead for a while`, async () => {
+  test(`${name}: does not end early while all clocks are temporarily an hour ahead`, async () => {
     await onCluster(
       nodeCount,
       async (stage) => {

@@ -1,3 +1,4 @@
+/** Tests a handler that closes its own consumer or client, which must not deadlock. */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
@@ -17,7 +18,7 @@ async function withJobs(work: (client: Client, cluster: TestCluster) => Promise<
   await work(client, cluster)
 }
 
-/** The first record that the group has not dealt with. */
+/** Returns the first record that the group has not committed. */
 async function nextOf(client: Client): Promise<string> {
   await using consumer = client.consumer(group)
   for await (const { value } of consumer.subscribe(jobs)) return value

@@ -1,6 +1,6 @@
 /**
- * A small cluster in the simulator for tests that step into it, event by event: they run inside its virtual time. Other tests of the
- * SDK take `start-cluster.ts`.
+ * A small simulated cluster for tests that need event-level control and run inside its virtual time. Other SDK tests
+ * use `start-cluster.ts`.
  */
 import { present } from '../../../../src/base/assert.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
@@ -12,16 +12,16 @@ import { type ClusterWatch } from '../../../../src/sim/cluster/cluster-watch.ts'
 import { SimCluster, type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
 import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 
-/** A simulated cluster, and clients of it. */
+/** A simulated cluster, with helpers to create clients and to wait. */
 export interface Stage {
   readonly cluster: SimCluster
-  /** `ports`: what the client gets instead of a port of the simulator. */
+  /** `ports` overrides individual ports of the simulator for this client. */
   readonly newClient: (options?: ClientOptions, ports?: Partial<ClientPorts>) => ClusterClient
   readonly sleep: (ms: number) => Promise<void>
-  /** Waits until something is so; fails when it is not within a minute. */
+  /** Waits until the condition holds, and throws after one minute. */
   readonly until: (isSo: () => boolean) => Promise<void>
   readonly nowMs: () => number
-  /** The node that leads a partition, by the metadata. */
+  /** Returns the node that leads a partition according to the metadata. */
   readonly leaderOf: (
     client: ClusterClient,
     topic: string,
@@ -29,23 +29,23 @@ export interface Stage {
   ) => Promise<ClusterNode>
 }
 
-/** Changes to the cluster that a test runs on. */
+/** Options for the cluster that a test runs on. */
 interface StageOptions {
-  /** True: the nodes are brokers only, and three controllers run beside them. */
+  /** If true, the nodes are brokers only, and three dedicated controllers are added. */
   readonly isSplit?: boolean
   /** Settings of every node, by key. */
   readonly settings?: Readonly<Record<string, string>>
   /** Log directories of every broker. */
   readonly directories?: readonly string[]
-  /** How far the wall clocks of two nodes are apart at most, in ms. Default: two minutes. */
+  /** Maximum wall clock skew between two nodes, in ms. Default: two minutes. */
   readonly wallSkewMsMax?: number
-  /** Looks at the nodes after each event, from their start on. */
+  /** Inspects the nodes after each event, from their startup on. */
   readonly watch?: ClusterWatch
 }
 
 const host = openSimHost()
 
-/** Runs a test on a cluster of `nodeCount` nodes with both roles, unless `options` say otherwise. */
+/** Runs a test on a cluster of `nodeCount` nodes. By default each node is both broker and controller. */
 export async function onCluster(
   nodeCount: number,
   work: (stage: Stage) => Promise<void>,
@@ -106,7 +106,7 @@ function stageOf(cluster: SimCluster): Stage {
     until: async (isSo) => {
       const endAtMs = clock.nowMs() + 60_000
       while (!isSo()) {
-        if (clock.nowMs() > endAtMs) throw new Error(`never so: ${String(isSo)}`)
+        if (clock.nowMs() > endAtMs) throw new Error(`the condition never held: ${String(isSo)}`)
         await sleep(clock, 100)
       }
     },

@@ -1,4 +1,7 @@
-/** A commit covers the records that were marked, and nothing else: whatever is marked, in any order, and however reading ends. */
+/**
+ * Property test: a commit covers exactly the records that were marked done, for any marks in any order and however
+ * consumption ends.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
@@ -32,13 +35,16 @@ const first: Step = { type: 'read', by: 'record', count: 1 }
 
 type Markable = Pick<ConsumedRecord<unknown, unknown>, 'done' | 'commit'>
 
-/** Something that was handed over, with the offsets that its `done` marks. */
+/** A delivered record or batch, with the offsets that its `done` marks. */
 interface HandedOver {
   readonly item: Markable
   readonly offsets: readonly number[]
 }
 
-/** A log as brokers keep it: compacted, so that offsets are missing, and with aborted and committed transactions. */
+/**
+ * Creates a realistic log, with compaction gaps and with aborted and committed transactions. Returns its visible
+ * offsets.
+ */
 async function makeLog(cluster: TestCluster, client: Client): Promise<readonly number[]> {
   const config = {
     'cleanup.policy': 'compact',
@@ -55,7 +61,7 @@ async function makeLog(cluster: TestCluster, client: Client): Promise<readonly n
   for (let from = 0; from < records.length; from += 10) {
     await producer.sendMany('t', records.slice(from, from + 10))
     await producer.flush()
-    await cluster.advance(1500) // each its own segment
+    await cluster.advance(1500) // one segment per iteration
   }
   await cluster.advance(30_000)
   const transactional = client.producer({ transactionalId: 'x' })
@@ -75,10 +81,10 @@ async function makeLog(cluster: TestCluster, client: Client): Promise<readonly n
   return offsets
 }
 
-/** The ways to leave a loop. */
+/** The ways to exit a loop. */
 type Exit = 'break' | 'throw' | 'abort'
 
-/** Reads on, and leaves the loop after `count` records or after one batch of so many at most. */
+/** Continues reading, and exits the loop after `count` records, or after one batch of at most that many. */
 async function readOn(
   consumer: GroupConsumer,
   { by, count }: Extract<Step, { type: 'read' }>,
@@ -111,7 +117,10 @@ async function readOn(
   return records
 }
 
-/** Reads and marks a log as `steps` say. `done` has the marked offsets, `safe` those for which `commit` has resolved. */
+/**
+ * Reads and marks a log according to `steps`. `done` holds the marked offsets, and `safe` those for which `commit` has
+ * resolved.
+ */
 async function work(
   consumer: GroupConsumer,
   log: readonly number[],
@@ -145,13 +154,13 @@ interface Reader {
   readonly consumer: GroupConsumer
   readonly group: string
   readonly all: readonly HandedOver[]
-  /** No more requests of the consumer reach the broker. */
+  /** Blocks all further requests of the consumer. */
   readonly cutOff: () => void
 }
 
 const stayIdle = async ({ cluster }: Reader): Promise<void> => cluster.advance(2 * commitIntervalMs)
 
-/** The ways in which reading ends. Only after a kill may marked records come again. */
+/** The ways in which consumption ends. Marked records may be redelivered only after a kill. */
 const endings: Readonly<
   Record<string, { readonly exit?: Exit; readonly end: (reader: Reader) => Promise<void> }>
 > = {
@@ -168,7 +177,7 @@ const endings: Readonly<
       const { signal } = stop
       const runs = [heir.run('t', () => 0, { signal }), consumer.run('other', () => 0, { signal })]
       await cluster.waitUntil(() => heir.assignment().length > 0)
-      // Marks that come after the partition has gone count for nothing.
+      // Marks made after the partition was revoked have no effect.
       for (const { item } of all) await item.commit()
       stop.abort()
       await Promise.all(runs)
@@ -184,12 +193,12 @@ const endings: Readonly<
 }
 
 test.each(Object.entries(endings))(
-  '%s: a group goes on at the first record that nobody marked',
+  "%s: a group resumes at the first unmarked record",
   async (name, { exit = 'break', end }) => {
     await using cluster = await startCluster(1, { settings: { 'log.cleaner.backoff.ms': 500 } })
     await using client = cluster.client()
     const log = await makeLog(cluster, client)
-    expect(log.length).toBeLessThan((log.at(-1) ?? 0) - 10) // with gaps
+    expect(log.length).toBeLessThan((log.at(-1) ?? 0) - 10) // the log has gaps
     await client.admin.createTopic('other', { partitions: 1 })
     let groupCount = 0
     const property = fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {

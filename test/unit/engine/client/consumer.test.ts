@@ -1,3 +1,6 @@
+/**
+ * Tests the consumer without a group: start positions, seek, pause, batches, out-of-range offsets and leader failover.
+ */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
@@ -6,7 +9,7 @@ import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { startCluster } from './start-cluster.ts'
 
-/** Fills partition 0 of a new topic with `0`, `1`, … at times 1000, 2000, … */
+/** Fills partition 0 of a new topic with the values `0`, `1`, … at timestamps 1000, 2000, … */
 async function fill(client: Client, topic: string, count: number, partitions = 1): Promise<void> {
   await client.admin.createTopic(topic, { partitions })
   const producer = client.producer({ batchBytesMax: 512 })
@@ -37,7 +40,7 @@ async function codeOf(work: Promise<unknown>): Promise<string | undefined> {
   return outcome instanceof SluiceError ? outcome.code : undefined
 }
 
-test('a consumer begins at the beginning, at an offset or at a time', async () => {
+test("a consumer starts at the beginning, at an offset or at a timestamp", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'starts', 10)
@@ -47,7 +50,7 @@ test('a consumer begins at the beginning, at an offset or at a time', async () =
   expect(await take(consumer, 'starts', 2, { from: { timestampMs: 4500 } })).toEqual([4, 5])
 })
 
-test('each partition begins where a function says, and a wrong answer leaves the consumer usable', async () => {
+test("a function may choose the start of each partition, and an invalid result leaves the consumer usable", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('each', { partitions: 3 })
@@ -71,7 +74,7 @@ test('each partition begins where a function says, and a wrong answer leaves the
   expect(read.sort()).toEqual(['0:2', '1:1', '1:2', '2:0'])
 })
 
-test('a consumer at the end hears only what comes later', async () => {
+test("a consumer that starts at the end receives only new records", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'tail', 5)
@@ -82,7 +85,7 @@ test('a consumer at the end hears only what comes later', async () => {
   expect(await heard).toEqual([5])
 })
 
-test('leaving the loop and coming back goes on with the next record, also inside a batch', async () => {
+test("a new loop resumes with the next record, even inside a batch", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('again', { partitions: 1 })
@@ -99,7 +102,7 @@ test('leaving the loop and coming back goes on with the next record, also inside
   expect(consumer.lag({ topic: 'again', partition: 0 })).toBe(0)
 })
 
-test('seek moves a partition, pause holds it, resume lets it go on', async () => {
+test("seek repositions a partition, pause stops it, and resume continues it", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'moves', 10)
@@ -127,7 +130,7 @@ test('seek moves a partition, pause holds it, resume lets it go on', async () =>
   expect(resumed).toBe(true)
 })
 
-test('batches hold at most as many records as asked for, and may wait to hold that many', async () => {
+test("batches hold at most recordCountMax records, and may wait to fill up", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'cut', 10)
@@ -145,7 +148,7 @@ test('batches hold at most as many records as asked for, and may wait to hold th
   expect(offsets).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
 })
 
-test('many partitions across brokers are read whole, each in its order, through the loss of a leader', async () => {
+test("partitions on several brokers are read completely and in order through a leader failover", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('spread', { partitions: 7, replicationFactor: 3 })
@@ -173,7 +176,7 @@ test('many partitions across brokers are read whole, each in its order, through 
   }
 })
 
-test('where an offset was deleted, `outOfRange` says whether to go on at the start, at the end, or not at all', async () => {
+test("after an offset was deleted, outOfRange chooses between earliest, latest and failing", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'deleted', 10)
@@ -190,7 +193,7 @@ test('where an offset was deleted, `outOfRange` says whether to go on at the sta
   expect(await take(strict, 'deleted', 1, { from: 'beginning' })).toEqual([6])
 })
 
-test('an offset beyond the end is refused by name, and the consumer can be sent elsewhere', async () => {
+test("an offset beyond the end fails with OFFSET_OUT_OF_RANGE, and the consumer stays usable", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'beyond', 3)
@@ -199,7 +202,7 @@ test('an offset beyond the end is refused by name, and the consumer can be sent 
   expect(await take(consumer, 'beyond', 1, { from: 'earliest' })).toEqual([0])
 })
 
-test('partitions that are added to a topic read whole are read from their beginning', async () => {
+test("partitions added to a subscribed topic are read from their beginning", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'grows', 1)
@@ -217,7 +220,7 @@ test('partitions that are added to a topic read whole are read from their beginn
   ])
 })
 
-test('a topic that is not there, a partition that is not there and a second loop are refused by name', async () => {
+test("an unknown topic, an unknown partition and a second concurrent loop are rejected", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'exists', 1)
@@ -245,7 +248,7 @@ test('closing a consumer ends its loop without an error', async () => {
   expect(await codeOf(take(consumer, 'quiet', 1))).toBe('CLOSED')
 })
 
-test('a value that its serde refuses stops at that record, which can be passed over', async () => {
+test("a value that cannot be deserialized fails only its record, which can be skipped", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'json', 0)
@@ -267,7 +270,7 @@ test('a value that its serde refuses stops at that record, which can be passed o
   expect(read).toEqual([{ n: 1 }, 'DESERIALIZATION_FAILED', { n: 2 }])
 })
 
-test('a leader that falls silent without hanging up is left for the one that leads then', async () => {
+test("a consumer switches to the new leader when the old one hangs with its connection open", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('silent', { partitions: 1, replicationFactor: 3 })
@@ -284,7 +287,7 @@ test('a leader that falls silent without hanging up is left for the one that lea
   expect(cluster.nowMs() - startMs).toBeLessThan(10_000)
 })
 
-test('a leader that starts without its quorum does not end a reader: it knows nothing of topics yet', async () => {
+test("a broker that restarts without a quorum, and so knows no topics yet, does not fail a consumer", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('kept', { partitions: 1, replicationFactor: 3 })
@@ -304,16 +307,16 @@ test('a leader that starts without its quorum does not end a reader: it knows no
   await Promise.all(starts)
 })
 
-test('options out of their words are refused by name and value', async () => {
+test("an invalid option value is rejected, and the error quotes it", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
-  // @ts-expect-error -- as JavaScript without types may call it
+  // @ts-expect-error -- untyped JavaScript can make this call
   expect(() => client.consumer({ from: 'bogus' })).toThrow(/"bogus"/)
   // @ts-expect-error -- the same
   expect(() => client.producer({ acks: 2 })).toThrow(/acks is 2.*'all'/)
 })
 
-test('a record prints as JSON with everything that it holds', async () => {
+test("a record serializes to JSON with all its fields", async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
   await fill(client, 'printed', 1)
@@ -331,7 +334,7 @@ test('a record prints as JSON with everything that it holds', async () => {
   expect(() => client.producer()).toThrow(/closed/)
 })
 
-test('records that were fetched are handed over, though those after them were deleted meanwhile', async () => {
+test("buffered records are delivered even if the following ones were deleted in the meantime", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'held', 10)
@@ -354,7 +357,7 @@ test('records that were fetched are handed over, though those after them were de
   expect(offsets.slice(-5)).toEqual([25, 26, 27, 28, 29])
 })
 
-test('partitions that are all far behind are read at one pace', async () => {
+test("partitions that all lag far behind are read at the same pace", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('even', { partitions: 6 })

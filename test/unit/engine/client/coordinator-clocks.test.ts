@@ -1,13 +1,14 @@
-/** A transaction that goes from one coordinator to the next, on nodes whose wall clocks differ. */
+/** Tests the transaction timeout across a coordinator failover between nodes whose wall clocks differ. */
 import { expect, test } from 'vitest'
 import { transactionsTopic } from '../../../../src/core/api/internal-topics.ts'
 import { onCluster } from './cluster.ts'
 
 const transactionTimeoutMs = 10_000
 
-// Seed 5257178412 of the streams: a killed process left a transaction open, and the clock of the next coordinator was
-// 17 s behind the one by which it had begun. It stayed open for that much longer, and hid all results behind it.
-test('a transaction whose producer is gone ends in time under a new coordinator whose clock is behind', async () => {
+// Found by seed 5257178412 of the `streams` scenario. A killed process left a transaction open, and the new
+// coordinator's clock was 17 s behind the old one's. The transaction stayed open that much longer, and hid all later
+// results.
+test("an abandoned transaction times out on time under a new coordinator whose clock is behind", async () => {
   await onCluster(
     3,
     async ({ cluster, newClient, sleep, leaderOf }) => {

@@ -1,11 +1,14 @@
-/** The dead letters of `consumer.run` are listed by reason, put back and deleted. */
+/** Tests listing by reason, retrying and deleting the dead letters of `consumer.run`. */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { startCluster } from './start-cluster.ts'
 
-/** Sends values to `jobs`, where a handler fails on each with its first word, until all are letters. */
+/**
+ * Sends values to `jobs` and waits until all are dead-lettered. The handler fails each with its first word as the
+ * reason.
+ */
 async function giveUp(
   cluster: TestCluster,
   client: Client,
@@ -44,7 +47,7 @@ async function jobsFrom(client: Client, from: number): Promise<readonly object[]
   return records
 }
 
-test('letters go back by reason or id, each once, as the records that they were', async () => {
+test("dead letters are selected by reason or ID, and each is retried once as its original record", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { deadLetters } = client.admin
@@ -69,7 +72,7 @@ test('letters go back by reason or id, each once, as the records that they were'
   expect(await deadLetters.list('jobs')).toMatchObject({ count: 0, reasons: [], letters: [] })
 })
 
-test('a letter without the bytes of its record is not put back as an empty one, and a misspelt choice takes none', async () => {
+test("a dead letter without its payload is not retried as an empty record, and a misspelt filter selects nothing", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { deadLetters } = client.admin

@@ -1,3 +1,4 @@
+/** Tests how a value thrown by a handler becomes the reason of a dead letter. */
 import { expect, test } from 'vitest'
 import { reasonOf } from '../../../../src/engine/client/handler/dead-letter.ts'
 

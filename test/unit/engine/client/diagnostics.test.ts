@@ -1,10 +1,11 @@
+/** Tests the SDK's `node:diagnostics_channel` hooks, which tracing libraries subscribe to. */
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import { expect, test } from 'vitest'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { type HandleMessage, type SendMessage } from '../../../../src/engine/ports/diagnostics.ts'
 import { startCluster } from './start-cluster.ts'
 
-test('a traceparent from the sender or from a subscriber reaches the handler, whose work is told', async () => {
+test("a traceparent set by the sender or by a subscriber reaches the handler, whose start and end are published", async () => {
   const heard: string[] = []
   const addParent = (message: unknown): void => {
     const { topic, headers } = message as SendMessage

@@ -1,17 +1,17 @@
-/** `admin.explain`: brokers answer with events and their reasons. */
+/** Tests `admin.explain`, which returns past cluster events with their causes. */
 import { expect, test } from 'vitest'
 import { type ExplainRequest, type PastEvent } from '../../../../src/core/api/explain.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { startCluster } from './start-cluster.ts'
 
-/** The events of something, one a line, with their reasons. */
+/** Returns the events of a subject, one per line, with their causes. */
 async function why(client: Client, subject: ExplainRequest): Promise<string> {
   const line = ({ what, why: reason }: PastEvent): string =>
     reason === undefined ? what : `${what}, because ${reason}`
   return (await client.admin.explain(subject)).map(line).join('\n')
 }
 
-test('a leader that died is why another one leads, and it returns when it is in sync again', async () => {
+test("a leader change is explained by the fenced broker, which later rejoins the ISR", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 1 })
@@ -39,7 +39,7 @@ test('a leader that died is why another one leads, and it returns when it is in 
   )
 })
 
-test('a topic or broker that never was is refused at once', async () => {
+test("an unknown topic or broker is rejected at once", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await expect(why(client, { type: 'topic', name: 'nix' })).rejects.toThrow(
@@ -50,7 +50,7 @@ test('a topic or broker that never was is refused at once', async () => {
   )
 })
 
-test('a group tells who joined, who left or fell silent, and what moved because of it', async () => {
+test("a group reports which members joined and left, and which partitions moved as a result", async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client({ clientId: 'first' })
   await client.admin.createTopic('orders', { partitions: 2 })
@@ -77,7 +77,7 @@ test('a group tells who joined, who left or fell silent, and what moved because 
   await reading.catch(() => undefined)
 })
 
-test('an aborted transaction has its reason: the producer, a time-out, an operator, another producer', async () => {
+test("an aborted transaction reports its cause: a timeout, an operator or a new producer", async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client({ clientId: 'payer' })
   await client.admin.createTopic('debits', { partitions: 1 })

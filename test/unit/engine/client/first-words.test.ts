@@ -1,11 +1,14 @@
-/** Options of other Kafka clients, and wrong types, are refused with a sentence that says what to write here. */
+/**
+ * Checks that options of other Kafka clients, and arguments of the wrong type, are rejected with a message that gives
+ * the Sluice equivalent.
+ */
 import { expect, test } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { startCluster } from './start-cluster.ts'
 
-/** The client as JavaScript without types sees it. */
+/** The client as untyped JavaScript sees it. */
 interface Untyped {
   readonly consumer: (options?: unknown) => {
     readonly subscribe: (...args: unknown[]) => AsyncIterator<unknown>
@@ -26,7 +29,7 @@ function untyped(client: Client): Untyped {
 
 const newClient = (options: unknown): Client => new Client(options as object)
 
-test('options of other clients are refused with their names here', async () => {
+test("options of other clients are rejected with their Sluice equivalents", async () => {
   await using real = new Client()
   const client = untyped(real)
   const refused: readonly (readonly [() => unknown, string])[] = [
@@ -48,7 +51,7 @@ test('options of other clients are refused with their names here', async () => {
   for (const [call, words] of refused) expect(call).toThrow(words)
 })
 
-test('calls in the shape of other clients are refused, none waits for a topic without a name', async () => {
+test("calls in the style of other clients are rejected, and none waits for a topic without a name", async () => {
   await using real = new Client()
   const client = untyped(real)
   const member = client.consumer({ group: 'g' })
@@ -66,7 +69,7 @@ test('calls in the shape of other clients are refused, none waits for a topic wi
   await expect(creating).rejects.toThrow('numPartitions, use partitions')
 })
 
-test('what a call would pass over or misread is refused, with what to write', async () => {
+test("arguments that would be ignored or misread are rejected with a correction", async () => {
   await using cluster = await startCluster(1)
   await using real = cluster.client()
   const client = untyped(real)
@@ -86,7 +89,7 @@ test('what a call would pass over or misread is refused, with what to write', as
     await expect(Promise.resolve().then(call)).rejects.toThrow(words)
 })
 
-test('a reset that could be misread moves no offset', async () => {
+test("an ambiguous offset reset changes no offset", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { groups } = client.admin
@@ -114,7 +117,7 @@ test('a reset that could be misread moves no offset', async () => {
   expect(await groups.resetOffsets('g', 'end')).toMatchObject([{ to: 2 }])
 })
 
-test('numbers, truth values and lists in a config stand for their texts, and null removes a value', async () => {
+test("numbers, booleans and lists in a config are converted to strings, and null removes a value", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -133,7 +136,7 @@ test('numbers, truth values and lists in a config stand for their texts, and nul
   })
 })
 
-test('a transaction says what it needs, and the next one goes on', async () => {
+test("a misused transaction reports what it needs, and the next one succeeds", async () => {
   await using cluster = await startCluster(1)
   await using real = cluster.client()
   const client = untyped(real)
@@ -155,7 +158,7 @@ test('a transaction says what it needs, and the next one goes on', async () => {
   expect(sent).toMatchObject({ partition: 0 })
 })
 
-test('a topic with the serdes of another topic has its own name', () => {
+test("a topic handle that reuses the serdes of another keeps its own name", () => {
   const orders = topic('orders', { key: serde.string, value: serde.string })
   expect(topic('invoices', orders)).toEqual({ ...orders, name: 'invoices' })
 })

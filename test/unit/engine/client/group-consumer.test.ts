@@ -1,3 +1,4 @@
+/** Tests consumer groups end to end: sharing partitions, members that leave or die, and durable commits. */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
@@ -25,7 +26,7 @@ async function readAll(consumer: GroupConsumer, topic: string, seen: string[]): 
 
 const numbers = Array.from({ length: 40 }, (_, index) => `v${index}`)
 
-test('two members share a topic, and when one leaves the other goes on where it stopped', async () => {
+test("two members share a topic, and when one leaves the other resumes where it stopped", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('shared', { partitions: 4 })
@@ -44,12 +45,12 @@ test('two members share a topic, and when one leaves the other goes on where it 
   await Promise.all(reading)
 })
 
-test('a member that dies without a word loses its partitions, and only what it had not committed is read again', async () => {
+test("a member that crashes loses its partitions, and only its uncommitted records are redelivered", async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
   const line = { isCut: false }
   const doomed = clientBehind(cluster, async (_api, ask) => {
-    if (line.isCut) throw new TransportFault('disconnected', 'the line is cut')
+    if (line.isCut) throw new TransportFault('disconnected', 'the network is down')
     return ask()
   })
   await client.admin.createTopic('shared', { partitions: 4 })
@@ -58,7 +59,7 @@ test('a member that dies without a word loses its partitions, and only what it h
   const seen: [string[], string[]] = [[], []]
   const reading = readAll(first, 'shared', seen[0])
   await cluster.waitUntil(() => seen[0].length === 40)
-  await cluster.advance(1500) // its commits have gone out by now
+  await cluster.advance(1500) // its offsets are committed by now
   const second = client.consumer({ group: 'g', from: 'earliest' })
   const others = readAll(second, 'shared', seen[1])
   await cluster.waitUntil(() => second.assignment().length === 2)
@@ -71,12 +72,12 @@ test('a member that dies without a word loses its partitions, and only what it h
   await Promise.all([doomed.close(), client.close(), reading, others])
 })
 
-test("a silent member keeps its partitions for the session of its group, not for the broker's 6 s", async () => {
+test("a silent member keeps its partitions for its group's session timeout, not for the broker's 6 s", async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
   const line = { isCut: false }
   const doomed = clientBehind(cluster, async (_api, ask) => {
-    if (line.isCut) throw new TransportFault('disconnected', 'the line is cut')
+    if (line.isCut) throw new TransportFault('disconnected', 'the network is down')
     return ask()
   })
   await client.admin.createTopic('shared', { partitions: 4 })
@@ -95,7 +96,7 @@ test("a silent member keeps its partitions for the session of its group, not for
   await Promise.all([doomed.close(), client.close(), ...reading])
 })
 
-test('a member that dies while its join waits for its commit keeps no partition', async () => {
+test("a member that dies while its join is being committed keeps no partition", async () => {
   const settings = {
     'broker.session.timeout.ms': 60_000, // the coordinator stays the same
     'group.consumer.session.timeout.ms': 6000,
@@ -111,7 +112,7 @@ test('a member that dies while its join waits for its commit keeps no partition'
   const others = [1, 2, 3].filter((id) => id !== coordinator)
   let isDead = false
   const doomed = clientBehind(cluster, async (api, ask) => {
-    if (isDead) throw new TransportFault('disconnected', 'the line is cut')
+    if (isDead) throw new TransportFault('disconnected', 'the network is down')
     if (api !== 'consumer-group-heartbeat') return ask()
     for (const id of others) cluster.pause(id)
     return ask().finally(() => {
@@ -127,7 +128,7 @@ test('a member that dies while its join waits for its commit keeps no partition'
   await Promise.all([doomed.close(), next.close(), dead, reading])
 })
 
-test('a commit that was acknowledged outlives its coordinator', async () => {
+test("an acknowledged commit survives the loss of its coordinator", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('kept', { partitions: 1, replicationFactor: 3 })

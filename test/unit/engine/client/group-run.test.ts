@@ -1,3 +1,4 @@
+/** Tests `consumer.run` in a group: concurrency, commits, retries and dead letters. */
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
@@ -15,7 +16,7 @@ async function fill(client: Client, values: readonly string[]): Promise<void> {
   await producer.close()
 }
 
-test('run works on keys side by side and on each in order, and ends by its signal with everything committed', async () => {
+test("run handles different keys concurrently and each key in order, and commits everything when its signal aborts", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 1 })
@@ -47,7 +48,7 @@ test('run works on keys side by side and on each in order, and ends by its signa
   expect(consumer.committed({ topic: 'jobs', partition: 0 })).toBe(30)
 })
 
-test('commits do not pass a record that is still worked on', async () => {
+test("commits do not pass a record that is still being handled", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 1 })
@@ -73,7 +74,7 @@ test('commits do not pass a record that is still worked on', async () => {
   await running
 })
 
-test('a record that fails is tried again, then goes to the dead letters with what happened', async () => {
+test("a failing record is retried, then dead-lettered with the details of the failure", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 1 })
@@ -109,7 +110,7 @@ test('a record that fails is tried again, then goes to the dead letters with wha
   }
 })
 
-test('without a word on failures, run ends with the error, and the record is read again', async () => {
+test("without a failure policy, run rejects with the error, and the record is redelivered", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 1 })
@@ -134,8 +135,8 @@ test('without a word on failures, run ends with the error, and the record is rea
   await expect(missing).rejects.toMatchObject({ code: 'UNKNOWN_TOPIC_OR_PARTITION' })
 })
 
-// Seed 3305459932 of the scenario groups.
-test('a record that waits for a free handler while its partition is lost is not begun: whoever has the partition reads it', async () => {
+// Found by seed 3305459932 of the `groups` scenario.
+test("a record that is waiting for a handler when its partition is lost is left to the next owner", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 2 })
@@ -180,7 +181,7 @@ test('a record that waits for a free handler while its partition is lost is not 
   await running
 })
 
-test('a run works with a cluster that cannot tell which rights its caller has', async () => {
+test("run works with an older cluster that does not support permission checks", async () => {
   await using cluster = await startCluster(1)
   const asked: string[] = []
   await using client = clientBehind(cluster, async (api, ask) => {

@@ -1,10 +1,13 @@
-/** Groups of a cluster that had one broker at first survive the death of this broker, once there are others. */
+/**
+ * Tests the coordinators' internal topics as a cluster grows: their partition count is fixed, and they gain replicas,
+ * so that groups survive the loss of the first broker.
+ */
 import { expect, test } from 'vitest'
 import { startCluster } from './start-cluster.ts'
 
 const offsets = '__consumer_offsets'
 
-test('a group keeps its offsets, and a transaction its coordinator, whoever asks for more partitions', async () => {
+test("adding partitions to a coordinator topic is rejected, so groups keep their offsets", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -25,11 +28,11 @@ test('a group keeps its offsets, and a transaction its coordinator, whoever asks
     expect(await admin.groups.describe(group)).toMatchObject({ partitions: [{ committed: 0 }] })
 })
 
-test('a cluster that had one broker at its first group keeps the group when that broker dies', async () => {
+test("a group created on a single-broker cluster survives that broker once the cluster has grown", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   const { admin } = client
-  // As the first broker makes it while it is alone.
+  // Create the topic as the first broker would while it is alone.
   const config = { 'cleanup.policy': 'compact' }
   await admin.createTopic(offsets, { assignments: [[1], [1]], config })
   await admin.createTopic('orders', { partitions: 1, replicationFactor: 3 })

@@ -1,4 +1,7 @@
-/** A handler's record is its own, its failure costs no other record, and only a record that is to blame is given up. */
+/**
+ * Tests handler isolation. A handler cannot change the record that retries and dead letters see, its failure affects no
+ * other record, and a record is dead-lettered only if it caused the failure.
+ */
 import { setMaxListeners } from 'node:events'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -18,10 +21,10 @@ import { startCluster, warningsTo } from './start-cluster.ts'
 
 const backoff = { initialMs: 5, maxMs: 10 }
 
-/** The ways of `run` to work on records. */
+/** The modes in which `run` processes records. */
 const ways = ['by partition', 'by key', 'in transactions', 'as a queue'] as const
 
-/** Runs `handler` in one of the ways, in a group of its own. */
+/** Runs `handler` in the given mode, in the group that the options name (default `g`). */
 async function run<K, V>(
   { client, way }: { readonly client: Client; readonly way: (typeof ways)[number] },
   topic: TopicHandle<K, V> | string,
@@ -47,7 +50,7 @@ async function run<K, V>(
   }
 }
 
-/** The first dead letter, once there is one. */
+/** Waits for the first dead letter and returns it. */
 async function firstLetter(client: Client): Promise<{
   readonly key: string
   readonly value: string
@@ -61,7 +64,7 @@ async function firstLetter(client: Client): Promise<{
   return expect.fail('the consumer was closed')
 }
 
-/** Changes all that a handler can reach. */
+/** Mutates everything that a handler can reach. */
 function spoil(record: Partial<HandledRecord<unknown, unknown>>): void {
   const { value, key, headers = [] } = record
   for (const given of [value, key, ...headers.map((header) => header.value)])
@@ -72,7 +75,7 @@ function spoil(record: Partial<HandledRecord<unknown, unknown>>): void {
   Object.assign(record, { offset: 99 })
 }
 
-/** Changes the bytes that it has read, as a serde does that decrypts in place. */
+/** Overwrites the bytes that it has read, like a serde that decrypts in place. */
 const careless: typeof serde.string = {
   serialize: serde.string.serialize,
   deserialize: (bytes) => {
@@ -83,7 +86,7 @@ const careless: typeof serde.string = {
 }
 
 test.each(ways)(
-  '%s, each try, onFailure and the letter have the record as it was sent',
+  "%s, every attempt, onFailure and the dead letter see the record as it was sent",
   async (way) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
@@ -135,7 +138,7 @@ test.each(ways)(
   },
 )
 
-/** A client that inflates batches into a `Buffer`, as the native codecs do. */
+/** Returns a client that decompresses batches into a `Buffer`, as the native codecs do. */
 function clientWithBuffers(cluster: TestCluster): Client {
   const parts = cluster.parts()
   const bootstrap = parts.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
@@ -147,7 +150,7 @@ function clientWithBuffers(cluster: TestCluster): Client {
 }
 
 test.each(ways.flatMap((way) => (['key', 'value'] as const).map((part) => [way, part] as const)))(
-  '%s, the letter has the record as it was sent when the serde of its %s changes the bytes and throws',
+  "%s, the dead letter has the original record when its %s serde mutates the bytes and throws",
   async (way, part) => {
     await using cluster = await startCluster(1)
     await using client = clientWithBuffers(cluster)
@@ -170,7 +173,7 @@ test.each(ways.flatMap((way) => (['key', 'value'] as const).map((part) => [way, 
   },
 )
 
-test('a Buffer may be changed right after its send, also while the topic is looked up', async () => {
+test("a Buffer may be modified right after send, even during the topic lookup", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('dead', { partitions: 1 })
@@ -183,7 +186,7 @@ test('a Buffer may be changed right after its send, also while the topic is look
   expect(await firstLetter(client)).toEqual({ key: text, value: text, headers: { a: text } })
 })
 
-test('in streams, the dead letter has the record as it was sent, whatever onError does', async () => {
+test("in Streams, the dead letter has the original record even if onError mutates it", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['t', 'dead']) await client.admin.createTopic(name, { partitions: 1 })
@@ -204,7 +207,7 @@ test('in streams, the dead letter has the record as it was sent, whatever onErro
   await app.close()
 })
 
-test('neither the work nor the log sees what onEvent does to its event', async () => {
+test("an onEvent callback that mutates its event affects neither the client nor the log", async () => {
   await using cluster = await startCluster(1)
   const lines: unknown[] = []
   const logger = { ...warningsTo(() => undefined), info: (fields: unknown) => lines.push(fields) }
@@ -238,7 +241,7 @@ test('neither the work nor the log sees what onEvent does to its event', async (
 
 const limitBytes = 20_000
 
-/** Records that nobody can deal with: what their handler throws, and their own bytes. */
+/** Records that can never be processed: what their handler throws, and their value. */
 const badRecords: Readonly<Record<string, { readonly thrown?: unknown; readonly value?: string }>> =
   {
     'an error': { thrown: new Error('declined') },
@@ -252,7 +255,7 @@ const badRecords: Readonly<Record<string, { readonly thrown?: unknown; readonly 
     'a value that is not JSON': { value: 'not JSON' },
   }
 
-test.each(ways)('%s, one bad record among 20 costs only itself', async (way) => {
+test.each(ways)("%s, one bad record among 20 affects no other", async (way) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const topic = client.topic('t', { key: serde.string, value: serde.json<string>() })
@@ -303,7 +306,7 @@ const outcomes = {
 } as const
 
 test.each(ways)(
-  '%s, an error counts against a record only if the next one would not meet it',
+  "%s, an error counts against a record only if it would not also affect the next record",
   async (way) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
@@ -311,7 +314,7 @@ test.each(ways)(
     await client.admin.createTopic('t', { partitions: 1 })
     await client.producer().send('t', { value: 'x' })
     const codes = Object.keys(outcomes) as (keyof typeof outcomes)[]
-    // Each code has a group of its own, so all of them wait out the same two seconds.
+    // Each code has a separate group, so that all of them share one two-second wait.
     const stop = new AbortController()
     setMaxListeners(0, stop.signal)
     const runs = codes.map((code) => {
@@ -357,23 +360,23 @@ test.each(ways)(
   },
 )
 
-/** Ways in which one record spoils its transaction. */
+/** Ways in which one record makes its transaction fail. */
 const spoilers: Readonly<Record<string, TransactionalHandler<string, string>>> = {
   'it throws': () => {
     throw new Error('declined')
   },
-  'it takes longer than a transaction may': async (_, { tx }) => {
+  'it exceeds the transaction timeout': async (_, { tx }) => {
     await slowly()
     await tx.send('dead', { value: 'never' })
   },
-  'nobody awaits what it sends, which is refused': (_, { tx }) => {
+  'a send that it does not await is rejected': (_, { tx }) => {
     tx.send('dead', { value: 'x'.repeat(2_000_000) }).catch(() => undefined)
   },
 }
 let slowly: () => Promise<void> = async () => Promise.resolve()
 
 test.each(Object.entries(spoilers))(
-  'in transactions, a record is found out while others come: %s',
+  "in transactions, the bad record is identified while others keep arriving: %s",
   async (_, spoiler) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()

@@ -1,6 +1,6 @@
 /**
- * Loops over records that are left, paused, raced or closed at a bad moment: no record is lost, and nobody
- * waits for one in vain.
+ * Tests consumer loops that are exited, paused, raced or closed at an awkward moment. No record may be lost, and no
+ * call may hang.
  */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -23,7 +23,7 @@ async function fill(client: Client, topic: string, count: number): Promise<void>
 }
 
 test.each([false, true])(
-  'an outage is survived, also when a producer is closed in it: %s',
+  "a producer survives an outage (another producer is closed during it: %s)",
   async (closesOne) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
@@ -42,7 +42,7 @@ test.each([false, true])(
   },
 )
 
-test('a next that was given up with its iteration takes no record', async () => {
+test("a pending next() of a closed iterator consumes no record", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -55,7 +55,7 @@ test('a next that was given up with its iteration takes no record', async () => 
   expect(await offsetOf(consumer.subscribe('t').next())).toBe(0)
 })
 
-test('an iteration left while it begins does not block its consumer', async () => {
+test("an iterator that is closed while it starts does not block its consumer", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 't', 1)
@@ -67,16 +67,16 @@ test('an iteration left while it begins does not block its consumer', async () =
   expect(await offsetOf(consumer.subscribe('t').next())).toBe(0)
 })
 
-test('two nexts at once give two records', async () => {
+test("two concurrent next() calls return two records", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 't', 3)
   const records = client.consumer({ from: 'beginning' }).subscribe('t')
-  const both = await Promise.all([offsetOf(records.next()), offsetOf(records.next())]) // INVALID_ARGUMENT
+  const both = await Promise.all([offsetOf(records.next()), offsetOf(records.next())]) // the second call must not fail with INVALID_ARGUMENT
   expect(both).toEqual([0, 1])
 })
 
-test('a failure is reported once, and not of what was left', async () => {
+test("a failure is reported once, and does not carry over to the next subscription", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 't', 5)
@@ -89,7 +89,7 @@ test('a failure is reported once, and not of what was left', async () => {
   expect(await offsetOf(next)).toBe(3)
 })
 
-test('from a time on, nothing is missed that comes while the start is looked up', async () => {
+test("starting from a timestamp misses no record that arrives during the offset lookup", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const missed: number[] = []
@@ -108,7 +108,7 @@ test('from a time on, nothing is missed that comes while the start is looked up'
   expect(missed).toEqual([])
 })
 
-test('partitions that are paused do not keep the others from being read', async () => {
+test("paused partitions do not block the others", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 4 })
@@ -132,7 +132,7 @@ test('partitions that are paused do not keep the others from being read', async 
   expect(counts).toEqual([1, 1, 1, 100])
 })
 
-test('a batch does not wait for records that the broker has', async () => {
+test("a batch does not wait for waitMsMax when the broker already has the records", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -152,7 +152,7 @@ test('a batch does not wait for records that the broker has', async () => {
   expect(cluster.nowMs() - startMs).toBeLessThan(2000)
 })
 
-test('batches of a compacted partition hold records', async () => {
+test("batches of a compacted partition are never empty", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const config = {
@@ -178,7 +178,7 @@ test('batches of a compacted partition hold records', async () => {
   expect(sizes).not.toContain(0)
 })
 
-test('closing a consumer ends a loop that still looks for its topic', async () => {
+test("closing a consumer ends a loop that is still looking up its topic", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 't', 1)
@@ -196,7 +196,7 @@ test('closing a consumer ends a loop that still looks for its topic', async () =
   expect(await Promise.race([ended, cluster.advance(120_000)])).toBe(true)
 })
 
-test('a partition that is paused hands over no batch, also one that is being inflated', async () => {
+test("a paused partition delivers no batch, not even one that is being decompressed", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -214,7 +214,7 @@ test('a partition that is paused hands over no batch, also one that is being inf
   expect(await Promise.race([next, cluster.advance(5000)])).toBeUndefined()
 })
 
-test('a batch of compressed records is inflated only as far as the memory of its consumer goes', async () => {
+test("compressed records are decompressed only up to the consumer's buffer size", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -226,7 +226,7 @@ test('a batch of compressed records is inflated only as far as the memory of its
   expect(counts).toEqual([3, 3, 3, 1])
 })
 
-test('until the end, each way to read ends by itself, whatever comes last and later', async () => {
+test("with until: 'end', record and batch loops both finish, even after a trailing transaction marker", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const transactional = client.producer({ transactionalId: 'x' })

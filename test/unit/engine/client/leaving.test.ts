@@ -1,4 +1,4 @@
-/** How long `close` waits for records that a loop has left unmarked. */
+/** Tests how long `close` waits for records that a loop has not marked done. */
 import { expect, test } from 'vitest'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
@@ -7,7 +7,10 @@ import { onTestCluster, type TestStage } from './start-cluster.ts'
 
 const jobs = { name: 'jobs', key: serde.string, value: serde.string }
 
-/** Runs `work` with a member whose partition has the records a to e, and how to close it: gives how long that took, in ms. */
+/**
+ * Runs `work` with a member whose partition has the records a to e. `close` closes the member and returns the time
+ * taken, in ms.
+ */
 async function withMember(
   work: (
     consumer: GroupConsumer,
@@ -31,7 +34,7 @@ async function withMember(
 }
 
 test.each(['break', 'throw'])(
-  'a loop that works on one record after the other and is left by a %s holds up close for a second at most',
+  "a sequential loop that exits by %s delays close by at most a second",
   async (how) => {
     await withMember(async (consumer, { client, close }) => {
       const loop = async (): Promise<void> => {
@@ -51,7 +54,7 @@ test.each(['break', 'throw'])(
   },
 )
 
-test('a batch at which a loop was left holds up close for a second at most', async () => {
+test("a batch at which a loop exited delays close by at most a second", async () => {
   await withMember(async (consumer, { close }) => {
     for await (const batch of consumer.batches(jobs, { recordCountMax: 2 })) {
       if ([...batch].some(({ value }) => value === 'c')) break
@@ -61,7 +64,7 @@ test('a batch at which a loop was left holds up close for a second at most', asy
   })
 })
 
-test('a loop that is left while close waits for its record holds it up no longer', async () => {
+test("close stops waiting for a record once its loop exits", async () => {
   await withMember(async (consumer, { close, sleep }) => {
     let closing: Promise<number> | undefined
     for await (const record of consumer.subscribe(jobs)) {
@@ -78,7 +81,7 @@ test('a loop that is left while close waits for its record holds it up no longer
   })
 })
 
-test('records that are worked on side by side are waited for after their loop was left', async () => {
+test("close waits for concurrently processed records after their loop has exited", async () => {
   await withMember(async (consumer, { client, close, sleep }) => {
     const work: Promise<void>[] = []
     for await (const record of consumer.subscribe(jobs)) {

@@ -1,4 +1,4 @@
-/** Nothing is passed over in silence: each cause is a warning with a sentence, which shows without a logger too. */
+/** Checks that records are never skipped silently: each cause logs a warning with the reason. */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { serde, StreamsApp, StreamsBuilder, topic } from '../../../../src/app/streams/index.ts'
@@ -21,7 +21,7 @@ async function fill(client: Client, count: number): Promise<void> {
   await producer.close()
 }
 
-/** Each way to leave out records, after five were read, and the sentence that says so. */
+/** Each way to lose records after five were read, with the expected warning. */
 const causes: Readonly<Record<string, readonly [(parts: Parts) => Promise<unknown>, string]>> = {
   'records are deleted': [
     async ({ client }) => {
@@ -30,7 +30,7 @@ const causes: Readonly<Record<string, readonly [(parts: Parts) => Promise<unknow
     },
     'Offsets 5 to 14 of t-0 were deleted before they were consumed. Resuming at 15.',
   ],
-  'the topic is made anew': [
+  'the topic is recreated': [
     async ({ client, cluster }) => {
       await client.admin.deleteTopic('t')
       await cluster.advance(100)
@@ -40,7 +40,7 @@ const causes: Readonly<Record<string, readonly [(parts: Parts) => Promise<unknow
   ],
 }
 
-test.each(Object.entries(causes))('%s: a reader says what it has not read', async (_, cause) => {
+test.each(Object.entries(causes))("%s: the consumer warns about what it skipped", async (_, cause) => {
   const [leaveOut, sentence] = cause
   await using cluster = await startCluster(1)
   const reasons: unknown[] = []
@@ -63,7 +63,7 @@ test.each(Object.entries(causes))('%s: a reader says what it has not read', asyn
   await running
 })
 
-test('records are deleted: the broker says what a share group has not got', async () => {
+test("records are deleted: the broker warns about what a share group missed", async () => {
   const reasons: unknown[] = []
   await using cluster = await startCluster(1, {
     logger: warningsTo((fields) => reasons.push(fields['reason'])),
@@ -84,7 +84,7 @@ test('records are deleted: the broker says what a share group has not got', asyn
   )
 })
 
-test('a row names no partner: a join by foreign key says so, and not for its deletion', async () => {
+test("a foreign-key join warns about a row without a foreign key, but not about its tombstone", async () => {
   await using cluster = await startCluster(1)
   const reasons: unknown[] = []
   await using client = cluster.client({
@@ -93,7 +93,7 @@ test('a row names no partner: a join by foreign key says so, and not for its del
   for (const name of ['orders', 'customers'])
     await client.admin.createTopic(name, { partitions: 1 })
   const producer = client.producer()
-  // Eighteen records: a second warning would come with the tenth that is left out.
+  // Eighteen records, nine of them tombstones: a tenth dropped record would cause a second warning.
   for (let index = 0; index < 9; index++)
     for (const value of ['nobody', undefined]) await producer.send('orders', { key: 'o', value })
   const builder = new StreamsBuilder()

@@ -1,7 +1,8 @@
+/** Tests admin calls against a coordinator that is still loading its state. */
 import { expect, test } from 'vitest'
 import { type Between, clientBehind, startCluster } from './start-cluster.ts'
 
-/** Answers the first request of each kind that names several things as a coordinator does that is not ready. */
+/** Fails the first request of each batched API with a per-entry `COORDINATOR_LOAD_IN_PROGRESS` error. */
 function firstWhileLoading(): Between {
   const met = new Set<string>()
   const error = { code: 'COORDINATOR_LOAD_IN_PROGRESS', message: 'being loaded' }
@@ -16,7 +17,7 @@ function firstWhileLoading(): Between {
   }
 }
 
-test('questions about a group or a transaction wait for a coordinator that is being loaded', async () => {
+test("group and transaction calls wait for a coordinator that is loading", async () => {
   await using cluster = await startCluster(1)
   await using client = clientBehind(cluster, firstWhileLoading())
   await client.admin.createTopic('read', { partitions: 1 })

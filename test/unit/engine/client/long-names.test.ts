@@ -1,4 +1,7 @@
-/** A group and a transactional ID that a released version stored with a name too long for Kafka's protocol. */
+/**
+ * Tests a group ID and a transactional ID that a released version stored although they are too long for Kafka's
+ * protocol.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { ByteWriter, concatBytes, utf8 } from '../../../../src/base/bytes.ts'
@@ -17,7 +20,7 @@ const settings = {
   'transactional.id.expiration.ms': String(expirationMs),
 }
 
-/** Appends a record to the log of an internal topic, without its coordinator. */
+/** Appends a record to the log of an internal topic, bypassing its coordinator. */
 async function store(
   stage: TieredStage,
   topic: string,

@@ -1,4 +1,7 @@
-/** A client that tries a request again for seconds says so once, and every wait ends with its reason. */
+/**
+ * Tests long waits. A client that retries a request for several seconds warns once, and a wait that fails reports its
+ * cause.
+ */
 import { expect, test } from 'vitest'
 import { type Logger } from '../../../../src/app/sdk/client.ts'
 import { clusterId } from '../../../../src/base/id.ts'
@@ -7,7 +10,7 @@ import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type Between, clientBehind, startCluster, warningsTo } from './start-cluster.ts'
 
-/** Keeps the warnings of a client. */
+/** Returns a logger that records the warnings of a client. */
 function listener(): { readonly logger: Logger; readonly said: string[] } {
   const said: string[] = []
   const logger = warningsTo((fields, event) => {
@@ -16,7 +19,7 @@ function listener(): { readonly logger: Logger; readonly said: string[] } {
   return { logger, said }
 }
 
-/** Alters the metadata that a client hears. */
+/** Returns an interceptor that rewrites metadata responses. */
 function withMetadata(change: (answer: MetadataResponse) => MetadataResponse): Between {
   return async (api, ask) => {
     const outcome = await ask()
@@ -31,7 +34,7 @@ async function errorOf(work: Promise<unknown>): Promise<SluiceError> {
   return outcome as SluiceError
 }
 
-test('a broker that is advertised where nobody listens is said once, and is the cause in the end', async () => {
+test("an unreachable advertised address causes one warning, and is the cause of the final error", async () => {
   await using cluster = await startCluster(1)
   await cluster.client().admin.createTopic('t', { partitions: 10 })
   const { logger, said } = listener()
@@ -59,7 +62,7 @@ test('a broker that is advertised where nobody listens is said once, and is the 
   await reading
 })
 
-test('a cluster that is away is said once, and names its addresses when time runs out', async () => {
+test("an unreachable cluster causes one warning with its addresses, and is the cause of the timeout", async () => {
   await using cluster = await startCluster(1)
   const { logger, said } = listener()
   const client = cluster.client({ logger })
@@ -72,7 +75,7 @@ test('a cluster that is away is said once, and names its addresses when time run
   expect(said.filter((line) => line.includes('no broker responded at node-1'))).toHaveLength(1)
 })
 
-test('when a cluster was made anew at the same addresses, all parts of a client end with that', async () => {
+test("when a cluster is recreated at the same addresses, every call fails with INCONSISTENT_CLUSTER_ID", async () => {
   await using cluster = await startCluster(1)
   let isAnew = false
   const other = withMetadata((answer) => ({
@@ -101,7 +104,7 @@ test('when a cluster was made anew at the same addresses, all parts of a client 
   expect(cluster.nowMs() - startMs).toBeLessThan(10_000)
 })
 
-test('a consumer sees partitions that are added within seconds', async () => {
+test("a consumer discovers added partitions within seconds", async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -116,7 +119,7 @@ test('a consumer sees partitions that are added within seconds', async () => {
   await Promise.all([client.close(), other.close()])
 })
 
-test('close gives up after ten seconds without an acknowledgement, or when it is told to', async () => {
+test("close fails after ten seconds without an acknowledgement, or earlier on its timeout or signal", async () => {
   await using cluster = await startCluster(1)
   const clients = [cluster.client(), cluster.client(), cluster.client()]
   await cluster.client().admin.createTopic('t', { partitions: 1 })
@@ -142,7 +145,7 @@ test('close gives up after ten seconds without an acknowledgement, or when it is
     expect(['CLOSED', 'BROKER_UNREACHABLE']).toContain(code)
 })
 
-test('records that their topic deletes at once are said once, by the setting that does it', async () => {
+test("records that are already past retention cause one warning that names the setting", async () => {
   await using cluster = await startCluster(1)
   const said: string[] = []
   const logger = warningsTo(({ message }) => said.push(String(message)))
@@ -159,7 +162,7 @@ test('records that their topic deletes at once are said once, by the setting tha
 })
 
 test.each(['refused', 'timeout'] as const)(
-  'a first contact that ends with %s for seconds fails soon only where nobody listens',
+  "a first connection that fails with %s for seconds gives up early only if it is refused",
   async (code) => {
     await using cluster = await startCluster(1)
     const startMs = cluster.nowMs()
@@ -178,7 +181,7 @@ test.each(['refused', 'timeout'] as const)(
   },
 )
 
-test('a worker that starts before its cluster waits for it, and says so', async () => {
+test("a consumer that starts before its cluster waits for it, and warns", async () => {
   await using cluster = await startCluster(1)
   const { admin } = cluster.client()
   await admin.createTopic('t', { partitions: 1 })

@@ -1,4 +1,4 @@
-/** Members of a group whose coordinator was heard, but not the other way round. */
+/** Tests group members whose requests reach the coordinator late, or whose responses are lost. */
 import { expect, test } from 'vitest'
 import { type ConsumerGroupHeartbeatResponse } from '../../../../src/core/api/consumer-groups.ts'
 import { type GroupEvent } from '../../../../src/engine/client/group/group-options.ts'
@@ -6,7 +6,7 @@ import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { Bell } from '../../../../src/engine/runtime/bell.ts'
 import { type Between, clientBehind, startCluster } from './start-cluster.ts'
 
-/** Loses the first answer that names partitions for a member which is in the group already. */
+/** Drops the first response that carries an assignment for a member that has already joined. */
 function losesNews(lost: string[]): Between {
   return async (api, ask, request) => {
     const outcome = await ask()
@@ -15,11 +15,11 @@ function losesNews(lost: string[]): Between {
     const { assignment } = outcome.value as ConsumerGroupHeartbeatResponse
     if (assignment === undefined || lost.length > 0) return outcome
     lost.push(JSON.stringify(assignment))
-    throw new TransportFault('disconnected', 'the answer is lost')
+    throw new TransportFault('disconnected', 'the response is lost')
   }
 }
 
-test('a member whose answer got lost hears of its partitions all the same, and keeps those it has', async () => {
+test("a member whose heartbeat response is lost still gets its assignment, and keeps its partitions", async () => {
   await using cluster = await startCluster(1)
   await using admin = cluster.client()
   await admin.admin.createTopic('shared', { partitions: 4 })
@@ -40,8 +40,9 @@ test('a member whose answer got lost hears of its partitions all the same, and k
   await Promise.all(reading)
 })
 
-// `groups` 179826960650287: the connection was reset, and the broker read the request long afterwards.
-test('a heartbeat that a newer one has overtaken gives no partition away', async () => {
+// Found by seed 179826960650287 of the `groups` scenario: the connection was reset, and the broker read the request
+// much later.
+test("a heartbeat that was overtaken by a newer one releases no partition", async () => {
   await using cluster = await startCluster(1)
   await using admin = cluster.client()
   await admin.admin.createTopic('shared', { partitions: 4 })
@@ -74,8 +75,9 @@ test('a heartbeat that a newer one has overtaken gives no partition away', async
   await Promise.all(reading)
 })
 
-// `groups` 179828441255858: the numbers of heartbeats were known only to the coordinator before.
-test('a late heartbeat that is the first at a new coordinator gives no partition away', async () => {
+// Found by seed 179828441255858 of the `groups` scenario: only the previous coordinator knew the heartbeat sequence
+// numbers.
+test("a late heartbeat that is the first to reach a new coordinator releases no partition", async () => {
   await using cluster = await startCluster(1)
   await using admin = cluster.client()
   await admin.admin.createTopic('shared', { partitions: 4 })
@@ -109,7 +111,7 @@ test('a late heartbeat that is the first at a new coordinator gives no partition
 })
 
 test.each([0, 2])(
-  'after a commit whose answers were all lost, a seek back to %i takes the group back',
+  "after a commit whose responses were all lost, a seek back to %i rewinds the committed offset",
   async (to) => {
     await using cluster = await startCluster(1)
     let isDeaf = false
@@ -139,8 +141,8 @@ test.each([0, 2])(
 )
 
 test.each([
-  { name: 'undoes no seek back', late: 0, last: 1 },
-  { name: 'of a seek back undoes no later work', late: 1, last: 2 },
+  { name: 'does not undo a rewind', late: 0, last: 1 },
+  { name: 'does not repeat an earlier rewind', late: 1, last: 2 },
 ])('a commit that arrives after newer ones $name', async ({ late, last }) => {
   await using cluster = await startCluster(1)
   const commits: Parameters<Between>[1][] = []
@@ -165,7 +167,7 @@ test.each([
   expect((await client.admin.groups.describe('g')).partitions[0]?.committed).toBe(offsets.at(-1))
 })
 
-test('a seek back in a topic that was deleted does not keep the work on other topics from being committed', async () => {
+test("a rewind in a deleted topic does not block commits for other topics", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['gone', 'kept']) await client.admin.createTopic(name, { partitions: 1 })
@@ -185,7 +187,7 @@ test('a seek back in a topic that was deleted does not keep the work on other to
   const place = { topic: 'gone', partition: 0 }
   consumer.seek(place, 0)
   await cluster.waitUntil(() => consumer.position(place) === 0)
-  await cluster.client().admin.deleteTopic('gone') // a static member hears of it by its next heartbeat
+  await cluster.client().admin.deleteTopic('gone') // a static member only learns of this with its next heartbeat
   await expect(consumer.commit()).rejects.toMatchObject({ code: 'UNKNOWN_TOPIC_ID' })
   const { partitions } = await client.admin.groups.describe('g')
   expect(partitions.find(({ topic }) => topic === 'kept')?.committed).toBe(1)

@@ -1,3 +1,7 @@
+/**
+ * Tests that a group member holds a timer, and so keeps the process alive, only while a caller waits for the
+ * coordinator.
+ */
 import { expect, test } from 'vitest'
 import { Membership, type MemberTalk } from '../../../../src/engine/client/group/membership.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
@@ -11,8 +15,8 @@ const talk: MemberTalk = {
   lost: () => undefined,
 }
 
-// Container seed 22845.1.
-test('whoever waits for an answer of the group keeps the program alive, and only so long', async () => {
+// Found by container seed 22845.1.
+test("waiting for the coordinator keeps the process alive, but only until the wait ends", async () => {
   const scheduler = new SimScheduler({ seed: 1, host: openSimHost() })
   const { ports } = new SimMachine(scheduler, 'client').start()
   let timerCount = 0

@@ -1,10 +1,10 @@
-/** A log that moves to another directory of its broker takes along what it knows of transactions. */
+/** Checks that a log keeps its transaction state when it moves to another log directory of its broker. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { onCluster, type Stage } from './cluster.ts'
 
-/** Moves the log of `debits` to the other directory, then kills the broker, which reads the log anew. */
+/** Moves the log of `debits` to the other directory, then kills and restarts the broker so that it reloads the log. */
 async function moveAndRestart({ cluster, newClient, until }: Stage): Promise<void> {
   const [broker] = cluster.nodes
   const node = present(broker, 'the broker')

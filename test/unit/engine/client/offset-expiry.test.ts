@@ -1,4 +1,4 @@
-/** A week of waiting in virtual time: the coordinator forgets the offsets of groups that nobody is in. */
+/** Tests, in virtual time, that the coordinator expires the offsets of empty groups. */
 import { expect, test } from 'vitest'
 import { startCluster } from './start-cluster.ts'
 
@@ -7,7 +7,7 @@ const settings = {
   'offsets.retention.check.interval.ms': '5000',
 }
 
-test('offsets expire a while after the last member left, and never while somebody reads', async () => {
+test("offsets expire some time after the last member leaves, and never while the group has members", async () => {
   await using cluster = await startCluster(1, { settings })
   await using client = cluster.client()
   const { admin } = client

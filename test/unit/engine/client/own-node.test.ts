@@ -1,3 +1,4 @@
+/** Tests authorization in the transport that a node's built-in client uses to forward requests for a caller. */
 import { expect, test } from 'vitest'
 import { clusterId, nodeId, partitionIndex, topicId } from '../../../../src/base/id.ts'
 import { refuse } from '../../../../src/core/api/error-code.ts'
@@ -7,7 +8,7 @@ import { type Channel, type Transport } from '../../../../src/engine/ports/trans
 
 const scheduledId = topicId(`${'A'.repeat(21)}g`)
 
-test('what is passed on to another broker is decided here, by the rights of the real caller', async () => {
+test("a request forwarded to another broker is authorized locally, with the ACLs of the original caller", async () => {
   const asked: string[] = []
   const channel = {
     request: async (api: string) => {
@@ -46,7 +47,7 @@ test('what is passed on to another broker is decided here, by the rights of the 
   expect(await from('User:bob')).toMatchObject({ code: 'TOPIC_AUTHORIZATION_FAILED' })
   expect(asked).toEqual([])
   expect(await from('User:ann')).toMatchObject({ code: 'NOT_READY' })
-  // The leader would check the topics of records for later against the rights of this node.
+  // The leader would authorize the target topics of scheduled records with this node's ACLs, not the caller's.
   const entry = { topicId: scheduledId, partition: partitionIndex(0), records: new Uint8Array(0) }
   const caller = { principal: 'User:ann', clientId: '', peer: '' }
   const later = other.request(

@@ -14,7 +14,7 @@ import { valuesOf } from './values-of.ts'
 
 const input = topic('in', { key: serde.string, value: serde.string })
 const output = topic('out', { key: serde.string, value: serde.string })
-/** The same as that of Streams. */
+/** The same timeout as Streams uses. */
 const transactionTimeoutMs = 10_000
 const expirationMs = 30_000
 const options = { transactionalId: 'copier', transactionTimeoutMs }
@@ -70,7 +70,7 @@ type Step =
   | 'failover'
   | 'lost responses'
 
-/** `at`: the request of the copier before which the steps happen. `idle`: between two transactions. */
+/** `at` is the copier's request before which the steps happen. `idle` means between two transactions. */
 const cases: readonly { at: 'idle' | 'produce' | 'end-transaction'; steps: readonly Step[] }[] = [
   { at: 'idle', steps: ['newer instance'] },
   { at: 'produce', steps: ['newer instance'] },
@@ -116,7 +116,7 @@ describe.each(Object.entries(copiers))('%s', (_name, copy) => {
       'newer instance': writeAsSuccessor,
       timeout: async () => cluster.advance(transactionTimeoutMs + 3000),
       'operator abort': async () => {
-        // Before its first write a transaction is open only if another partition is part of it.
+        // Before its first write, a transaction is open only if another partition has been added to it.
         const { producerId, producerEpoch } = await transactions.describe(transactionalId)
         const topics = [{ topic: 'in', partitions: [0 as never] }]
         const add = { transactionalId, producerId, producerEpoch, topics }

@@ -1,3 +1,4 @@
+/** Tests the producer: ordering, batching, compression, failover, buffer limits, timeouts, invalid input and close. */
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { partitionOfKey } from '../../../../src/core/client/murmur2.ts'
@@ -25,7 +26,7 @@ async function readAll(client: Client, topic: string, count: number): Promise<re
   return values
 }
 
-test('a record that was sent is read back where its result says, as it was', async () => {
+test("a sent record is read back unchanged at the partition and offset of its result", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 3 })
@@ -50,7 +51,7 @@ test('a record that was sent is read back where its result says, as it was', asy
   }
 })
 
-test('sends of one partition keep their order, whatever shares their batches', async () => {
+test("sends to one partition keep their order, however they are batched", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('one', { partitions: 1 })
@@ -62,7 +63,7 @@ test('sends of one partition keep their order, whatever shares their batches', a
   expect(await readAll(client, 'one', 300)).toEqual(values)
 })
 
-test('sendMany and flush lose and double nothing, over many partitions and a small buffer', async () => {
+test("sendMany and flush neither lose nor duplicate records, with many partitions and a small buffer", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('many', { partitions: 5 })
@@ -82,7 +83,7 @@ test('sendMany and flush lose and double nothing, over many partitions and a sma
   expect(read.toSorted()).toEqual(values.toSorted())
 })
 
-test('every codec goes through', async () => {
+test("records round-trip with every compression codec", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const compression of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
@@ -99,7 +100,7 @@ test('every codec goes through', async () => {
   }
 })
 
-test('records sent while their leader is killed are written in order by the next one, none lost', async () => {
+test("records sent during a leader failover are all written, in order", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('safe', { partitions: 1, replicationFactor: 3 })
@@ -116,7 +117,7 @@ test('records sent while their leader is killed are written in order by the next
   expect([...read]).toEqual(Array.from({ length: 100 }, (_, index) => `value ${index}`))
 })
 
-test('a topic that is not there is said so within seconds, and the producer goes on', async () => {
+test("a send to an unknown topic fails within seconds, and the producer stays usable", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const producer = client.producer()
@@ -128,7 +129,7 @@ test('a topic that is not there is said so within seconds, and the producer goes
   expect((await producer.send('there', { value: utf8('x') })).offset).toBe(0)
 })
 
-test('a bootstrap address where nobody listens is said so', async () => {
+test("an unreachable bootstrap address is named in the error", async () => {
   await using cluster = await startCluster(1)
   await using client = clientBehind(cluster, async (_api, ask) => ask(), {
     bootstrap: 'node-1:1',
@@ -141,7 +142,7 @@ test('a bootstrap address where nobody listens is said so', async () => {
   expect(cluster.nowMs() - startMs).toBeLessThan(10_000)
 })
 
-test('what no broker takes within the delivery time fails, and says whether it may have happened', async () => {
+test("a record that is not acknowledged within the delivery timeout fails its send or the next flush", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('late', { partitions: 1 })
@@ -157,7 +158,7 @@ test('what no broker takes within the delivery time fails, and says whether it m
   expect((await errorOf(producer.flush())).message).toContain('2 records')
 })
 
-test('a record larger than the topic takes is refused; others of its batch are not', async () => {
+test("a record above max.message.bytes is rejected, but the rest of its batch is not", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('small', {
@@ -177,7 +178,7 @@ test('a record larger than the topic takes is refused; others of its batch are n
   expect(outcomes).toEqual([0, 1, 'MESSAGE_TOO_LARGE', 2, 3, 4])
 })
 
-test('records that wait for their topic take a bounded part of memory', async () => {
+test("records that wait for topic metadata use limited memory", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const producer = client.producer({ bufferBytesMax: 16_384 })
@@ -193,7 +194,7 @@ test('records that wait for their topic take a bounded part of memory', async ()
   expect(outcomes.filter((outcome) => outcome === 'BUFFER_FULL')).toHaveLength(14)
 })
 
-test('calls beyond the bound on waiting fail at once, the others are written', async () => {
+test("calls beyond waitingCountMax fail at once, and the others are written", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('full', { partitions: 1 })
@@ -212,7 +213,7 @@ test('calls beyond the bound on waiting fail at once, the others are written', a
   expect(outcomes.filter((outcome) => outcome === 'written')).toHaveLength(4)
 })
 
-test('closing sends what is left; afterwards calls are refused; closing twice is fine', async () => {
+test("close sends buffered records, rejects later calls, and is idempotent", async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
   await client.admin.createTopic('end', { partitions: 2 })
@@ -227,7 +228,7 @@ test('closing sends what is left; afterwards calls are refused; closing twice is
   expect(() => client.producer()).toThrow(SluiceError)
 })
 
-test('a flush ends when what it waits for fails before it was handed over', async () => {
+test("a flush resolves when the record that it waits for fails before being buffered", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const producer = client.producer()
@@ -238,7 +239,7 @@ test('a flush ends when what it waits for fails before it was handed over', asyn
   expect(cluster.nowMs() - startMs).toBeLessThan(5000)
 })
 
-test('closing with a limit fails what is left by name, and says whether it may have been written', async () => {
+test("close with a timeout fails the remaining records with CLOSED, and reports their outcome", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('left', { partitions: 1 })
@@ -255,7 +256,7 @@ test('closing with a limit fails what is left by name, and says whether it may h
   expect((await closing).code).toBe('TIMED_OUT')
 })
 
-test('arguments that make no sense are refused by name', async () => {
+test("invalid arguments are rejected with the reason", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('args', { partitions: 2 })
@@ -277,7 +278,7 @@ test('arguments that make no sense are refused by name', async () => {
   expect(() => new Client({ bootstrap: 'a:b' })).toThrow('not an address')
 })
 
-test('who writes to a partition that was just added is refused once, not until the next look at the topic', async () => {
+test("a send to a newly added partition is rejected once, not until the next periodic metadata refresh", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('grown', { partitions: 1 })
@@ -290,7 +291,7 @@ test('who writes to a partition that was just added is refused once, not until t
   expect(await producer.send('grown', { value, partition: 1 })).toMatchObject({ partition: 1 })
 })
 
-test('a send whose signal aborts ends at once and may still happen', async () => {
+test("an aborted send fails at once with an unknown outcome", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('stop', { partitions: 1 })
@@ -306,7 +307,7 @@ test('a send whose signal aborts ends at once and may still happen', async () =>
 })
 
 for (const bad of [null, 5])
-  test(`a record with header ${bad} is refused and harms no other`, async () => {
+  test(`a record with header ${bad} is rejected and affects no other`, async () => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
     await client.admin.createTopic('t', { partitions: 1 })
@@ -331,7 +332,7 @@ for (const bad of [null, 5])
     expect(seen).toEqual(['0:0', '1:a', '2:c', '3:d'])
   })
 
-test('a record that shares its request with a slow partition is acknowledged in the end', async () => {
+test("a record that shares its request with a slow partition is eventually acknowledged", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('slow', { partitions: 1, replicationFactor: 3 })
@@ -361,7 +362,7 @@ test('a record that shares its request with a slow partition is acknowledged in 
   expect(await late).toBe('acknowledged')
 })
 
-test('sendMany that gets on record by record is not failed for lack of memory', async () => {
+test("a sendMany that keeps making progress does not time out waiting for buffer space", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -377,7 +378,7 @@ test('sendMany that gets on record by record is not failed for lack of memory', 
   expect(cluster.nowMs() - startedAtMs).toBeGreaterThan(deliveryTimeoutMs)
 })
 
-test('a sendMany of which some records were written does not say that it was refused', async () => {
+test("a partially written sendMany fails with an unknown outcome", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const topic of ['t', 'u']) await client.admin.createTopic(topic, { partitions: 1 })
@@ -388,11 +389,11 @@ test('a sendMany of which some records were written does not say that it was ref
   const error = await producer.sendMany('t', records).catch((cause: unknown) => cause)
   await waits
   await producer.flush()
-  expect((await producer.send('t', { value: utf8('end') })).offset).toBeGreaterThan(1) // some are there
+  expect((await producer.send('t', { value: utf8('end') })).offset).toBeGreaterThan(1) // some records were written
   expect(error).toMatchObject({ code: 'BUFFER_FULL', outcome: 'unknown' })
 })
 
-test('a buffer may be written to again once send has returned', async () => {
+test("a buffer may be reused once send has returned", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -411,7 +412,7 @@ test('a buffer may be written to again once send has returned', async () => {
   expect(seen).toBe('abc')
 })
 
-test('what is no record, or no list of records, is refused in a sentence', async () => {
+test("an argument that is not a record, or not an array of records, is rejected with the reason", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('plain')
@@ -432,21 +433,21 @@ test('what is no record, or no list of records, is refused in a sentence', async
   })
 })
 
-// Seed 5257178506 of the scenario streams.
-test('a producer that is closed without any time left sends nothing more', async () => {
+// Found by seed 5257178506 of the `streams` scenario.
+test("a producer that is closed with a timeout of zero sends nothing more", async () => {
   await using cluster = await startCluster(1)
   const line = { sentCount: 0, cut: new AbortController() }
   const client = clientBehind(cluster, async (api, ask) => {
     if (api !== 'produce' || line.sentCount++ === 0) return ask()
     await once(line.cut.signal, 'abort')
-    throw new TransportFault('disconnected', 'the line is cut')
+    throw new TransportFault('disconnected', 'the network is down')
   })
   await client.admin.createTopic('orders', { partitions: 1 })
   const producer = client.producer({ lingerMs: 1000 })
   await producer.send('orders', { value: 'answered' })
   const first = errorOf(producer.send('orders', { value: 'first' }))
   await cluster.waitUntil(() => line.sentCount === 2)
-  const second = errorOf(producer.send('orders', { value: 'second' })) // lingers while the first is under way
+  const second = errorOf(producer.send('orders', { value: 'second' })) // lingers while the first is in flight
   const closing = errorOf(producer.close({ timeoutMs: 0 }))
   await cluster.advance(10)
   line.cut.abort()

@@ -1,11 +1,14 @@
-/** Logs that take few records are cut and compacted in time, though their first records carry a time that lies ahead. */
+/**
+ * Checks that low-traffic logs are trimmed and compacted on time, even if their first records have timestamps in the
+ * future.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { onCluster, type Stage } from './cluster.ts'
 
 const hourMs = 3_600_000
 
-test('the metadata log is cut in time though the clocks were an hour ahead when it began', async () => {
+test("the metadata log is trimmed on time even if the clocks were an hour ahead when it started", async () => {
   const settings = {
     'metadata.log.max.record.bytes.between.snapshots': '100',
     'metadata.max.retention.bytes': '0',
@@ -21,7 +24,7 @@ test('the metadata log is cut in time though the clocks were an hour ahead when 
       'a follower',
     )
     let topicCount = 0
-    /** A log is cut only after a snapshot, and each new topic causes one. */
+    /** The log is only trimmed after a snapshot, and each new topic causes one. */
     const causeSnapshots = async (): Promise<void> => {
       for (let count = 0; count < 4; count++) {
         await client.admin.createTopic(`topic-${topicCount++}`, { assignments: [[leaderId]] })
@@ -30,7 +33,7 @@ test('the metadata log is cut in time though the clocks were an hour ahead when 
     }
     const start = (): number =>
       present(cluster.partsOf(node), 'a running node').metadataLog.startOffset()
-    // The follower falls behind, and begins its log at a snapshot of the leader.
+    // The follower falls behind, and restarts its log from a snapshot of the leader.
     cluster.stop(node, 'kill')
     await stage.sleep(10_000)
     await causeSnapshots()
@@ -51,7 +54,7 @@ test('the metadata log is cut in time though the clocks were an hour ahead when 
   await onCluster(3, play, { settings })
 })
 
-test('a quiet log is compacted in time though the clock was an hour ahead at its first record', async () => {
+test("a quiet log is compacted on time even if the clock was an hour ahead at its first record", async () => {
   const config = {
     'cleanup.policy': 'compact',
     'message.timestamp.type': 'LogAppendTime',
@@ -66,9 +69,9 @@ test('a quiet log is compacted in time though the clock was an hour ahead at its
     await using producer = client.producer()
     await producer.send('prices', { key: 'tea', value: 'old' })
     setClocks(stage, 0)
-    // The first record is settled after 5 s, and its segment takes records for 5 s more.
+    // The first record is checkpointed after 5 s, and its segment stays active for another 5 s.
     await stage.sleep(12_000)
-    // This record begins a segment once it is settled, and then the first one may be compacted.
+    // Once checkpointed, this record rolls a new segment, so the first can be compacted.
     await producer.send('prices', { key: 'tea', value: 'new' })
     await stage.sleep(7000)
     const { hosted } = present(stage.cluster.partsOf(node), 'a running node')

@@ -1,6 +1,6 @@
 /**
- * Whoever is refused hears it at once. Each loop of a client is refused with every error code: what waiting cannot mend
- * ends the call, and what it can mend is told within seconds, in the broker's words.
+ * Injects every error code into each retry loop of the client. A permanent error must fail the call at once. Any other
+ * error must fail it too, or cause a warning with the broker's message within seconds.
  */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
@@ -20,14 +20,14 @@ import { clientBehind, startCluster, warningsTo } from './start-cluster.ts'
 
 const words = 'the broker has its reasons'
 
-/** Codes that no further try can get rid of. */
+/** Codes that no retry can fix. */
 const finalCodes = errorCodes.filter((code) => /AUTH\w+_FAILED|INVALID_REQUEST/.test(code))
 
-/** Something that a program awaits, and the requests that it makes; `name` is its own in the cluster. */
+/** A client call and the requests that it sends. The `name` passed to `use` is unique in the cluster. */
 interface Loop {
   readonly apis: readonly ApiName[]
   readonly use: (client: Client, name: string) => Promise<unknown>
-  /** Codes that the loop meets only at its other requests. A comment says why. */
+  /** Codes that are not injected at a given request, only at the loop's other requests. A comment gives the reason. */
   readonly except?: Partial<Record<ApiName, readonly ErrorCode[]>>
 }
 
@@ -38,7 +38,7 @@ const joinCodes: readonly ErrorCode[] = [
   'FENCED_MEMBER_EPOCH',
   'UNRELEASED_INSTANCE_ID',
 ]
-/** Codes that a loop treats in a way of their own at one request: they are always met there. */
+/** Codes that a loop handles specially at one request. They are always injected there. */
 const special: Partial<Record<ApiName, readonly ErrorCode[]>> = {
   produce: [
     'UNKNOWN_PRODUCER_ID',
@@ -63,7 +63,7 @@ const loops: Readonly<Record<string, Loop>> = {
         .producer({ transactionalId: name })
         .transaction(async (tx) => tx.send('t', { value: 'x' })),
   },
-  'a reader': {
+  'a consumer': {
     apis: ['metadata', 'list-offsets', 'fetch'],
     use: async (client) => client.consumer({ from: 'earliest' }).subscribe('t').next(),
   },
@@ -73,7 +73,7 @@ const loops: Readonly<Record<string, Loop>> = {
       ...(['list-offsets', 'fetch', 'commit-offsets'] as const),
     ],
     except: {
-      // The member gives the partition up and goes on.
+      // The member releases the partition and continues.
       'commit-offsets': ['UNKNOWN_MEMBER_ID', 'FENCED_INSTANCE_ID'],
     },
     use: async (client, name) => {
@@ -85,7 +85,7 @@ const loops: Readonly<Record<string, Loop>> = {
       }
     },
   },
-  'a record for later': {
+  'a scheduled record': {
     apis: ['metadata', 'produce'],
     use: async (client) => client.producer().send('t', { value: 'x', delayMs: 60_000 }),
   },
@@ -98,11 +98,11 @@ const loops: Readonly<Record<string, Loop>> = {
     apis: ['metadata', 'find-coordinator', 'share-group-heartbeat', 'share-fetch'],
     use: async (client, name) => client.queue('t', { group: name }).run(() => undefined),
   },
-  'a list of records for later': {
+  'counting scheduled records': {
     apis: ['list-scheduled'],
     use: async (client) => client.admin.scheduled.counts(),
   },
-  'a look at mirrors': {
+  'listing mirrors': {
     apis: ['describe-mirrors'],
     use: async (client) => client.admin.mirrors.list(),
   },
@@ -113,7 +113,7 @@ const loops: Readonly<Record<string, Loop>> = {
     ],
     except: {
       'streams-group-heartbeat': [
-        // The application goes on in the protocol of consumers.
+        // The application falls back to the consumer group protocol.
         'UNSUPPORTED_VERSION',
         'INCONSISTENT_GROUP_PROTOCOL',
       ],
@@ -126,38 +126,38 @@ const loops: Readonly<Record<string, Loop>> = {
       await app.finished
     },
   },
-  'a question of the admin': {
+  'an admin query': {
     apis: ['metadata', 'list-offsets'],
     use: async (client) => client.admin.listOffsets('t', { type: 'latest' }),
   },
-  'a change by the admin': {
+  'an admin change': {
     apis: ['create-topics'],
     use: async (client, name) => client.admin.createTopic(name),
   },
-  'a list of schemas': {
+  'listing schemas': {
     apis: ['list-schemas'],
     use: async (client) => client.admin.schemas.list(),
   },
-  'a list of dead letters': {
+  'listing dead letters': {
     apis: ['metadata', 'list-scheduled'],
     use: async (client) => client.admin.deadLetters.list('t'),
   },
-  'the cancelling of a record for later': {
+  'cancelling a scheduled record': {
     apis: ['change-scheduled'],
     use: async (client) => client.admin.scheduled.cancel('0-99'),
   },
-  'the promotion of a mirror': {
+  'promoting a mirror': {
     apis: ['describe-mirrors'],
     use: async (client) => client.admin.mirrors.promote(),
   },
 }
 
-/** Requests about partitions, groups or transactional ids, which may be refused one by one. */
+/** Requests whose partitions, groups or transactional IDs can be rejected individually. */
 const byPartition: readonly ApiName[] = [
   ...(['produce', 'fetch', 'list-offsets', 'commit-offsets', 'find-coordinator'] as const),
 ]
 
-/** What a broker answers, with an error for each of them. */
+/** Returns the broker's response with an error in each entry. */
 function refuseEach(answer: Outcome<unknown>, code: ErrorCode): Outcome<unknown> {
   if (!answer.ok) return answer
   const { partitions, ...others } = answer.value as { readonly partitions?: readonly object[] }
@@ -172,7 +172,7 @@ function refuseEach(answer: Outcome<unknown>, code: ErrorCode): Outcome<unknown>
   }
 }
 
-/** A call, and which of its requests are refused with which code. */
+/** A call, the request to reject, and the error code. */
 interface Case extends Pick<Loop, 'use'> {
   readonly name: string
   readonly api: ApiName
@@ -181,8 +181,8 @@ interface Case extends Pick<Loop, 'use'> {
 }
 
 /**
- * A loop meets each code at one of its requests: every second code at the first, which costs least, and the others in turn.
- * Each request also meets a final code. All codes at all requests would take six times as long.
+ * Each code is injected at one request of the loop: every second code at the first request, which is cheapest, and the
+ * rest round-robin. Each request also gets a permanent code. The full cross product would take six times as long.
  */
 function casesOf(name: string, { apis, use, except }: Loop): readonly Case[] {
   const requests = apis.flatMap((api) =>
@@ -191,7 +191,7 @@ function casesOf(name: string, { apis, use, except }: Loop): readonly Case[] {
   return errorCodes.flatMap((code, turn) => {
     const open = requests
       .filter(({ api }) => except?.[api]?.includes(code) !== true)
-      // For a single partition that means that it is another member's.
+      // For a single partition, this code means that another member owns it.
       .filter(({ isEach }) => !isEach || code !== 'STALE_MEMBER_EPOCH')
     expect(open, `${name}, ${code}`).not.toEqual([])
     const chosen = turn % 2 === 0 ? 0 : Math.floor(turn / 2) % open.length
@@ -206,7 +206,10 @@ function casesOf(name: string, { apis, use, except }: Loop): readonly Case[] {
   })
 }
 
-/** What becomes of a call, until `timeUp`. Its client is closed as soon as that is known, so that it asks no more. */
+/**
+ * Returns how a call has ended by `timeUp`. Its client is closed as soon as that is known, so that it sends no more
+ * requests.
+ */
 async function endOf(
   cluster: TestCluster,
   { name, api, code, isEach, use }: Case,
@@ -228,7 +231,7 @@ async function endOf(
     { logger },
   )
   const ended = use(client, `${name} ${api} ${code} ${isEach}`.replaceAll(' ', '-')).then(
-    () => 'goes on',
+    () => 'succeeds',
     (cause: unknown) =>
       cluster.nowMs() - refusedAtMs > 1000 || !String(cause).includes(words)
         ? `ends late or without a reason: ${String(cause)}`
@@ -238,13 +241,13 @@ async function endOf(
     ended,
     // A call may warn just before it ends.
     told.then(async () => (finalCodes.includes(code) ? ended : 'says why')),
-    timeUp.then(() => 'waits in silence'),
+    timeUp.then(() => 'waits without a warning'),
   ])
   await client.close({ timeoutMs: 0 }).catch(() => undefined)
   return end
 }
 
-test('every call that is refused, with any code, ends at once or says why it waits', async () => {
+test("for every error code, a rejected call fails at once or warns why it is waiting", async () => {
   await using cluster = await startCluster(1)
   const { admin } = cluster.client()
   for (const name of ['t', 'u']) await admin.createTopic(name, { partitions: 1 })
@@ -263,7 +266,7 @@ test('every call that is refused, with any code, ends at once or says why it wai
   expect(wrong).toEqual([])
 })
 
-test('a group that cannot say where a partition goes on is asked again, and no record is left out', async () => {
+test("a failed offset fetch is retried, and no record is skipped", async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })

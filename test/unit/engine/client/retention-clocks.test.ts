@@ -1,4 +1,7 @@
-/** Every retention setting keeps data for its period and then lets it go, whatever the timestamps and the wall clocks do. */
+/**
+ * Checks that every retention setting keeps data for its period and then releases it, regardless of record timestamps
+ * and wall clock jumps.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -46,11 +49,11 @@ const topics = {
 
 interface Case {
   readonly name: string
-  /** The timestamp of the records, from the broker's time. */
+  /** Computes the record timestamp from the broker's wall clock time. */
   readonly timestampOf?: (nowMs: number) => number
-  /** How far the wall clock jumps after the records are written, and whether it comes back. */
+  /** How far the wall clock jumps after the records are written, and whether it jumps back. */
   readonly jump?: { readonly byMs: number; readonly returns: boolean }
-  /** The settings that have expired at once, as they do in Kafka. */
+  /** The settings whose period expires immediately, as it does in Kafka. */
   readonly expired?: readonly string[]
 }
 
@@ -74,7 +77,7 @@ const cases: readonly Case[] = [
   { name: 'a clock that is set back', jump: { byMs: -yearMs, returns: false } },
 ]
 
-/** The settings whose data is still there. */
+/** Returns the settings whose data is still retained. */
 async function retained(stage: TieredStage, deletedId: string): Promise<readonly string[]> {
   const { admin } = stage
   const replica = (name: string) => present(stage.replica(1, name), name)
@@ -249,7 +252,7 @@ test('a metadata log that was truncated keeps its new records for the whole peri
   await onTiers(1, play, settings)
 })
 
-test('why does not deny a topic, a broker or the controller whose events have left the metadata log', async () => {
+test("explain still knows a topic, a broker or the controller whose events were trimmed from the metadata log", async () => {
   const play = async (stage: TieredStage): Promise<void> => {
     for (const name of ['kept', 'deleted']) await stage.admin.createTopic(name, { partitions: 1 })
     await stage.admin.deleteTopic('deleted')

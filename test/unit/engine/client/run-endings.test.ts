@@ -1,4 +1,7 @@
-/** How `consumer.run` ends when its records do not: handlers that hang, tries that are far away, options that make no sense. */
+/**
+ * Tests how `consumer.run` ends in awkward cases: hanging handlers, pending retries, an early close and invalid
+ * options.
+ */
 import { expect, test } from 'vitest'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
@@ -7,7 +10,7 @@ import { onTestCluster, type TestStage } from './start-cluster.ts'
 const jobs = { name: 'jobs', key: serde.string, value: serde.string }
 const group = { group: 'g', from: 'earliest' } as const
 
-/** Runs `work` with a client whose topic has the records a, b and c in one partition, and with its warnings. */
+/** Runs `work` with a client and its warnings. The topic has the records a, b and c in one partition. */
 async function withJobs(
   work: (client: ClusterClient, stage: TestStage, warnings: readonly unknown[]) => Promise<void>,
 ) {
@@ -27,7 +30,7 @@ async function withJobs(
   })
 }
 
-test('a record that waits for its next try does not hold up the end, and comes again before others of its key', async () => {
+test("a record that awaits a retry does not delay shutdown, and later records of its key do not overtake it", async () => {
   await withJobs(async (client, { nowMs, until }) => {
     const consumer = client.consumer(group)
     const stop = new AbortController()
@@ -54,7 +57,7 @@ test('a record that waits for its next try does not hold up the end, and comes a
   })
 })
 
-test('when the run ends, a handler that hangs is told to stop after a while, and its record is read again', async () => {
+test("on shutdown, a hanging handler is aborted after the rebalance timeout, and its record is redelivered", async () => {
   await withJobs(async (client, { nowMs, until }) => {
     const consumer = client.consumer({ ...group, rebalanceTimeoutMs: 2000 })
     const stop = new AbortController()
@@ -65,7 +68,7 @@ test('when the run ends, a handler that hangs is told to stop after a while, and
         isHanging = true
         await new Promise((_resolve, reject) => {
           signal.addEventListener('abort', () => {
-            reject(new Error('told to stop'))
+            reject(new Error('aborted'))
           })
         })
       },
@@ -86,12 +89,12 @@ test('when the run ends, a handler that hangs is told to stop after a while, and
   })
 })
 
-test('a program that is told to stop before its first record ends without an error', async () => {
+test("a run whose signal is already aborted ends without an error", async () => {
   await withJobs(async (client) => {
     const transaction = client.producer({ transactionalId: 'x' })
     const signal = AbortSignal.abort()
     for (const options of [{ signal }, { signal, deadLetter: 'dead' }, { signal, transaction }]) {
-      await client.consumer(group).run(jobs, () => expect.fail('nothing was to be read'), options)
+      await client.consumer(group).run(jobs, () => expect.fail('no record should be read'), options)
     }
   })
 })
@@ -111,15 +114,15 @@ const ways: Readonly<
     const transaction = client.producer({ transactionalId: 'x' })
     return [consumer, consumer.run(jobs, () => undefined, { transaction })]
   },
-  'a loop of a member': (client) => {
+  'a record loop in a group': (client) => {
     const consumer = client.consumer(group)
     return [consumer, consumer.subscribe(jobs).next()]
   },
-  'batches of a member': (client) => {
+  'a batch loop in a group': (client) => {
     const consumer = client.consumer(group)
     return [consumer, consumer.batches(jobs).next()]
   },
-  'a loop': (client) => {
+  'a record loop': (client) => {
     const consumer = client.consumer()
     return [consumer, consumer.subscribe(jobs, { until: 'end' }).next()]
   },
@@ -129,7 +132,7 @@ const ways: Readonly<
   },
 }
 
-test('a close before the first record ends each way to read without an error', async () => {
+test("a close before the first record ends every consumption mode without an error", async () => {
   await withJobs(async ({ admin }, { newClient, sleep }) => {
     await admin.createTopic('dead')
     const failures: string[] = []
@@ -152,7 +155,7 @@ test('a close before the first record ends each way to read without an error', a
   })
 })
 
-test('a run that begins after a close is refused', async () => {
+test("a run that starts after close is rejected", async () => {
   await withJobs(async (client) => {
     const consumer = client.consumer(group)
     await consumer.close()
@@ -160,7 +163,7 @@ test('a run that begins after a close is refused', async () => {
   })
 })
 
-test('without a logger or onEvent, a group that does not get on is a warning with its cause', async () => {
+test("without onEvent, a stuck group causes a warning with the cause", async () => {
   await withJobs(async (client, { sleep }, warnings) => {
     const consumer = client.consumer({ ...group, stuckAfterMs: 1000, rebalanceTimeoutMs: 100 })
     const running = consumer.run(jobs, async (_, { signal }) => {
@@ -179,10 +182,10 @@ test('without a logger or onEvent, a group that does not get on is a warning wit
   })
 })
 
-test('a call of run that makes no sense is refused by name before a record is read', async () => {
+test("invalid arguments of run are rejected by name before a record is read", async () => {
   await withJobs(async (client) => {
     const consumer = client.consumer(group)
-    const never = () => expect.fail('nothing was to be read')
+    const never = () => expect.fail('no record should be read')
     const wrong = [
       [undefined, {}, /run requires a handler function/],
       [never, { fromBeginning: true }, /no option fromBeginning/],
@@ -193,7 +196,7 @@ test('a call of run that makes no sense is refused by name before a record is re
       [never, { deadLetter: jobs }, /deadLetter is jobs, which this run consumes/],
     ] as const
     for (const [handler, options, message] of wrong) {
-      // @ts-expect-error -- as JavaScript without types may call it
+      // @ts-expect-error -- untyped JavaScript can make this call
       await expect(consumer.run(jobs, handler, options)).rejects.toThrow(message)
     }
   })
@@ -201,7 +204,7 @@ test('a call of run that makes no sense is refused by name before a record is re
 
 type Use = (client: ClusterClient, stage: TestStage) => Promise<unknown>
 
-/** A member of a new group, which begins at the first record. */
+/** Returns a member of a new group, which starts at the first record. */
 const memberOf = (client: ClusterClient, { nowMs }: TestStage) =>
   client.consumer({ ...group, group: `g${nowMs()}` })
 
@@ -254,7 +257,7 @@ test.each<[string, Use]>([
   ["treats 'LATEST' as 'latest'", resetting('LATEST', {}, 3)],
   ["a negative offset as 'earliest'", resetting({ offset: -97 }, {}, 0)],
 ])(
-  'a call goes on without an argument that has no effect, and warns once: %s',
+  "an argument that has no effect is ignored, with one warning: %s",
   async (words, use) => {
     await withJobs(async (client, stage, warnings) => {
       await use(client, stage)
@@ -265,7 +268,7 @@ test.each<[string, Use]>([
   },
 )
 
-test('a record that was read is sent on without a warning', async () => {
+test("a consumed record can be sent again without a warning", async () => {
   await withJobs(async (client, _, warnings) => {
     const consumer = client.consumer(group)
     await consumer.run(jobs, async (record) => {
@@ -276,7 +279,7 @@ test('a record that was read is sent on without a warning', async () => {
   })
 })
 
-test('an answer of onFailure that is none skips no record', async () => {
+test("an invalid result of onFailure skips no record", async () => {
   await withJobs(async (client) => {
     const consumer = client.consumer(group)
     const failing = consumer.run(
@@ -284,7 +287,7 @@ test('an answer of onFailure that is none skips no record', async () => {
       () => {
         throw new Error('not today')
       },
-      // @ts-expect-error -- as JavaScript without types may answer
+      // @ts-expect-error -- untyped JavaScript can return this
       { onFailure: async () => Promise.resolve('skip') },
     )
     await expect(failing).rejects.toThrow(/onFailure returned \[object Promise\]/)

@@ -1,11 +1,14 @@
-/** A client that tries any request again for more than two seconds says so once, with the reason of the refusals. */
+/**
+ * Checks that a client that retries any request for more than two seconds warns once, with the reason for the
+ * rejections.
+ */
 import { expect, test } from 'vitest'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
 import { errorCodes, isRetriable, outcomeOf, refuse } from '../../../../src/core/api/error-code.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type Between, clientBehind, startCluster, warningsTo } from './start-cluster.ts'
 
-/** For each kind of request, a call of the SDK that waits for its answer. */
+/** For each API, an SDK call that waits for its response. */
 const waits: Readonly<Partial<Record<ApiName, (client: Client) => Promise<unknown>>>> = {
   produce: async (client) => client.producer().send('t', { value: 'x' }),
   'init-producer-id': async (client) => client.producer().send('t', { value: 'x' }),
@@ -27,14 +30,14 @@ async function nextOfGroup(client: Client): Promise<unknown> {
   return client.consumer({ group: 'members', from: 'earliest' }).subscribe('t').next()
 }
 
-/** Codes after which the client tries again until the request succeeds. */
+/** Codes after which the client retries until the request succeeds. */
 const passing = errorCodes.filter((code) => {
   const isJudged = ['CORRUPT_MESSAGE', 'UNKNOWN_TOPIC_OR_PARTITION'].includes(code)
   return isRetriable(code) && outcomeOf(code) === 'refused' && !isJudged
 })
 
 test.each(Object.entries(waits))(
-  '%s that is refused for seconds is told once',
+  "a %s request that is rejected for seconds causes one warning",
   async (api, wait) => {
     await using cluster = await startCluster(1)
     const first = cluster.client()

@@ -1,3 +1,4 @@
+/** Tests the built-in string and JSON serdes, and the classification of SDK errors. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
@@ -7,7 +8,7 @@ import { SluiceError, sluiceErrorOf } from '../../../../src/engine/client/errors
 import { serde, type StandardSchema } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 
-/** A Standard Schema that takes objects whose `n` is a number. */
+/** A Standard Schema that accepts objects whose `n` is a number. */
 const counted: StandardSchema<{ n: number }> = {
   '~standard': {
     validate: (value) => {
@@ -27,13 +28,13 @@ function codeOf(work: () => unknown): string {
   }
 }
 
-test('text and JSON come back as they went in', () => {
+test("strings and JSON round-trip", () => {
   expect(serde.string.deserialize(serde.string.serialize('été'))).toBe('été')
   const json = serde.json<{ a: readonly number[] }>()
   expect(json.deserialize(json.serialize({ a: [1, 2] }))).toEqual({ a: [1, 2] })
 })
 
-test('every character comes back, a byte-order mark too', () => {
+test("every character round-trips, including a byte-order mark", () => {
   for (const text of ['\uFEFFk', '\uFEFF', 'a\uFEFFb', '\0\r\n'])
     expect(serde.string.deserialize(serde.string.serialize(text))).toBe(text)
   expect(serde.json().deserialize(utf8('\uFEFF{"a":1}'))).toEqual({ a: 1 })
@@ -43,7 +44,7 @@ const texts = topic('t', { key: serde.string, value: serde.string })
 const withHeaders = (headers: Record<string, string>) =>
   recordOf(texts, { value: '', headers }).headers[0]
 
-/** Each place of a record that takes a text: it writes one, and reads it back. */
+/** For each record field that accepts a string, a function that writes one and reads it back. */
 const placesOfText: Readonly<Record<string, (text: string) => string | undefined>> = {
   'a key of serde.string': (key) => recordOf(texts, { key, value: '' }).key,
   'a value of serde.string': (value) => recordOf(texts, { value }).value,
@@ -58,7 +59,7 @@ const placesOfText: Readonly<Record<string, (text: string) => string | undefined
 }
 
 test.each(Object.entries(placesOfText))(
-  '%s is read as it was, or refused for half a character',
+  "%s round-trips, or is rejected for a lone surrogate",
   (_, readBack) => {
     const unit = fc.constantFrom('a', 'é', '\uFFFD', '😀', '\uD83D', '\uDE00', 'long '.repeat(10))
     const property = fc.property(fc.string({ unit, maxLength: 4 }), (text) => {
@@ -74,7 +75,7 @@ test.each(Object.entries(placesOfText))(
   },
 )
 
-test('a validator checks what is written and what is read', () => {
+test("a validator checks both serialization and deserialization", () => {
   const json = serde.json(counted)
   expect(json.deserialize(json.serialize({ n: 1 }))).toEqual({ n: 1 })
   expect(codeOf(() => json.deserialize(utf8('{"n":"1"}')))).toBe(
@@ -84,7 +85,7 @@ test('a validator checks what is written and what is read', () => {
   expect(codeOf(() => json.serialize(wrong as { n: number }))).toMatch(/^SERIALIZATION_FAILED/)
 })
 
-test('a validator that answers with a promise is refused by name', () => {
+test("an asynchronous validator is rejected with the reason", () => {
   const later: StandardSchema<string> = {
     '~standard': { validate: async (value) => Promise.resolve({ value }) },
   }
@@ -93,7 +94,7 @@ test('a validator that answers with a promise is refused by name', () => {
   )
 })
 
-test('null is refused unless the serde is nullable', () => {
+test("null is rejected unless the serde is nullable", () => {
   expect(codeOf(() => serde.string.deserialize(undefined))).toMatch('serde.nullable')
   const nullable = serde.nullable(serde.string)
   expect(nullable.serialize(undefined)).toBeUndefined()
@@ -104,20 +105,20 @@ test('null is refused unless the serde is nullable', () => {
   expect(nullable.deserialize(utf8('x'))).toBe('x')
 })
 
-test('bytes that are not what the serde reads are refused by name', () => {
+test("data in the wrong format is rejected with the reason", () => {
   expect(codeOf(() => serde.string.deserialize(new Uint8Array([0xff])))).toMatch('not UTF-8')
   expect(codeOf(() => serde.json().deserialize(utf8('{')))).toMatch('not JSON')
   expect(codeOf(() => serde.json<unknown>().serialize(undefined))).toMatch('undefined is not JSON')
 })
 
-test('what is no text is refused by the serde for text', () => {
+test("the string serde rejects a value that is not a string", () => {
   const wrong = 5 as unknown as string
   expect(codeOf(() => serde.string.serialize(wrong))).toBe(
     'SERIALIZATION_FAILED: serde.string requires a string, not a value of type number',
   )
 })
 
-test('an error says whether it may pass and whether something may have happened', () => {
+test("an error reports whether it is retriable and whether the operation may have happened", () => {
   const facts = (error: SluiceError): readonly unknown[] => [error.isRetriable, error.outcome]
   expect(facts(new SluiceError('NOT_LEADER_OR_FOLLOWER', 'x'))).toEqual([true, 'refused'])
   expect(facts(new SluiceError('REQUEST_TIMED_OUT', 'x'))).toEqual([true, 'unknown'])
@@ -142,7 +143,10 @@ test.each([
   ])
 })
 
-/** Equal after writing and reading, but for what every user of JSON knows: absent fields, the sign of zero, dates and buffers. */
+/**
+ * Returns the value expected after a JSON round trip, which is known to change undefined fields, the sign of zero,
+ * dates and buffers.
+ */
 function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain)
   if (typeof value === 'number') return value + 0 === 0 ? 0 : value
@@ -154,7 +158,7 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(fields.map(([name, field]) => [name, plain(field)]))
 }
 
-test('what serde.json writes is read as it was, and anything else is refused with its place', () => {
+test("a value either round-trips through serde.json or is rejected", () => {
   const rare = fc.constantFrom<unknown>(
     new Date(Number.NaN),
     Buffer.from('ab'),
@@ -198,13 +202,13 @@ test.each([
   [{ query: new URLSearchParams('a=b') }, 'query is a non-array iterable'],
   [[new Headers({ a: 'b' })], '[0] is a non-array iterable'],
   [{ why: new Error('x') }, 'why is an Error'],
-])('serde.json names what JSON cannot hold: %o', (value, message) => {
+])("serde.json names the path of a value that JSON cannot represent: %o", (value, message) => {
   expect(codeOf(() => serde.json().serialize(value))).toContain(
     `${message}, which JSON cannot represent`,
   )
 })
 
-test('a validator that reads text as a date takes a date to write', () => {
+test("a validator that parses a string into a date accepts a date for serialization", () => {
   const dated: StandardSchema<Date> = {
     '~standard': {
       validate: (value) =>

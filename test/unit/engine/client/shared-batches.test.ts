@@ -1,10 +1,11 @@
+/** Tests exactly-once copying when a rebalance takes a partition away while its batch is still filling. */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { startCluster } from './start-cluster.ts'
 
-/** Copies orders to invoices, a batch in a transaction, until the consumer is closed. */
+/** Copies orders to invoices, one batch per transaction, until the consumer is closed. */
 async function copyAll(
   client: Client,
   consumer: GroupConsumer,
@@ -19,7 +20,7 @@ async function copyAll(
     })
 }
 
-test('a partition that goes to another member while a batch of it fills is copied once', async () => {
+test("a partition that is reassigned while its batch is filling is copied exactly once", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 2 })
@@ -32,7 +33,7 @@ test('a partition that goes to another member while a batch of it fills is copie
   await cluster.waitUntil(() => first.assignment().length === 2)
   const source = client.producer()
   for (const value of ['a', 'b']) await source.send('orders', { ...place, value })
-  copying.push(copyAll(client, second, 'two')) // the first waits 5 s for more records than these
+  copying.push(copyAll(client, second, 'two')) // the first member is still waiting up to 5 s for more records
   await cluster.waitUntil(() =>
     second.assignment().some(({ partition }) => partition === place.partition),
   )

@@ -1,6 +1,6 @@
 /**
- * Signals that callers hand in: they work also when they were aborted before the call, and keep no listener
- * after it.
+ * Tests the abort signals that callers pass in: they work even if already aborted, and no listener remains after the
+ * call.
  */
 import { getEventListeners } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -8,7 +8,7 @@ import { type Client } from '../../../../src/app/sdk/client.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { startCluster, warningsTo } from './start-cluster.ts'
 
-test('a subscription that fails to begin leaves nothing on its signal', async () => {
+test("a subscription that fails to start leaves no listener on its signal", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { signal } = new AbortController()
@@ -17,7 +17,7 @@ test('a subscription that fails to begin leaves nothing on its signal', async ()
   expect(getEventListeners(signal, 'abort')).toEqual([])
 })
 
-test('what is sent with a signal that aborted before is not written', async () => {
+test("a record sent with an already aborted signal is not written", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('given-up', { partitions: 1 })
@@ -36,12 +36,12 @@ const fail = (): never => {
 }
 const retry = { attempts: 99, backoff: { initialMs: 5000, maxMs: 5000 } }
 
-/** Ways to have many things wait for one signal. The topic has 16 partitions, and 32 keys in its first. */
+/** Ways to make many operations wait on one signal. The topic has 16 partitions, with 32 keys in the first. */
 const crowds: Readonly<Record<string, (client: Client, signal: AbortSignal) => Promise<unknown>>> =
   {
     'a run with many partitions': async (client, signal) =>
       client.consumer({ group: 'g' }).run('t', () => undefined, { signal }),
-    'a run whose keys wait for their next try': async (client, signal) =>
+    'a run whose keys await a retry': async (client, signal) =>
       client
         .consumer({ group: 'g', from: 'earliest' })
         .run('t', fail, { signal, retry, concurrency: { by: 'key' } }),
@@ -50,7 +50,7 @@ const crowds: Readonly<Record<string, (client: Client, signal: AbortSignal) => P
   }
 
 test.each(Object.entries(crowds))(
-  '%s gives Node 20 no cause to warn of a leak',
+  "%s does not trigger the listener leak warning of Node 20",
   async (_, wait) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client({ logger: warningsTo(() => undefined) })

@@ -1,4 +1,4 @@
-/** Lists of which every broker has a part, while one broker is down. */
+/** Tests listings that are gathered from all brokers, while one broker is down. */
 import { expect, test } from 'vitest'
 import { type SilentBroker } from '../../../../src/engine/client/ask-every-broker.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
@@ -7,7 +7,7 @@ import { startCluster } from './start-cluster.ts'
 
 const groupIds = ['a', 'b', 'c', 'd']
 
-/** Groups on both partitions of `__consumer_offsets`, which two of the three brokers lead. */
+/** Creates groups on both partitions of `__consumer_offsets`, which two of the three brokers lead. */
 async function makeGroups(client: Client): Promise<void> {
   await client.admin.createTopic('orders', { partitions: 1 })
   for (const group of groupIds)
@@ -24,7 +24,7 @@ test('the list of groups is complete again as soon as a dead broker is fenced', 
   expect(await client.admin.transactions.list()).toEqual([])
 })
 
-test('who does not want to wait gets the groups of the others, and the name of the silent broker', async () => {
+test("with onSilentBroker, a listing returns the groups of the other brokers and reports the unreachable one", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await makeGroups(client)
@@ -42,7 +42,7 @@ test('who does not want to wait gets the groups of the others, and the name of t
   })
 })
 
-test('the JSON API lists the transactions of the others while a partition of their state has no leader', async () => {
+test("the JSON API lists the remaining transactions while a transaction state partition is leaderless", async () => {
   const settings = {
     'transaction.state.log.num.partitions': 3,
     'transaction.state.log.replication.factor': 1,

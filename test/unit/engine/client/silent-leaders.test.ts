@@ -1,12 +1,12 @@
 /**
- * Leaders that keep their connections and send nothing, as a stopped process does: consumers move to the next
- * leader.
+ * Tests leaders that keep their connections open but send nothing, like a stopped process. Consumers must switch to the
+ * new leader.
  */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { startCluster } from './start-cluster.ts'
 
-test('a consumer that has no company in its client leaves a silent leader for the next one', async () => {
+test("a consumer that is alone in its client switches from an unresponsive leader to the new one", async () => {
   await using cluster = await startCluster(3)
   const writer = cluster.client()
   await writer.admin.createTopic('silent', { partitions: 1, replicationFactor: 3 })
@@ -16,7 +16,7 @@ test('a consumer that has no company in its client leaves a silent leader for th
   const reading = client.consumer({ from: 'beginning' }).subscribe('silent')
   expect(await reading.next()).toMatchObject({ value: { offset: 0 } })
   const next = reading.next()
-  await cluster.advance(2000) // its fetch is one of those that follow each other while nothing comes
+  await cluster.advance(2000) // the consumer is now in a series of empty long polls
   cluster.pause(await cluster.leaderOf('silent'))
   const startMs = cluster.nowMs()
   await producer.send('silent', { value: utf8('after') })
@@ -26,8 +26,8 @@ test('a consumer that has no company in its client leaves a silent leader for th
   await writer.close()
 })
 
-test('a silent leader holds up no partition of others where a consumer begins', async () => {
-  const settings = { 'broker.session.timeout.ms': 60_000 } // it goes on leading
+test("at startup, an unresponsive leader does not block the partitions of other brokers", async () => {
+  const settings = { 'broker.session.timeout.ms': 60_000 } // the paused broker stays leader
   await using cluster = await startCluster(3, { settings })
   await using client = cluster.client()
   await client.admin.createTopic('apart', { partitions: 3, replicationFactor: 1 })
@@ -46,7 +46,7 @@ test('a silent leader holds up no partition of others where a consumer begins', 
   expect(cluster.nowMs() - startMs).toBeLessThan(10_000)
 })
 
-test('where a partition begins is asked of its new leader when the old one is silent', async () => {
+test("the start offset is requested from the new leader when the old one is unresponsive", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('begun', { partitions: 1, replicationFactor: 3 })

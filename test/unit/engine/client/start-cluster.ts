@@ -1,4 +1,7 @@
-/** Clusters of the testkit for tests of the SDK: virtual time, and the same seed each time. */
+/**
+ * Starts testkit clusters for SDK tests, with virtual time and a fixed seed. Also creates clients whose requests a test
+ * can intercept.
+ */
 import { Client, type Logger, type SdkClientOptions } from '../../../../src/app/sdk/client.ts'
 import { TestCluster, type TestClusterOptions } from '../../../../src/app/testkit/index.ts'
 import { present } from '../../../../src/base/assert.ts'
@@ -8,7 +11,7 @@ import { ClusterClient } from '../../../../src/engine/client/client.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
 import { type Stage } from './cluster.ts'
 
-/** Starts a cluster that soon misses a dead broker, and has its groups on two partitions. */
+/** Starts a cluster that detects a dead broker quickly, and whose offsets topic has two partitions. */
 export async function startCluster(
   brokers: number,
   options: Omit<TestClusterOptions, 'brokers'> = {},
@@ -21,13 +24,13 @@ export async function startCluster(
   return TestCluster.start({ seed: 'client', fullSpeed: true, ...options, brokers, settings })
 }
 
-/** The part of a `Stage` that works from outside of the cluster. `onTestCluster` hands it to a test. */
+/** The subset of `ClusterFixture` that works from outside the cluster. `onTestCluster` passes it to a test. */
 export type TestStage = Omit<Stage, 'cluster'> & {
   readonly cluster: Pick<Stage['cluster'], 'nodes' | 'stop' | 'start'> &
     Pick<ReturnType<TestCluster['parts']>, 'clientPorts'>
 }
 
-/** Runs a test that was written for a `Stage` on a cluster of the testkit. */
+/** Runs a test that was written for a `ClusterFixture` on a testkit cluster. */
 export async function onTestCluster(
   brokers: number,
   work: (stage: TestStage) => Promise<void>,
@@ -66,14 +69,14 @@ export async function onTestCluster(
   })
 }
 
-/** Gets a request on its way to a broker, with a function that asks the broker. Returns the answer. */
+/** Intercepts a request to a broker and returns its response. `forward` sends the request to the broker. */
 export type Between = (
   api: ApiName,
   ask: () => Promise<Outcome<unknown>>,
   request: unknown,
 ) => Promise<Outcome<unknown>>
 
-/** A client of the cluster whose requests pass through `between`, which may refuse them or lose answers. */
+/** Returns a client whose requests pass through `interceptor`, which may reject them or drop their responses. */
 export function clientBehind(
   cluster: TestCluster,
   between: Between,
@@ -88,7 +91,7 @@ export function clientBehind(
   )
 }
 
-/** A transport whose requests pass through `between`. */
+/** Returns a transport whose requests pass through `interceptor`. */
 export function transportBehind<T extends Pick<Transport, 'connect'>>(
   transport: T,
   between: Between,
@@ -102,7 +105,7 @@ export function transportBehind<T extends Pick<Transport, 'connect'>>(
   return { ...transport, connect }
 }
 
-/** A logger for clients that hears only warnings. */
+/** Returns a client logger that passes warnings to `warn` and ignores all other levels. */
 export function warningsTo(hear: Logger['warn']): Logger {
   const ignore = (): void => undefined
   return { debug: ignore, info: ignore, warn: hear, error: ignore }

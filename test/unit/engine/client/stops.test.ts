@@ -1,4 +1,7 @@
-/** Stop means stop and pause means pause: whatever way a consumer reads, no handler begins afterwards, and nothing is lost. */
+/**
+ * Checks, for every consumption mode, that no handler starts after a stop or a pause, and that a paused consumer can
+ * resume.
+ */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
@@ -9,10 +12,10 @@ import { clientBehind, startCluster } from './start-cluster.ts'
 
 const recordCount = 60
 
-/** A reader calls this for each record; it resolves when the record is worked on. */
+/** Called for each record. Resolves when the record has been processed. */
 type Work = (record: { readonly partition: number }) => Promise<void>
 
-/** The ways to read. Each resolves or rejects when its reading ends. */
+/** The consumption modes. Each function settles when its consumption ends. */
 const ways: Readonly<
   Record<
     string,
@@ -28,7 +31,7 @@ const ways: Readonly<
     consumer.run('t', work, { signal, concurrency: { by: 'key' } }),
   'run with one handler at a time': async ({ consumer }, work, signal) =>
     consumer.run('t', work, { signal, concurrency: { by: 'key', max: 1 } }),
-  'run with tries that fail': async ({ consumer }, work, signal) => {
+  'run with failing attempts': async ({ consumer }, work, signal) => {
     const failing = async (record: Parameters<Work>[0]): Promise<void> => {
       await work(record)
       throw new Error('not yet')
@@ -54,7 +57,7 @@ const ways: Readonly<
   },
 }
 
-/** The ways to stop: `goesOn` undoes it. */
+/** The ways to stop. `resume` undoes a pause. */
 const stops: Readonly<
   Record<
     string,
@@ -98,13 +101,16 @@ const stops: Readonly<
   },
 }
 
-/** When it stops: before the member has a partition, while its handlers work, and between two of them. */
+/**
+ * When the stop happens, as the number of handlers started before it: before the member has a partition, or inside a
+ * handler.
+ */
 const moments: Readonly<Record<string, number>> = { 'at once': 0, 'while it works': 3 }
 
-/** The requests by which a member finds its partitions: those of the topic, where the group is in them, where they begin. */
+/** The requests with which a member initializes its partitions: topic metadata, committed offsets and start offsets. */
 const lookUps: readonly ApiName[] = ['metadata', 'fetch-offsets', 'list-offsets']
 
-/** A client that calls `stop` while the first answer to `api` is on its way to it. */
+/** Returns a client that calls `stop` while the first response to `api` is in flight. */
 function clientThatStops(cluster: TestCluster, api: string, stop: () => void): Client {
   let isStopped = false
   return clientBehind(cluster, async (asked, ask) => {
@@ -132,7 +138,7 @@ async function startWithRecords(partitions = 1): Promise<TestCluster> {
   return cluster
 }
 
-test.each(Object.keys(ways))('%s: no handler begins after a stop', async (way) => {
+test.each(Object.keys(ways))("%s: no handler starts after a stop", async (way) => {
   await using cluster = await startWithRecords()
   let groupCount = 0
   for (const [name, { stop, goesOn }] of Object.entries(stops))
@@ -163,9 +169,9 @@ test.each(Object.keys(ways))('%s: no handler begins after a stop', async (way) =
     }
 })
 
-test.each(Object.keys(ways))('%s: no handler begins after a stop during a look-up', async (way) => {
+test.each(Object.keys(ways))("%s: no handler starts after a stop during a lookup", async (way) => {
   await using cluster = await startWithRecords()
-  // All cases have groups of their own, and wait out the same seconds.
+  // Each case has a separate group, so that all of them share one wait.
   const cases = Object.entries(stops).flatMap(([name, { stop, goesOn }]) =>
     lookUps.map(async (api) => {
       const state = { isStopped: false, count: 0 }
@@ -193,7 +199,7 @@ test.each(Object.keys(ways))('%s: no handler begins after a stop during a look-u
 })
 
 test.each(Object.entries(stops))(
-  'a batch that waits to be full is not handed over after a stop: %s',
+  "a batch that is still filling is not delivered after a stop: %s",
   async (_, { stop }) => {
     await using cluster = await startWithRecords()
     await using client = cluster.client()
@@ -218,7 +224,7 @@ test.each(Object.entries(stops))(
 )
 
 test.each(Object.keys(ways))(
-  '%s: no handler begins in a partition that another member has',
+  "%s: no handler starts on a partition that another member owns",
   async (way) => {
     await using cluster = await startWithRecords(2)
     await using client = cluster.client()
@@ -246,15 +252,15 @@ test.each(Object.keys(ways))(
 /** A queue learns its partitions from the metadata and its first heartbeat, and has records once it has fetched. */
 const queueMoments = { ...moments, metadata: 0, 'share-group-heartbeat': 0, 'share-fetch': 0 }
 
-/** A queue has no pause: its records would go to other workers. */
+/** A queue cannot be paused, because its records would go to other workers. */
 test.each<[string, QueueRunOptions]>([
   ['a queue', {}],
   ['a queue with many handlers', { concurrency: 8 }],
   [
-    'a queue with tries that fail',
+    'a queue whose attempts fail',
     { retry: { attempts: 99, backoff: { initialMs: 20, maxMs: 20 } } },
   ],
-])('%s: no handler begins after a stop', async (way, options) => {
+])("%s: no handler starts after a stop", async (way, options) => {
   await using cluster = await startWithRecords()
   for (const name of ['signal', 'close', 'close-of-client'])
     for (const [moment, begunCount] of Object.entries(queueMoments)) {

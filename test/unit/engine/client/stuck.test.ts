@@ -1,3 +1,4 @@
+/** Tests the `stuck` event, with which a group member reports why it is making no progress. */
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
@@ -14,7 +15,7 @@ const options = {
 } as const
 const first = [{ topic: 'jobs', partition: 0 }]
 
-/** Runs `work` with a member of a group and the events that say that it is stuck. */
+/** Runs `work` with a group member and its `stuck` events. */
 async function withMember(
   work: (parts: {
     readonly cluster: TestCluster
@@ -38,7 +39,7 @@ function memberOf(client: Client, onEvent: (event: GroupEvent) => void) {
   return client.consumer({ ...options, onEvent })
 }
 
-test('a handler that does not end is told once, with its offset', async () => {
+test("a handler that never finishes is reported once, with its offset", async () => {
   await withMember(async ({ client, consumer, stuck, cluster }) => {
     await client.producer().sendMany(jobs, [{ value: 'a' }, { value: 'endless' }])
     const running = consumer.run(jobs, async ({ value }, { signal }) => {
@@ -57,7 +58,7 @@ test('a handler that does not end is told once, with its offset', async () => {
   })
 })
 
-test('a paused partition is stuck only when records come to it', async () => {
+test("a paused partition is stuck only when it has unread records", async () => {
   await withMember(async ({ client, consumer, stuck, cluster }) => {
     const stop = new AbortController()
     const running = consumer.run(jobs, () => undefined, { signal: stop.signal })
@@ -79,7 +80,7 @@ test('a paused partition is stuck only when records come to it', async () => {
   })
 })
 
-test('an open transaction holds a group back, and is named as the cause', async () => {
+test("an open transaction that blocks a group is named as the cause", async () => {
   await withMember(async ({ client, consumer, stuck, cluster }) => {
     await client.producer().send(jobs, { value: 'a' })
     const stop = new AbortController()
@@ -95,7 +96,7 @@ test('an open transaction holds a group back, and is named as the cause', async 
   })
 })
 
-test('a member whose instance id is taken says at once by whom', async () => {
+test("a member whose instance ID is in use reports that promptly", async () => {
   await withMember(async ({ client, cluster }) => {
     const causes: string[] = []
     const pod = { ...options, instanceId: 'pod-1' }

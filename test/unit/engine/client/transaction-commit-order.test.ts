@@ -1,4 +1,4 @@
-/** A member commits in transactions and, at its interval, outside them: the second kind never undoes the first. */
+/** Checks that a member's plain offset commits never undo the offsets that it commits in transactions. */
 import { expect, test } from 'vitest'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
@@ -6,7 +6,10 @@ import { type Between, clientBehind, startCluster } from './start-cluster.ts'
 
 type Ask = Parameters<Between>[1]
 
-/** A group at offset 3 of both partitions, whose member has gone back to offset 1 of the first and has not committed that. */
+/**
+ * Creates a group at offset 3 of both partitions. Its member has rewound the first partition to offset 1, without
+ * committing.
+ */
 async function afterSeekBack(between: Between) {
   const cluster = await startCluster(1)
   let isStaged = false
@@ -60,8 +63,9 @@ function isPlainCommit(api: string, request: unknown): boolean {
   return api === 'commit-offsets' && (request as CommitOffsetsRequest).transaction === undefined
 }
 
-// `transactions` 179828510852265: the answers to a commit were lost, and it was sent again after two transactions.
-test('a try of a commit that arrives after a transaction does not undo it', async () => {
+// Found by seed 179828510852265 of the `transactions` scenario: the responses to a commit were lost, and it was resent
+// after two transactions.
+test("a commit attempt that arrives after a transaction does not undo it", async () => {
   const tries: Ask[] = []
   await using stage = await afterSeekBack(async (api, ask, request) => {
     if (!isPlainCommit(api, request)) return ask()
@@ -74,7 +78,7 @@ test('a try of a commit that arrives after a transaction does not undo it', asyn
   expect(await stage.committed()).toEqual([3, 3])
 })
 
-test('a transaction brings its offsets only after a commit that is being tried again has its answer', async () => {
+test("a transaction sends its offsets only after a retried commit has completed", async () => {
   const order: string[] = []
   await using stage = await afterSeekBack(async (api, ask, request) => {
     if (api !== 'commit-offsets') return ask()
@@ -83,11 +87,11 @@ test('a transaction brings its offsets only after a commit that is being tried a
     return ask()
   })
   await Promise.all([stage.consumer.commit(), stage.transact()])
-  expect(order.at(-1)).toBe('transaction') // a new coordinator would know no numbers
+  expect(order.at(-1)).toBe('transaction') // a new coordinator would not know the commit sequence numbers
   expect(await stage.committed()).toEqual([3, 3])
 })
 
-test('a commit that begins while a transaction ends does not undo it', async () => {
+test("a commit that starts while a transaction ends does not undo it", async () => {
   let ending = async (): Promise<void> => Promise.resolve()
   await using stage = await afterSeekBack(async (api, ask) => {
     const outcome = await ask()
@@ -96,8 +100,8 @@ test('a commit that begins while a transaction ends does not undo it', async () 
   })
   ending = async () => {
     let offset: number | undefined
-    while (offset !== 3) [offset] = await stage.committed() // until the marker is there
-    stage.handedOver[0]?.done() // offset 2 of the first partition is due, along with the seek
+    while (offset !== 3) [offset] = await stage.committed() // until the marker is written
+    stage.handedOver[0]?.done() // makes offset 2 of the first partition due for commit, along with the seek
     await stage.seek(1, 0)
     await stage.consumer.commit()
   }

@@ -1,14 +1,16 @@
-/** The coordinator of a transaction dies at each of its steps, and the next one goes on with the transaction. */
+/**
+ * Kills the transaction coordinator at each step of a transaction, and checks that the new coordinator completes it.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { type ClusterNode } from '../../../../src/sim/sim-cluster.ts'
 import { onCluster, type Stage } from './cluster.ts'
 
-/** A transaction that takes offsets along and writes to two topics is complete after 16 steps, an aborted one sooner. */
+/** A transaction that commits offsets and writes to two topics completes in 16 steps, and an aborted one in fewer. */
 const stepCount = 16
 
-/** Counts the steps of a broker: each record that its logs take is one, and each that is committed another. */
+/** Counts the steps of a broker: appending a record to any of its logs is one step, and committing it is another. */
 function stepsOf({ node }: ClusterNode): number {
   let sum = 0
   for (const { log, state } of node?.parts().hosted() ?? [])
@@ -16,7 +18,7 @@ function stepsOf({ node }: ClusterNode): number {
   return sum
 }
 
-/** Returns a function that has a broker killed when it has made so many steps; it starts again after 3 s. */
+/** Returns a function that kills a broker after the given number of further steps. The broker restarts after 3 s. */
 function killing({ cluster }: Stage): (broker: ClusterNode, stepsLeft: number) => void {
   let next: { readonly broker: ClusterNode; readonly at: number } | undefined
   cluster.scheduler.afterEachEvent(() => {
@@ -33,7 +35,7 @@ function killing({ cluster }: Stage): (broker: ClusterNode, stepsLeft: number) =
   }
 }
 
-test('a transaction goes on, whichever of its steps the coordinator dies at', async () => {
+test("a transaction completes, at whichever step its coordinator dies", async () => {
   await onCluster(
     3,
     async (stage) => {
@@ -69,7 +71,7 @@ test('a transaction goes on, whichever of its steps the coordinator dies at', as
         })
         if (isAborted) await expect(paying).rejects.toThrow('no money')
         else await paying
-        await sleep(500) // its markers are written, and it is noted as complete
+        await sleep(500) // its markers are written, and it is recorded as complete
         if (!isAborted && batch.nextOffset === orders.length) break
       }
       await consumer.close()

@@ -1,4 +1,7 @@
-/** A member gives a partition away while its transaction brings offsets: the group does not go back in it. */
+/**
+ * Checks that the committed offset of a partition never goes backwards when the partition is revoked while a
+ * transaction is committing its offsets.
+ */
 import { expect, test } from 'vitest'
 import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offsets.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
@@ -7,13 +10,14 @@ import { type Between, clientBehind, startCluster } from './start-cluster.ts'
 type Ask = Parameters<Between>[1]
 
 /**
- * A member that has been handed one record of the topic `kept` and one of `given`. Those of the topics in `done` are
- * done and not committed. A second member reads only `given`, so that is the partition which moves.
+ * Creates a member that has received one record each from the topics `kept` and `given`. Records of the topics in
+ * `done` are marked done but not committed. A second member subscribes only to `given`, so that is the partition that
+ * moves.
  */
 async function memberOfBoth(done: readonly string[]) {
   const cluster = await startCluster(1)
   let firstTry: ((ask: Ask) => ReturnType<Ask>) | undefined
-  /** How many partitions each try of a transaction's offsets had. */
+  /** The number of partitions in each attempt to commit a transaction's offsets. */
   const tries: number[] = []
   const client = clientBehind(cluster, async (api, ask, request) => {
     if (api !== 'commit-offsets') return ask()
@@ -37,7 +41,10 @@ async function memberOfBoth(done: readonly string[]) {
   return {
     tries,
     consumer,
-    /** Commits the member's offsets, and a copy if `isWriting`. `between` gets the first try of the offsets. */
+    /**
+     * Commits the member's offsets in a transaction, with a copied record if `isWriting`. `interceptor` gets the first
+     * offset commit attempt.
+     */
     transact: async (between: typeof firstTry, { isWriting = true } = {}): Promise<void> => {
       firstTry = between
       await producer.transaction(async (transaction) => {
@@ -45,7 +52,7 @@ async function memberOfBoth(done: readonly string[]) {
         if (isWriting) await transaction.send('copies', { value: 'copy' })
       })
     },
-    /** The second member takes `given`, and commits offset 2 there. */
+    /** The second member takes over `given`, and commits offset 2 there. */
     giveAway: async (): Promise<void> => {
       await others.producer().send('given', { value: 'v' })
       for await (const record of other.subscribe('given')) {
@@ -54,7 +61,7 @@ async function memberOfBoth(done: readonly string[]) {
       }
       await other.commit()
     },
-    /** The member gives both partitions up, and stays in the group. */
+    /** The member releases both partitions, but stays in the group. */
     giveBothUp: async (): Promise<void> => {
       await others.producer().send('copies', { value: 'v' })
       for await (const record of consumer.subscribe('copies')) {
@@ -79,7 +86,7 @@ async function memberOfBoth(done: readonly string[]) {
   }
 }
 
-test('a transaction commits at once without a partition that was given away and of which it has no record', async () => {
+test("a transaction commits at once without a revoked partition from which it has no record", async () => {
   await using stage = await memberOfBoth(['given'])
   await stage.transact(async (ask) => {
     await stage.giveAway()
@@ -89,8 +96,9 @@ test('a transaction commits at once without a partition that was given away and 
   expect(await stage.committed()).toEqual({ kept: 1, given: 2 })
 })
 
-// `transactions` 179829117899847: the offsets were tried until the partition came back, and were taken then.
-test('a transaction does not take the group back in a partition that was given away and came back', async () => {
+// Found by seed 179829117899847 of the `transactions` scenario: the offsets were retried until the partition came back,
+// and were then accepted.
+test("a transaction does not rewind a partition that was revoked and then assigned again", async () => {
   await using stage = await memberOfBoth(['given'])
   await stage.transact(async (ask) => {
     await stage.giveAway()
@@ -100,7 +108,7 @@ test('a transaction does not take the group back in a partition that was given a
   expect(await stage.committed()).toEqual({ kept: 1, given: 2 })
 })
 
-test('a transaction aborts when a partition with its records was given away, even if that came back', async () => {
+test("a transaction aborts when a partition with its records was revoked, even if it was assigned again", async () => {
   await using stage = await memberOfBoth([])
   const ended = stage.transact(async (ask) => {
     await stage.giveAway()
@@ -111,7 +119,7 @@ test('a transaction aborts when a partition with its records was given away, eve
   expect(await stage.committed()).toEqual({ kept: 0, given: 2 })
 })
 
-test('a consumer that is closed waits for the transaction that brings its records', async () => {
+test("a closing consumer waits for the transaction that commits its records", async () => {
   await using stage = await memberOfBoth(['given'])
   let closed: Promise<void> | undefined
   await stage.transact(async (ask) => {
@@ -122,18 +130,18 @@ test('a consumer that is closed waits for the transaction that brings its record
   expect(await stage.committed()).toEqual({ kept: 1, given: 1 })
 })
 
-// Left open, it would keep the next owner waiting for stable offsets until its timeout.
+// If the transaction stayed open, the next owner would wait for stable offsets until the transaction timed out.
 test.for([
-  ['was refused', false],
-  ['was taken and its answer lost', true],
+  ['was rejected', false],
+  ['was accepted but its response lost', true],
 ] as const)(
-  'a transaction that has given all its partitions away is ended, when its first try %s',
+  "a transaction whose partitions were all revoked is still ended, when its first attempt %s",
   async ([, isTaken]) => {
     await using stage = await memberOfBoth(['kept', 'given'])
     const between = async (ask: Ask) => {
       if (isTaken) await ask()
       await stage.giveBothUp()
-      if (isTaken) throw new TransportFault('disconnected', 'the answer is lost')
+      if (isTaken) throw new TransportFault('disconnected', 'the response is lost')
       return ask()
     }
     await stage.transact(between, { isWriting: false })

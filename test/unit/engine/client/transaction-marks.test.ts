@@ -1,4 +1,4 @@
-/** Marking a record as done while a transaction covers it commits nothing outside that transaction. */
+/** Checks that marking a record done while a transaction covers it commits nothing outside that transaction. */
 import { expect, test } from 'vitest'
 import { startCluster } from './start-cluster.ts'
 import { valuesOf } from './values-of.ts'
@@ -19,7 +19,7 @@ const marks: Record<string, (record: Markable, batch: Markable) => unknown> = {
   'batch.commit()': async (_, batch) => batch.commit(),
 }
 
-test.each(Object.entries(marks))('%s is undone with its transaction', async (_, mark) => {
+test.each(Object.entries(marks))("%s is rolled back with its transaction", async (_, mark) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['in', 'out']) await client.admin.createTopic(name, { partitions: 1 })
@@ -51,7 +51,7 @@ test.each(Object.entries(marks))('%s is undone with its transaction', async (_, 
   expect(consumer.committed({ topic: 'in', partition: 0 })).toBe(3)
 })
 
-test('done() does not let a partition go to another member before the transaction ends', async () => {
+test("done() does not release a partition to another member before the transaction ends", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['in', 'out']) await client.admin.createTopic(name, { partitions: 1 })

@@ -1,12 +1,12 @@
-/** `consumer.run` with a transaction commits the records that it has worked on, and no others. */
+/** Checks that a transactional `consumer.run` commits exactly the records that it has processed. */
 import { expect, test } from 'vitest'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { onTestCluster } from './start-cluster.ts'
 import { valuesOf } from './values-of.ts'
 
-// Seeds 29 and 750033 of the scenario transactions.
-test.each(['closes', 'gives its partition away'])(
-  'a member that %s in the middle of a transaction leaves the records that it has not begun to the next one',
+// Found by seeds 29 and 750033 of the `transactions` scenario.
+test.each(['closes', 'releases its partition'])(
+  "a member that %s during a transaction leaves its unstarted records to the next owner",
   async (how) => {
     await onTestCluster(1, async ({ newClient, sleep, until }) => {
       const client = newClient()
@@ -33,7 +33,7 @@ test.each(['closes', 'gives its partition away'])(
         return { consumer, running }
       }
       const first = begin('first')
-      await until(() => doneCount === numbers.length / 2 + 3) // in the second partition, which is the one to go
+      await until(() => doneCount === numbers.length / 2 + 3) // now in the second partition, which is the one that will move
       if (how === 'closes') await first.consumer.close()
       const second = begin('second')
       await until(() => second.consumer.assignment().length > 0)
@@ -48,7 +48,7 @@ test.each(['closes', 'gives its partition away'])(
   },
 )
 
-test('a handler that sends its consumer elsewhere in a transaction gets the next record from there', async () => {
+test("after a seek inside a transactional handler, the next record comes from the new position", async () => {
   await onTestCluster(1, async ({ newClient, until }) => {
     const client = newClient()
     await client.admin.createTopic('orders', { partitions: 1 })

@@ -1,3 +1,7 @@
+/**
+ * Tests SDK transactions end to end: atomicity, aborts, fencing, coordinator failover and exactly-once
+ * consume-transform-produce.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
@@ -12,7 +16,7 @@ import { valuesOf } from './values-of.ts'
 
 const transactionalId = 'transfers'
 
-/** The same transport; `change` gives another answer in place of a broker's, or undefined. */
+/** Wraps a transport. `change` returns a rejection to replace the broker's response, or undefined to keep it. */
 function onTheWayBack(
   transport: Transport,
   change: (api: ApiName) => Refusal | undefined,
@@ -23,7 +27,7 @@ function onTheWayBack(
   })
 }
 
-test('the records of a transaction are there together, in all of its partitions', async () => {
+test("a committed transaction's records are visible in all of its partitions", async () => {
   await onTestCluster(3, async ({ newClient }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -42,7 +46,7 @@ test('the records of a transaction are there together, in all of its partitions'
   })
 })
 
-test('a transaction that throws leaves nothing, and the next one goes on', async () => {
+test("a transaction that throws is aborted, and the next one succeeds", async () => {
   await onTestCluster(3, async ({ newClient }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -61,7 +65,7 @@ test('a transaction that throws leaves nothing, and the next one goes on', async
   })
 })
 
-test('a record of `sendMany` that is not written undoes the transaction, though the work goes on', async () => {
+test("a failed record of sendMany aborts the transaction, even if the callback ignores the error", async () => {
   await onTestCluster(1, async ({ newClient }) => {
     await using client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -74,7 +78,7 @@ test('a record of `sendMany` that is not written undoes the transaction, though 
   })
 })
 
-test('a transaction whose calls bring nothing commits', async () => {
+test("an empty transaction commits", async () => {
   await onTestCluster(1, async ({ newClient }) => {
     await using client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -93,7 +97,7 @@ test('a transaction whose calls bring nothing commits', async () => {
   })
 })
 
-test('a leader whose log is cut while it reads shows nothing of aborted transactions', async () => {
+test("a leader whose log is truncated during a read returns no aborted records", async () => {
   await onTestCluster(1, async ({ cluster, newClient }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -113,7 +117,7 @@ test('a leader whose log is cut while it reads shows nothing of aborted transact
     log.read = async (query) => {
       log.read = read
       const found = read(query)
-      producers.invalidate() // as a cut does
+      producers.invalidate() // as a truncation does
       return found
     }
     expect(await valuesOf(client, 'debits')).toEqual(['kept'])
@@ -121,7 +125,7 @@ test('a leader whose log is cut while it reads shows nothing of aborted transact
   })
 })
 
-test('a coordinator that is lost right after a transaction leaves the next one whole', async () => {
+test("a coordinator failover right after a transaction does not affect the next one", async () => {
   const settings = { 'transaction.state.log.num.partitions': '1' }
   const onThree = async (work: (stage: TestStage, client: ClusterClient) => Promise<void>) =>
     onTestCluster(
@@ -146,7 +150,7 @@ test('a coordinator that is lost right after a transaction leaves the next one w
     })
     expect(await valuesOf(client, 'debits')).toEqual(['1', '2'])
   })
-  // The next one has not begun: its producer may rest for longer than a transaction may take.
+  // The next transaction has not started, so its producer may stay idle for longer than the transaction timeout.
   await onThree(async (stage, client) => {
     const producer = client.producer(options)
     await producer.transaction(async (transaction) => transaction.send('debits', { value: '1' }))
@@ -157,7 +161,7 @@ test('a coordinator that is lost right after a transaction leaves the next one w
   })
 })
 
-test('what is sent after the end of a transaction does not get into the next one', async () => {
+test("a send after the end of a transaction does not join the next one", async () => {
   await onTestCluster(3, async ({ newClient }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -176,10 +180,10 @@ test('what is sent after the end of a transaction does not get into the next one
   })
 })
 
-test('a commit whose answers are all lost may have happened, and says so', async () => {
+test("a commit whose responses are all lost fails with an unknown outcome", async () => {
   await onTestCluster(3, async ({ cluster, newClient }) => {
     const deaf = onTheWayBack(cluster.clientPorts().transport, (api) => {
-      if (api === 'end-transaction') throw new TransportFault('timeout', 'the answer is lost')
+      if (api === 'end-transaction') throw new TransportFault('timeout', 'the response is lost')
       return undefined
     })
     const client = newClient()
@@ -197,7 +201,7 @@ test('a commit whose answers are all lost may have happened, and says so', async
   })
 })
 
-test('a producer hears why its transaction did not commit: the time-out, an operator, another producer', async () => {
+test("a producer learns why its transaction was aborted: a timeout, an operator or another producer", async () => {
   await onTestCluster(1, async ({ newClient, sleep }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -224,7 +228,7 @@ test('a producer hears why its transaction did not commit: the time-out, an oper
   })
 })
 
-test('a producer that comes with the same id shuts the other out', async () => {
+test("a new producer with the same transactional ID fences the old one", async () => {
   await onTestCluster(3, async ({ newClient }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -246,7 +250,7 @@ test('a producer that comes with the same id shuts the other out', async () => {
   })
 })
 
-test('consume, transform, produce: each record counts once, whatever fails on the way', async () => {
+test("consume-transform-produce processes each record exactly once despite aborts", async () => {
   await onTestCluster(3, async ({ newClient }) => {
     const client = newClient()
     await client.admin.createTopic('orders', { partitions: 1 })
@@ -278,7 +282,7 @@ test('consume, transform, produce: each record counts once, whatever fails on th
   })
 })
 
-test('records of a transaction that could not begin come again', async () => {
+test("records of a transaction that could not start are redelivered", async () => {
   await onTestCluster(3, async ({ cluster, newClient }) => {
     const { transport } = cluster.clientPorts()
     let isAway = true
@@ -322,9 +326,9 @@ test('records of a transaction that could not begin come again', async () => {
   })
 })
 
-test('a transaction whose records went to another member fails, though only a commit in the background was told', async () => {
+test("a transaction fails after its partitions were lost, even if only a background commit saw the error", async () => {
   await onTestCluster(1, async ({ cluster, newClient, until }) => {
-    // A new member commits where it begins.
+    // A new member commits its start offset.
     let isTold = false
     const transport = onTheWayBack(cluster.clientPorts().transport, (api) => {
       if (isTold || api !== 'commit-offsets') return undefined
@@ -349,7 +353,7 @@ test('a transaction whose records went to another member fails, though only a co
   })
 })
 
-test('members that take over from each other in the middle of transactions make nothing count twice', async () => {
+test("rebalances in the middle of transactions cause no duplicates", async () => {
   await onTestCluster(3, async ({ newClient, sleep, until }) => {
     const client = newClient()
     await client.admin.createTopic('orders', { partitions: 6 })
@@ -386,7 +390,7 @@ test('members that take over from each other in the middle of transactions make 
   })
 })
 
-test('a record that finally fails in a transaction goes to the dead letters with what is committed', async () => {
+test("a record that exhausts its attempts in a transaction is dead-lettered, and its writes are discarded", async () => {
   await onTestCluster(1, async ({ newClient, sleep }) => {
     const client = newClient()
     for (const name of ['orders', 'invoices', 'dead']) {
@@ -419,7 +423,7 @@ test('a record that finally fails in a transaction goes to the dead letters with
   })
 })
 
-test('records outside of a transaction are refused by name', async () => {
+test("a send outside a transaction, or a transaction without a transactional ID, is rejected", async () => {
   await onTestCluster(1, async ({ newClient }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -432,7 +436,7 @@ test('records outside of a transaction are refused by name', async () => {
   })
 })
 
-test('a long queue of slow records is worked off in transactions that end in time', async () => {
+test("a backlog of slow records is split into transactions that finish before their timeout", async () => {
   await onTestCluster(3, async ({ newClient, sleep, until }) => {
     const client = newClient()
     await client.admin.createTopic('orders', { partitions: 1 })
@@ -446,7 +450,7 @@ test('a long queue of slow records is worked off in transactions that end in tim
     const running = consumer.run(
       orders,
       async ({ value }, { tx }) => {
-        await sleep(30) // all of them take twice as long as a transaction may
+        await sleep(30) // in total, they take about twice the transaction timeout
         await tx.send('invoices', { value })
       },
       { transaction: producer },

@@ -1,4 +1,7 @@
-/** A program that computes for each record still has its timers, its sockets and its heartbeats. */
+/**
+ * Checks that the SDK yields to the event loop between CPU-bound records, so that timers, sockets and heartbeats keep
+ * running.
+ */
 import { expect, onTestFinished, test } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'
 import { serde, StreamsApp, StreamsBuilder, topic } from '../../../../src/app/streams/index.ts'
@@ -10,7 +13,7 @@ import { startCluster } from './start-cluster.ts'
 const recordCount = 100
 const computeMs = 20
 
-/** Each way to read all records, with a function that is called for each and never waits. */
+/** Each consumption mode, calling a synchronous function for every record. */
 const ways: Readonly<Record<string, (client: Client, compute: () => void) => Promise<void>>> = {
   'run by partition': async (client, compute) => {
     await client.consumer({ group: 'g', from: 'earliest' }).run('t', compute)
@@ -41,7 +44,9 @@ const ways: Readonly<Record<string, (client: Client, compute: () => void) => Pro
   },
 }
 
-/** A client whose clock `compute` moves on. `longestMs` is the most that was computed between two of its timers. */
+/**
+ * Returns a client whose clock `compute` advances. `longestMs` is the longest computation between two of its timers.
+ */
 function timedClient(cluster: TestCluster) {
   const parts = cluster.parts()
   const { clock, ...ports } = parts.clientPorts()
@@ -62,7 +67,7 @@ function timedClient(cluster: TestCluster) {
   return { client, compute, longestMs: () => longestMs }
 }
 
-test.each(Object.entries(ways))('%s lets timers go on between records', async (_, read) => {
+test.each(Object.entries(ways))("%s lets timers run between records", async (_, read) => {
   await using cluster = await startCluster(1)
   const producer = cluster.client().producer()
   await cluster.client().admin.createTopic('t', { partitions: 1 })
@@ -86,8 +91,8 @@ test.each(Object.entries(ways))('%s lets timers go on between records', async (_
 
 test.each<[string, string, { put: Rows['put'] }]>([
   ['memory', '', MemoryRows.prototype],
-  ['a folder', '/state', DiskRows.prototype],
-])('the restore of a store to %s lets timers go on between rows', async (_, stateDir, rows) => {
+  ['a directory', '/state', DiskRows.prototype],
+])("restoring a store to %s lets timers run between rows", async (_, stateDir, rows) => {
   await using cluster = await startCluster(1)
   await using first = cluster.client()
   await first.admin.createTopic('t', { partitions: 1 })
@@ -104,7 +109,7 @@ test.each<[string, string, { put: Rows['put'] }]>([
   await writer.start()
   await cluster.waitUntil(() => writer.metrics()[0]?.recordCount === recordCount)
   await writer.close()
-  // A restore copies bytes and calls no function of a user, so here putting a row takes the time.
+  // A restore copies bytes and calls no user code, so here writing a row takes the time.
   const { client, compute, longestMs } = timedClient(cluster)
   const { put } = rows
   onTestFinished(() => {
@@ -127,7 +132,7 @@ test.each<[string, string, { put: Rows['put'] }]>([
 })
 
 test.each(['run', 'subscribe', 'batches'] as const)(
-  '%s reads another topic while records of the last one wait in memory, and that one again',
+  "%s switches to another topic while records of the first are buffered, and back again",
   async (way) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()

@@ -1,8 +1,8 @@
-/** Reads a topic whole, to see what transactions left in it. */
+/** Reads a whole topic, to check what transactions left in it. */
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 
-/** The values that a reader from the beginning gets until the end of the topic. */
+/** Appends the sentinel value `end`, and returns all values before the first such sentinel. */
 export async function valuesOf(
   client: Pick<ClusterClient, 'consumer' | 'producer' | 'topic'>,
   topic: string,

@@ -1,4 +1,4 @@
-/** Records print and compare well, and bytes come back as they were sent. */
+/** Checks that consumed records can be printed and compared, and that arbitrary bytes round-trip. */
 import { deepStrictEqual, notDeepStrictEqual } from 'node:assert/strict'
 import { inspect } from 'node:util'
 import fc from 'fast-check'
@@ -19,7 +19,7 @@ async function firstOf<K, V>(
   return value
 }
 
-test('records that differ in what they say are different to assert and to expect', async () => {
+test("records with different content are unequal for both assert and expect", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const timestampMs = 1_700_000_000_000
@@ -41,7 +41,7 @@ test('records that differ in what they say are different to assert and to expect
   expect(apple).toEqual(again)
 })
 
-test('a printed record shows all of it, text as text, and never throws', async () => {
+test("inspecting a record shows all fields, prints text as text, and never throws", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -57,7 +57,7 @@ test('a printed record shows all of it, text as text, and never throws', async (
   expect(shown).toContain('value: <t-0 at offset 0: the record is not JSON>')
 })
 
-test('any bytes as key and value and in headers come back the same', async () => {
+test("arbitrary bytes in keys, values and headers round-trip", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })

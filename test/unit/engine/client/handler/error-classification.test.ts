@@ -1,3 +1,7 @@
+/**
+ * Tests `classifyError`, which decides whether a handler's error is transient, fatal to the run, or specific to the
+ * record.
+ */
 import { expect, test } from 'vitest'
 import { errorCodes } from '../../../../../src/core/api/error-code.ts'
 import { classifyError } from '../../../../../src/engine/client/handler/error-classification.ts'

@@ -1,3 +1,4 @@
+/** Tests the validation of the `retry` and `onFailure` options, which consumers and queues share. */
 import { expect, test } from 'vitest'
 import { startCluster } from '../start-cluster.ts'
 

@@ -1,3 +1,7 @@
+/**
+ * Tests the pure retry policy of consumers and queues: the step after a failed attempt, and the default action once
+ * retries end.
+ */
 import { expect, test } from 'vitest'
 import {
   consumerPolicy,

@@ -1,4 +1,7 @@
-/** Workers of a queue where they meet other things: tracers, topics that change, the schema registry, their own end. */
+/**
+ * Tests queue workers in edge cases: tracing headers, recreated topics, schema registry outages, large batches and
+ * shutdown.
+ */
 import { channel } from 'node:diagnostics_channel'
 import { expect, onTestFinished, test } from 'vitest'
 import { Client } from '../../../../../src/app/sdk/client.ts'
@@ -21,8 +24,8 @@ const quietly = { logger: warningsTo(() => undefined) }
 
 test.each([
   ['a tracer adds a header to its retry', undefined, { traceparent: 'of the retry' }],
-  ['its time is in microseconds', 1_700_000_000_000_000, {}],
-])('a record comes back from the retry topic as itself when %s', async (_, timestampMs, added) => {
+  ['its timestamp is in microseconds', 1_700_000_000_000_000, {}],
+])("a record returns from the retry topic unchanged when %s", async (_, timestampMs, added) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client(quietly)
   const config = { 'message.timestamp.after.max.ms': String(Number.MAX_SAFE_INTEGER) }
@@ -49,7 +52,7 @@ test.each([
   expect(tries[1]).toEqual({ record: tries[0]?.record, attempt: 2 })
 })
 
-test('a worker that began at the end misses nothing of a topic that is made anew under it', async () => {
+test("a worker that started at the end misses nothing when its topic is recreated", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client(quietly)
   await fill(client, ['old'])
@@ -77,7 +80,7 @@ test('a worker that began at the end misses nothing of a topic that is made anew
   expect(seen).toEqual(['new'])
 })
 
-test('a record that is on its way to a worker when that is told to end goes to another at once, and was no try', async () => {
+test("a record in flight to a stopping worker goes to another worker at once, without using an attempt", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['slow'])
@@ -114,7 +117,7 @@ test('a record that is on its way to a worker when that is told to end goes to a
   expect(found).toEqual({ value: 'late', attempt: 1, isSoon: true })
 })
 
-test('a worker that waits for the schema registry keeps no records: they lose no try, and do not come back once done', async () => {
+test("a worker that waits for the schema registry holds no records, so they lose no attempt and are not redelivered once done", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.schemas.takeOver()
@@ -152,7 +155,7 @@ test('a worker that waits for the schema registry keeps no records: they lose no
 })
 
 test.each(['onFailure', 'catch'])(
-  'a record that names a missing topic ends the run, which names it and the way out: %s',
+  "a record that refers to an unknown topic ends the run, and the error names the record and the fix: %s",
   async (way) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client(quietly)
@@ -188,7 +191,7 @@ test.each(['onFailure', 'catch'])(
   },
 )
 
-test('a worker inflates a bounded part of an answer, and holds of a large batch only its record; no record loses a try by it', async () => {
+test("a worker decompresses a limited part of a response and retains only its record of a large batch, without using attempts", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 2 })
@@ -201,7 +204,7 @@ test('a worker inflates a bounded part of an answer, and holds of a large batch 
     )
     await producer.flush()
   }
-  // The simulated codec is too slow for 60 MiB, so the batches get their size when they are inflated.
+  // The simulated codec is too slow for 60 MiB, so the batches only get their size when they are decompressed.
   const records = [1, 10_000_000].map((size) => ({ value: new Uint8Array(size), timestampMs: 1 }))
   const plain = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) }).subarray(
     batchHeaderBytes,

@@ -1,4 +1,4 @@
-/** The topic and the group of the tests of queues. */
+/** The topic and the share group that the queue tests use. */
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { serde } from '../../../../../src/engine/client/serde.ts'
 
@@ -9,7 +9,7 @@ export function numbers(count: number): readonly string[] {
   return Array.from({ length: count }, (_, index) => String(index))
 }
 
-/** Makes `jobs` with these values in it, and `dead`. */
+/** Creates the topic `jobs` with these values, and the empty topic `dead`. */
 export async function fill(
   client: Client,
   values: readonly string[],

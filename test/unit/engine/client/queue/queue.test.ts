@@ -1,3 +1,7 @@
+/**
+ * Tests `queue.run` on a share group (KIP-932): work sharing, retries, dead letters, acquisition locks and worker
+ * failures.
+ */
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
@@ -28,7 +32,7 @@ async function firstLetter(client: Client): Promise<Record<string, string>> {
   return {}
 }
 
-/** A client whose requests go nowhere once `die` is called. */
+/** Returns a client whose requests all fail once `die` is called. */
 function mortal(cluster: TestCluster): { readonly client: Client; readonly die: () => void } {
   let isDead = false
   const client = clientBehind(
@@ -42,7 +46,7 @@ function mortal(cluster: TestCluster): { readonly client: Client; readonly die: 
   return { client, die: () => (isDead = true) }
 }
 
-test('more workers than partitions share the records, each record once', async () => {
+test("more workers than partitions share the records, and each record is processed once", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await fill(client, numbers(90), 2)
@@ -71,7 +75,7 @@ test('more workers than partitions share the records, each record once', async (
   expect(await client.admin.groups.list()).toMatchObject([{ type: 'share', state: 'Empty' }])
 })
 
-test('a record that fails waits while thousands pass it, keeps its id, and ends as a dead letter', async () => {
+test("a failing record is overtaken by thousands, keeps its ID, and is finally dead-lettered", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['bad', ...numbers(3000)])
@@ -110,7 +114,7 @@ test('a record that fails waits while thousands pass it, keeps its id, and ends 
   expect(await countsOf(client)).toEqual({ lag: 0, inFlight: 0, retrying: 0, dead: 1 })
 })
 
-test('a wait of more than a minute keeps no place, and the record comes back as itself', async () => {
+test("a backoff of over a minute frees the record's in-flight slot, and the record returns unchanged", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['good', 'bad'])
@@ -142,7 +146,7 @@ test('a wait of more than a minute keeps no place, and the record comes back as 
   expect((tries[1]?.atMs ?? 0) - (tries[0]?.atMs ?? 0)).toBeGreaterThan(60_000)
 })
 
-test('without a topic for dead letters a record is given up with a word, after five tries', async () => {
+test("without a dead-letter topic, a record is discarded with a warning after five attempts", async () => {
   await using cluster = await startCluster(1)
   const warnings: string[] = []
   const logger = warningsTo((...line) => warnings.push(JSON.stringify(line)))
@@ -161,7 +165,7 @@ test('without a topic for dead letters a record is given up with a word, after f
   expect(warnings).toEqual([expect.stringContaining('discarded jobs-0 at offset 0: try 5')])
 })
 
-test('a long handler keeps its record, also when the leader dies', async () => {
+test("a long-running handler keeps its record, even across a leader failover", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['long'])
@@ -186,7 +190,7 @@ test('a long handler keeps its record, also when the leader dies', async () => {
   expect(await countsOf(client)).toMatchObject({ lag: 0 })
 })
 
-test('what a worker hands back unbegun was no try, however often it is deployed', async () => {
+test("records that a worker releases unstarted use no attempt, however often it is redeployed", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, numbers(200))
@@ -201,7 +205,7 @@ test('what a worker hands back unbegun was no try, however often it is deployed'
   expect(new Set(attempts)).toEqual(new Set([1]))
 })
 
-test('the records of a worker whose connection is gone come free within seconds, and that was a try', async () => {
+test("the records of a disconnected worker are released within seconds, and that uses an attempt", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['one'])
@@ -230,7 +234,7 @@ test('the records of a worker whose connection is gone come free within seconds,
   await ended
 })
 
-test('a record that kills its workers is found out: it becomes a dead letter, and those beside it are done', async () => {
+test("a poison record that kills its workers is dead-lettered, and its neighbours are processed", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['a', 'poison', 'b'])
@@ -267,7 +271,7 @@ test('a record that kills its workers is found out: it becomes a dead letter, an
   expect(await countsOf(client)).toMatchObject({ lag: 0, dead: 1 })
 })
 
-test('records that a busy worker has taken ahead go to an idle one', async () => {
+test("records prefetched by a busy worker go to an idle one", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, [...numbers(50), 'slow', ...numbers(20)])
@@ -287,7 +291,7 @@ test('records that a busy worker has taken ahead go to an idle one', async () =>
   await Promise.all([first, second])
 })
 
-test('a quick handler far from its broker gets more records with each answer', async () => {
+test("a fast handler on a high-latency connection gets more records per response", async () => {
   await using cluster = await startCluster(1)
   await using near = cluster.client()
   await fill(near, numbers(500))
@@ -305,7 +309,7 @@ test('a quick handler far from its broker gets more records with each answer', a
   expect(fetchCount).toBeLessThan(30)
 })
 
-test('a handler that outlasts the end of its run keeps its lock, and one that is told to stop was no try', async () => {
+test("a handler keeps its lock during shutdown, and one that is aborted uses no attempt", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['slow', 'endless'])
@@ -329,7 +333,7 @@ test('a handler that outlasts the end of its run keeps its lock, and one that is
   expect(seen).toEqual(['slow', 'endless', 'endless/1'])
 })
 
-test('a worker that was silent for longer than its lock is told so, and what it finishes all the same is done', async () => {
+test("a worker that was silent past its lock is notified, and a record that it still finishes counts as done", async () => {
   await using cluster = await startCluster(1)
   const warnings: string[] = []
   let isCutOff = false
@@ -352,7 +356,7 @@ test('a worker that was silent for longer than its lock is told so, and what it 
   expect(await countsOf(client)).toMatchObject({ lag: 0 })
 })
 
-test('a run ends within seconds while its cluster is gone, and says that records will be redelivered', async () => {
+test("a run ends within seconds while its cluster is down, and warns that records will be redelivered", async () => {
   await using cluster = await startCluster(1)
   const warnings: string[] = []
   await using client = cluster.client({
@@ -370,7 +374,7 @@ test('a run ends within seconds while its cluster is gone, and says that records
   expect(warnings.join()).toContain('will be redelivered')
 })
 
-test('a worker goes on with a topic that was made anew, whose records have other ids', async () => {
+test("a worker continues with a recreated topic, whose records have new IDs", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['old'])
@@ -387,7 +391,7 @@ test('a worker goes on with a topic that was made anew, whose records have other
   await running
 })
 
-test('errors of the cluster are no tries, and one of the program stops the run without blaming the record', async () => {
+test("transient errors use no attempts, and a fatal error stops the run without counting against the record", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['one'])
@@ -405,7 +409,7 @@ test('errors of the cluster are no tries, and one of the program stops the run w
   expect(attempts).toEqual([1, 1, 1, 1])
 })
 
-test('workers get no record of an aborted transaction, nor of a marker, and are done behind both', async () => {
+test("workers skip aborted records and transaction markers, and leave no lag", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, [])
@@ -439,7 +443,7 @@ test.each([
   [{ onFailure: 'skip' }, 'onFailure is "skip", it must be a function'],
   [{ retry: { when: true } }, 'retry.when is true, it must be a function'],
   [{ deadLetter: 'jobs' }, 'three different topics'],
-])('run refuses %j before it reads', async (options, message) => {
+])("run rejects %j before it reads", async (options, message) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await expect(client.queue(jobs, group).run(() => 0, options as object)).rejects.toThrow(message)

@@ -1,4 +1,7 @@
-/** The retry topic loses no job: not by the defaults of its cluster, and not by a death on the way there. */
+/**
+ * Checks that the retry topic loses no job, either through cluster defaults or through a crash while a retry is
+ * written.
+ */
 import { expect, test } from 'vitest'
 import { refuse } from '../../../../../src/core/api/error-code.ts'
 import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
@@ -14,12 +17,12 @@ const bounded = {
 }
 
 test.each([
-  ['has bounds', bounded, { ...safe, ...bounded, 'retention.bytes': '10000000' }],
-  ['has none', { ...bounded, ...forEver }, { ...safe, ...forEver }],
+  ['has retention limits', bounded, { ...safe, ...bounded, 'retention.bytes': '10000000' }],
+  ['has unlimited retention', { ...bounded, ...forEver }, { ...safe, ...forEver }],
   ['never deletes', { ...bounded, 'cleanup.policy': '' }, { ...safe, ...forEver }],
   ['hides its settings', bounded, forEver],
 ])(
-  'the retry topic is as safe as a topic that %s, whatever the defaults are',
+  "the retry topic is as durable as a source topic that %s, whatever the cluster defaults",
   async (how, config, expected) => {
     const settings = {
       'default.replication.factor': 1,
@@ -91,7 +94,8 @@ test.each([
     },
     quietly,
   )
-  // Every try of the first minute fails, and by then each job is accepted in `jobs`: only its retry can get it done.
+  // Every attempt in the first minute fails. By then each job is acknowledged in `jobs`, so only its retry can complete
+  // it.
   const idsOf = { failed: new Set<string>(), done: new Set<string>() }
   const untilMs = cluster.nowMs() + 60_000
   const work = ({ id }: { id: string }): void => {

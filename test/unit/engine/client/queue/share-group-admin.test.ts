@@ -1,9 +1,13 @@
+/**
+ * Tests admin operations on share groups: resetting and deleting offsets, group type conflicts and the required
+ * metadata version.
+ */
 import { expect, test } from 'vitest'
 import { TransportFault } from '../../../../../src/engine/ports/fault.ts'
 import { type Between, clientBehind, startCluster } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 
-test('the offsets of a share group are set and forgotten only while it is empty, and count at once', async () => {
+test("share group offsets can be reset and deleted only while the group is empty, with immediate effect", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, numbers(3))
@@ -36,7 +40,7 @@ test('the offsets of a share group are set and forgotten only while it is empty,
   expect(events.map(({ what }) => what)).toContain('offsets were set by sluice')
 })
 
-test('a group that began at the end reads a partition that is added later from its start', async () => {
+test("a group that started at the end reads a newly added partition from its beginning", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['old'])
@@ -56,7 +60,7 @@ test('a group that began at the end reads a partition that is added later from i
   expect(seen).toEqual(['new'])
 })
 
-test('a name is a share group’s or a consumer group’s, and the other kind hears so', async () => {
+test("a group ID belongs to either a share group or a consumer group, and the other kind is rejected", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['one'])
@@ -69,7 +73,7 @@ test('a name is a share group’s or a consumer group’s, and the other kind he
   await expect(client.consumer(group).run(jobs, () => 0)).rejects.toThrow('is a share group')
 })
 
-test('share groups and their settings wait for metadata.version 4, which stays once they are used', async () => {
+test("share groups and their settings require metadata.version 4, which cannot be lowered once they are used", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['one'])
@@ -126,7 +130,7 @@ test('an attempt to set or delete offsets that arrives after a later change has 
   expect(await groups.describe('g')).toMatchObject({ partitions: [] })
 })
 
-test('a reset is repeated when another change gets in between its read and its write', async () => {
+test("a reset is retried when another change happens between its read and its write", async () => {
   await using cluster = await startCluster(1)
   await using other = cluster.client()
   let attemptCount = 0

@@ -1,4 +1,4 @@
-/** Workers of a queue whose handlers are slow, never end, or fail in ways of their own. */
+/** Tests queue workers whose handlers are slow or never finish, or whose failure callbacks throw. */
 import { getEventListeners } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { type ShareFetchRequest } from '../../../../../src/core/api/share-groups.ts'
@@ -9,7 +9,7 @@ import { fill, group, jobs, numbers } from './jobs.ts'
 
 const quietly = { logger: warningsTo(() => undefined) }
 
-test('a slow worker serves all partitions in turn, whichever leader answers first', async () => {
+test("a slow worker serves all partitions in turn, whichever leader responds first", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await fill(client, numbers(200), 6)
@@ -26,7 +26,7 @@ test('a slow worker serves all partitions in turn, whichever leader answers firs
   expect(partitions.sort()).toEqual([0, 1, 2, 3, 4, 5])
 })
 
-test('a handler that does not end is named once, and again when it keeps its run from ending', async () => {
+test("a hanging handler causes one warning, and another when it blocks shutdown", async () => {
   await using cluster = await startCluster(1)
   const warnings: unknown[] = []
   await using client = cluster.client({ logger: warningsTo((...line) => warnings.push(line)) })
@@ -45,7 +45,7 @@ test('a handler that does not end is named once, and again when it keeps its run
   ])
 })
 
-test('a record that has had more tries than a new program allows is told to be that', async () => {
+test("a record with more deliveries than a lowered attempt limit is reported as such", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client(quietly)
   await fill(client, ['bad'])
@@ -62,7 +62,7 @@ test('a record that has had more tries than a new program allows is told to be t
   await expect(after).rejects.toThrow(/6 deliveries exceed .* attempts was lowered/)
 })
 
-test('many handlers that wait out an outage put few listeners on any signal, and end with their run', async () => {
+test("many handlers that wait out an outage add few listeners to any signal, and end with their run", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client(quietly)
   await fill(client, numbers(32))
@@ -91,7 +91,7 @@ const oops = (): never => {
 test.each([
   ['onFailure', { retry: { attempts: 1 }, onFailure: oops }],
   ['retry.when', { retry: { when: oops } }],
-])('when %s throws the run ends with that, and the record loses no try', async (_, options) => {
+])("when %s throws, the run ends with that error, and the record loses no attempt", async (_, options) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['one'])
@@ -108,7 +108,7 @@ test.each([
   expect(attempts).toEqual([1])
 })
 
-test('idle workers try a failed record when its wait is over, and write one dead letter together', async () => {
+test("idle workers retry a failed record after its backoff, and write exactly one dead letter", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client(quietly)
   await fill(client, ['bad'])
