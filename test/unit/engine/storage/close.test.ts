@@ -1,3 +1,4 @@
+/** Tests closing a log directory while its final writes fail. */
 import { expect, test } from 'vitest'
 import { clusterId, nodeId } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
@@ -9,8 +10,8 @@ const host = openSimHost()
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
 
 /**
- * Closes a directory while write number `afterCount` fails, and opens it again; false when the close took
- * fewer writes.
+ * Closes a directory while write number `afterCount` fails, and reopens it. Returns false if the close needed fewer
+ * writes.
  */
 async function closesWithout(code: 'no-space' | 'io', afterCount: number): Promise<boolean> {
   const world = new StorageWorld({ seed: afterCount, host })
@@ -33,13 +34,13 @@ async function closesWithout(code: 'no-space' | 'io', afterCount: number): Promi
 }
 
 for (const code of ['no-space', 'io'] as const)
-  test(`a directory is closed, and can be opened again, whichever of its last writes fails with ${code}`, async () => {
+  test(`a directory closes and can be reopened, whichever of its final writes fails with ${code}`, async () => {
     let writeCount = 0
     while (await closesWithout(code, writeCount)) writeCount += 1
     expect(writeCount).toBeGreaterThan(3)
   })
 
-test('a directory that had room to be opened and none to be closed is waited for further on', async () => {
+test("the wait for free space continues if a directory has space to open but not to close", async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -53,7 +54,7 @@ test('a directory that had room to be opened and none to be closed is waited for
       return faults.count('write') - before
     }
     await countWrites()
-    const afterCount = (await countWrites()) - 1 // it marks the stop
+    const afterCount = (await countWrites()) - 1 // the last write records the clean shutdown
     faults.inject({ on: 'write', code: 'no-space', afterCount })
     const { signal } = new AbortController()
     const startMs = ports.clock.nowMs()

@@ -1,4 +1,4 @@
-/** Damage of files that compaction replaces. */
+/** Tests corruption in segment files that compaction is about to replace. */
 import { expect, test } from 'vitest'
 import { Throttle } from '../../../../src/engine/runtime/throttle.ts'
 import { compactionTask, keyedBatch } from '../../../../src/sim/storage/keyed-log.ts'
@@ -7,7 +7,7 @@ import { inWorld } from '../../../sim/storage-matrix.ts'
 
 const kib = 1024
 
-test('rot in a file that compaction replaces costs nothing', async () => {
+test("bit rot in a file that compaction replaces loses nothing", async () => {
   await inWorld(
     'rot',
     async (world) => {
@@ -17,14 +17,14 @@ test('rot in a file that compaction replaces costs nothing', async () => {
       await world.pass(500)
       const throttle = new Throttle(world.clock, () => 8 * kib)
       const compacting = log.compact(compactionTask(log, world.clock, { throttle }))
-      await world.pass(3500) // the first segments are copied, and not swapped yet
+      await world.pass(3500) // the first segments are copied, but not swapped in yet
       const { disk } = world.machine
       disk.flipBit(disk.filePaths().find((path) => path.endsWith('.segment')) ?? '', 64 + 300)
       const read = async () =>
         log.read({ from: log.startOffset(), bytesMax: 1, provesBodies: true })
       await expect(read()).rejects.toMatchObject({ code: 'corrupt' })
       expect((await compacting).cleanedTo).toBeGreaterThan(50)
-      expect(log.damagedFrom()).toBeUndefined() // 0, for good, though the new file is sound
+      expect(log.damagedFrom()).toBeUndefined() // the new file is intact, so the log must not stay corrupt from 0
       await read()
     },
     { settings: { tailCacheBytes: 0, settleBytes: kib, directBytesMin: 64 * kib } },

@@ -1,3 +1,4 @@
+/** Tests truncations and flush mode changes that race with appends, including appends under backpressure. */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
@@ -15,7 +16,7 @@ import {
 
 const host = openSimHost()
 
-/** Runs in a formatted world of its own. */
+/** Runs `work` in a new, formatted `StorageWorld`. */
 async function inWorld(
   seed: number,
   work: (world: StorageWorld) => Promise<void>,
@@ -28,7 +29,7 @@ async function inWorld(
   })
 }
 
-/** The state of a promise after so much virtual time. */
+/** Returns the state of a promise after at most `ms` of virtual time. */
 async function within(
   world: StorageWorld,
   work: Promise<unknown>,
@@ -43,13 +44,13 @@ async function within(
   return states[0] ?? 'pending'
 }
 
-/** Appends that many bytes, so that further appends are held back. */
+/** Appends this many bytes, so that further appends are held back. */
 async function fill(log: PartitionLog, bytes: number): Promise<void> {
   const { length } = makeBatch({ base: 0, tag: 'a', bytes: 300 })
   for (let written = 0; written < bytes; written += length) await appendTo(log, 'a', { bytes: 300 })
 }
 
-test('the end moves at once with appends that come during a change of mode', async () => {
+test("the log end offset advances immediately for appends during a flush mode change", async () => {
   await inWorld(1, async (world) => {
     const directory = await world.open()
     const log = await makeLog(directory, 1)
@@ -81,7 +82,7 @@ test('the end moves at once with appends that come during a change of mode', asy
   })
 })
 
-test('appends during a change of mode keep their place before a truncation that follows', async () => {
+test("appends during a flush mode change stay ordered before a later truncation", async () => {
   await inWorld(2, async (world) => {
     const directory = await world.open()
     const log = await makeLog(directory, 1)
@@ -102,9 +103,9 @@ test('appends during a change of mode keep their place before a truncation that 
 
 for (const [name, act] of [
   ['truncation', async (log: PartitionLog) => log.truncateTo(offset(3))],
-  ['change of mode', async (log: PartitionLog) => log.configure(plainPolicy('interval', 65_536))],
+  ['flush mode change', async (log: PartitionLog) => log.configure(plainPolicy('interval', 65_536))],
 ] as const)
-  test(`a ${name} of a log whose appends are held back does not stop the directory`, async () => {
+  test(`a ${name} of a log under backpressure does not block the directory`, async () => {
     await inWorld(
       3,
       async (world) => {
@@ -122,7 +123,7 @@ for (const [name, act] of [
     )
   })
 
-test('an append too large for the journal does not keep a second cut from coming through', async () => {
+test("an append too large for the journal does not block a second truncation", async () => {
   await inWorld(
     4,
     async (world) => {
@@ -145,7 +146,7 @@ test('an append too large for the journal does not keep a second cut from coming
   )
 })
 
-test('a start move that waited while its place was cut off is refused, and nothing else happens', async () => {
+test("advancing the log start to an offset that is truncated meanwhile is rejected, with no other effect", async () => {
   await inWorld(5, async (world) => {
     const log = await makeLog(await world.open(), 1)
     for (let count = 0; count < 20; count++) await appendTo(log, 'a', { bytes: 200 })

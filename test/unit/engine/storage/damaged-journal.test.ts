@@ -1,3 +1,6 @@
+/**
+ * Tests that a directory keeps accepting appends, and keeps them, after recovering from a corrupt or truncated journal.
+ */
 import { expect, test } from 'vitest'
 import {
   clusterId,
@@ -33,7 +36,7 @@ async function append(log: PartitionLog, count: number, leaderEpoch: number): Pr
   }
 }
 
-/** Flips a bit of the journal where a text stands. */
+/** Flips a bit of the journal at the given text. */
 function damage(machine: SimMachine, text: string): void {
   for (const path of machine.disk.filePaths()) {
     const entry = machine.disk.find(path)
@@ -43,7 +46,7 @@ function damage(machine: SimMachine, text: string): void {
   }
 }
 
-test('what is appended after a damaged journal was cut is there at the next open', async () => {
+test("records appended after a corrupt journal was truncated survive the next open", async () => {
   const sim = new SimScheduler({ seed: 1, host: openSimHost() })
   const machine = new SimMachine(sim, 'one')
   const open = async (): Promise<LogDirectory> => {
@@ -76,7 +79,7 @@ test('what is appended after a damaged journal was cut is there at the next open
   })
 })
 
-test('journal files that somebody cut are not used again: appends go on', async () => {
+test("externally truncated journal files are not reused, and appends continue", async () => {
   await inWorld('cut', async (world) => {
     const writer = new Writer(await makeLog(await world.open(), 0))
     await writer.append(30, 3000)

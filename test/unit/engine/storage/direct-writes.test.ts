@@ -1,4 +1,4 @@
-/** Which batches are written straight to a segment file, and which through the journal. */
+/** Tests which batches are written directly to a segment file, and which go through the journal. */
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
 import { makeBatch, makeLog } from '../../../../src/sim/storage/storage-world.ts'
@@ -15,7 +15,7 @@ const settings = {
   sharedFileBytes: 1024 * kib,
 }
 
-test('a sync of its own must be worth it: with little the journal takes it', async () => {
+test("batches bypass the journal only when they are large enough to justify a separate sync", async () => {
   await inWorld(
     'direct',
     async (world) => {
@@ -30,7 +30,7 @@ test('a sync of its own must be worth it: with little the journal takes it', asy
         )
         return segmentBytes(world) - before
       }
-      // The shared file is made with the first need of it.
+      // The shared file is created on first use.
       while ((await append(8 * kib)) < 3 * 8 * kib) await passOutside(world, 1)
       expect(await append(5 * kib)).toBe(0)
       expect(await append(8 * kib)).toBeGreaterThan(3 * 8 * kib)
@@ -40,7 +40,7 @@ test('a sync of its own must be worth it: with little the journal takes it', asy
   )
 })
 
-test('what arrives of many logs while a write is under way is one write', async () => {
+test("appends to many logs during an in-flight write share one write", async () => {
   await inWorld(
     'group',
     async (world) => {
@@ -53,14 +53,14 @@ test('what arrives of many logs while a write is under way is one write', async 
       await Promise.all(
         logs.map(async (log) => log.append(makeBatch({ base: 0, tag: 'x', bytes: 100, epoch: 1 }))),
       )
-      // The first append goes at once; the others wait for it, and share the next write.
+      // The first append is written at once. The others wait for it, and share the next write.
       expect(faults.count('write') - before).toBeLessThanOrEqual(2)
     },
     { settings },
   )
 })
 
-test('where nobody waits for a sync, each busy log goes straight', async () => {
+test("with flush=interval, a busy log bypasses the journal", async () => {
   await inWorld(
     'interval',
     async (world) => {
@@ -77,7 +77,7 @@ test('where nobody waits for a sync, each busy log goes straight', async () => {
   )
 })
 
-/** As `dataStorageSettings` has them. */
+/** The same values as in `dataStorageSettings`. */
 const nodeSettings = {
   journalBytes: 32 * 1024 * kib,
   journalFirstBytes: 1024 * kib,
@@ -91,7 +91,7 @@ const nodeSettings = {
 }
 
 test.each([false, true])(
-  'an append too large for the journal is committed; the start of the log moves behind it: %s',
+  "an append too large for the journal is committed (a log start change follows it: %s)",
   async (moves) => {
     await inWorld(
       'stuck',

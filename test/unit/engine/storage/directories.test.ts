@@ -1,3 +1,4 @@
+/** Tests the lifecycle of a log directory: format, open, creating and dropping logs, stray files and low disk space. */
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { clusterId, nodeId, offset } from '../../../../src/base/id.ts'
@@ -18,7 +19,7 @@ import {
 const host = openSimHost()
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
 
-test('format refuses a directory that is formatted, and one that holds anything else', async () => {
+test("format rejects a directory that is already formatted or not empty", async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports } = world.machine.start()
@@ -39,7 +40,7 @@ test('format refuses a directory that is formatted, and one that holds anything 
   })
 })
 
-test('open refuses what is not formatted, foreign, of another format, or in use, each by name', async () => {
+test("open rejects a directory that is unformatted, foreign or in another format, with the reason", async () => {
   const world = new StorageWorld({ seed: 2, host })
   await world.scheduler.run(async () => {
     const { ports } = world.machine.start()
@@ -66,7 +67,7 @@ test('open refuses what is not formatted, foreign, of another format, or in use,
   })
 })
 
-test('a log that is made again is the one that is there', async () => {
+test("creating a log that already exists returns the existing one", async () => {
   const world = new StorageWorld({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -78,7 +79,7 @@ test('a log that is made again is the one that is there', async () => {
   })
 })
 
-test('a dropped log is gone with its files, and its successor starts empty', async () => {
+test("a dropped log is removed with its files, and its successor starts empty", async () => {
   const world = new StorageWorld({ seed: 4, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -99,7 +100,7 @@ test('a dropped log is gone with its files, and its successor starts empty', asy
   })
 })
 
-test('a segment rolls by size, and all of it is found again', async () => {
+test("segments roll by size, and all are found after a restart", async () => {
   const world = new StorageWorld({ seed: 5, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -116,7 +117,7 @@ test('a segment rolls by size, and all of it is found again', async () => {
   })
 })
 
-test('appends beyond the bound on unsettled bytes wait for settling instead of growing memory', async () => {
+test("appends beyond the limit on uncheckpointed bytes wait for a checkpoint instead of growing memory", async () => {
   const settings = { unsettledBytesMax: 16 * 1024, settleBytes: 1e9, directBytesMin: 1e9 }
   const world = new StorageWorld({ seed: 6, host, settings })
   await world.scheduler.run(async () => {
@@ -132,7 +133,7 @@ test('appends beyond the bound on unsettled bytes wait for settling instead of g
   })
 })
 
-test('below its reserve a directory says so, also when idle; far below it takes nothing, until space returns', async () => {
+test("a directory below its reserve reports low even when idle, and far below it rejects appends until space returns", async () => {
   const settings = { reserveBytes: 40 * 1024 * 1024 }
   const world = new StorageWorld({ seed: 7, host, settings })
   await world.scheduler.run(async () => {
@@ -155,7 +156,7 @@ test('below its reserve a directory says so, also when idle; far below it takes 
   })
 })
 
-test('the reserve is a gibibyte, or 5 % of a disk that is large, unless it is set', async () => {
+test("the default reserve is 1 GiB, or 5 % of a large disk", async () => {
   const gib = 1024 ** 3
   const reserveOf = async (diskBytes: number, reserveBytes: number): Promise<number> => {
     const world = new StorageWorld({ seed: 14, host, settings: { reserveBytes } })
@@ -174,7 +175,7 @@ test('the reserve is a gibibyte, or 5 % of a disk that is large, unless it is se
   expect(await reserveOf(100 * gib, 4096)).toBe(4096)
 })
 
-test('a segment file that nothing names is kept, reported, and removed only on demand', async () => {
+test("an unreferenced segment file is kept, and removed only on demand", async () => {
   const world = new StorageWorld({ seed: 9, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -196,7 +197,7 @@ test('a segment file that nothing names is kept, reported, and removed only on d
   })
 })
 
-test('a log keeps what it has when its flush mode changes back and forth', async () => {
+test("a log keeps its records when its flush mode changes back and forth", async () => {
   const world = new StorageWorld({ seed: 8, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -213,7 +214,7 @@ test('a log keeps what it has when its flush mode changes back and forth', async
   })
 })
 
-test('a disk that is full lets a directory come back at once to have records dropped: it has a ballast', async () => {
+test("on a full disk, a directory releases its ballast file so that logs can be dropped", async () => {
   const settings = { ballastBytes: 4 * 1024 * 1024 }
   const world = new StorageWorld({ seed: 12, host, settings })
   await world.scheduler.run(async () => {
@@ -240,7 +241,7 @@ test('a disk that is full lets a directory come back at once to have records dro
   })
 })
 
-test('a disk that does not say for a while how much is free is asked again', async () => {
+test("a free space query that fails temporarily is retried", async () => {
   const settings = { reserveBytes: 40 * 1024 * 1024 }
   const world = new StorageWorld({ seed: 13, host, settings })
   await world.scheduler.run(async () => {

@@ -1,6 +1,6 @@
 /**
- * Room of deleted records in shared files comes back, whichever log writes to them and whenever the records
- * were deleted.
+ * Checks that the space of deleted records in shared files is reclaimed, whichever log writes to those files and
+ * whenever the records were deleted.
  */
 import { expect, test } from 'vitest'
 import { partitionIndex } from '../../../../src/base/id.ts'
@@ -18,7 +18,7 @@ import { expectWhole, inWorld, segmentBytes, Writer } from '../../../sim/storage
 
 const kib = 1024
 const mib = 1024 * kib
-/** As a broker has them, but for smaller files. */
+/** A broker's settings, but with smaller files. */
 const settings = {
   journalBytes: 4 * mib,
   journalFirstBytes: 4 * mib,
@@ -31,7 +31,7 @@ const settings = {
 }
 const neighbour = partitionIndex(1)
 
-/** The bytes in segment files once the directory is at rest; checks the records of `kept`, too. */
+/** Returns the bytes in segment files once the directory is idle. Also verifies the records of `kept`. */
 async function bytesOnDisk(world: StorageWorld, kept: readonly Writer[]): Promise<number> {
   await world.pass(60_000)
   const bytes = segmentBytes(world)
@@ -50,7 +50,7 @@ function bytesOf(writers: readonly Writer[]): number {
   return writers.flatMap(({ batches }) => batches).reduce((sum, { length }) => sum + length, 0)
 }
 
-test('a log with more than one write can take leaves its files as a whole', async () => {
+test("a log larger than one write is evacuated completely", async () => {
   await inWorld(
     'large',
     async (world) => {
@@ -71,7 +71,7 @@ test('a log with more than one write can take leaves its files as a whole', asyn
 })
 
 for (const isReopened of [false, true])
-  test(`files of idle topics are left when little in them lives, reopened: ${isReopened}`, async () => {
+  test(`mostly dead files of idle topics are evacuated (reopened: ${isReopened})`, async () => {
     await inWorld(
       'idle',
       async (world) => {
@@ -98,7 +98,7 @@ for (const isReopened of [false, true])
   })
 
 test.each([false, true])(
-  'dead room beside a log comes back, while that is compacted: %s',
+  "dead space next to a log is reclaimed (during its compaction: %s)",
   async (isCompacted) => {
     await inWorld(
       'beside',

@@ -1,4 +1,6 @@
-/** A log whose leader was compacted lacks offsets. No part may take that for damage. */
+/**
+ * Tests logs with offset gaps, as replicated from a compacted leader. No component may mistake a gap for corruption.
+ */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
@@ -28,7 +30,7 @@ for (const [how, bytes] of [
   ['small batches, held by the journal', 100],
   ['large ones, straight to a segment file', 6000],
 ] as const)
-  test(`a replica takes ${how}, with offsets missing, and has them after a crash`, async () => {
+  test(`a replica accepts ${how}, with offset gaps, and keeps them after a crash`, async () => {
     const world = new StorageWorld({ seed: how, host, settings: { tailCacheBytes: 0 } })
     await world.scheduler.run(async () => {
       await world.format()
@@ -58,7 +60,7 @@ for (const [how, bytes] of [
     })
   })
 
-test('a cut between two batches ends the log where the earlier one ends', async () => {
+test("a truncation inside a gap ends the log at the end of the preceding batch", async () => {
   const world = new StorageWorld({ seed: 'cut', host, settings: { tailCacheBytes: 0 } })
   await world.scheduler.run(async () => {
     await world.format()
@@ -73,7 +75,7 @@ test('a cut between two batches ends the log where the earlier one ends', async 
   })
 })
 
-test('an append of a leader may have no offset missing', async () => {
+test("a leader append must not leave an offset gap", async () => {
   const world = new StorageWorld({ seed: 'leader', host })
   await world.scheduler.run(async () => {
     await world.format()

@@ -1,6 +1,6 @@
 /**
- * Checks that a log directory gathers the rows of many logs into few batches of its table: nobody waits for
- * those rows, and each batch syncs the disk.
+ * Checks that a log directory combines the rows of many logs into few table batches. No caller waits for those rows,
+ * and each batch syncs the disk.
  */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
@@ -9,7 +9,7 @@ import { openCounting } from './open-counting.ts'
 
 const host = openSimHost()
 
-test('rows of logs that settle all the time are gathered, also while a batch of them is written', async () => {
+test("rows of logs that checkpoint constantly are batched, even while a batch is being written", async () => {
   const settings = {
     directBytesMin: 1e9,
     settleBytes: 1000,
@@ -34,12 +34,12 @@ test('rows of logs that settle all the time are gathered, also while a batch of 
       }),
     )
     expect(settleCount).toBeGreaterThan(200)
-    expect(calls.batchCount).toBeLessThan(60) // 289 when only the first was gathered
+    expect(calls.batchCount).toBeLessThan(60) // 289 if only the first were batched
     await directory.close()
   })
 })
 
-test('when retention moves the starts of many logs, appends do not wait for a batch of each', async () => {
+test("when retention advances the start of many logs, they share table batches", async () => {
   const world = new StorageWorld({
     seed: 2,
     host,
@@ -60,7 +60,7 @@ test('when retention moves the starts of many logs, appends do not wait for a ba
     )
     await world.pass(300)
     expect(logs.map((log) => log.segments().length)).toEqual(logs.map(() => 1))
-    expect(calls.batchCount).toBeLessThan(10) // 100 when each had one of its own
+    expect(calls.batchCount).toBeLessThan(10) // 100 with one batch per log
     await directory.close()
   })
 })

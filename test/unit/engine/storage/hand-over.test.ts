@@ -1,3 +1,7 @@
+/**
+ * Tests moving a log between the log directories of a broker (KIP-113), with disk faults and crashes, and which log
+ * wins when two directories hold the same partition.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { clusterId, nodeId } from '../../../../src/base/id.ts'
@@ -27,7 +31,7 @@ async function openBoth(world: StorageWorld): Promise<LogDirectories> {
   return opened
 }
 
-test('a hand-over that failed once succeeds, and what is appended after it survives', async () => {
+test("a promotion of a future log succeeds after one failure, and later appends survive", async () => {
   for (const afterCount of [0, 1, 2, 3]) {
     const world = new StorageWorld({ seed: afterCount, host })
     await world.scheduler.run(async () => {
@@ -66,7 +70,7 @@ test('a hand-over that failed once succeeds, and what is appended after it survi
   }
 })
 
-/** Starts a node whose log was being moved when it ended, while a write of one directory fails. */
+/** Restarts a node that crashed during a log move, while a write to one directory fails. */
 async function startsWithout(
   path: string,
   afterCount: number,
@@ -91,7 +95,7 @@ async function startsWithout(
     const after = await openBoth(world)
     const home = isHandedOver ? '/b' : '/a'
     const found = after.find(topicOf(0), partition)
-    // Only `/b` can tell whether the log was handed over.
+    // Only `/b` knows whether the future log was promoted.
     const isOpen = after.unopened.every((each) => each.path !== home && each.path !== '/b')
     if (isOpen) expect([found?.home().path, found?.endOffset()]).toEqual([home, 1])
     else expect(found).toBeUndefined()
@@ -108,12 +112,12 @@ async function startsWithout(
 
 for (const isHandedOver of [true, false])
   for (const path of paths)
-    test(`a node starts with ${path} failing after a move that was ${isHandedOver ? '' : 'not '}handed over`, async () => {
+    test(`a node starts with ${path} failing after a move whose future log was ${isHandedOver ? '' : 'not '}promoted`, async () => {
       for (let afterCount = 0; afterCount < 15; afterCount++)
         await startsWithout(path, afterCount, isHandedOver)
     })
 
-test('an unclean log that a start has left out of its report is reported by the start that serves it', async () => {
+test("an unclean log that one startup did not report is reported by the startup that serves it", async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports, process } = world.machine.start()
@@ -146,7 +150,7 @@ test('an unclean log that a start has left out of its report is reported by the 
   })
 })
 
-test('what is appended after both disks were full during a hand-over survives', async () => {
+test("appends survive after both disks were full during a promotion", async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports, process } = world.machine.start()
@@ -159,8 +163,8 @@ test('what is appended after both disks were full during a hand-over survives', 
     const copy = await directories.receive(log, present(to, 'b'))
     await copy.append(makeBatch({ base: 0, tag: 'before' }))
     const fault = { on: 'write', code: 'no-space' } as const
-    // The copy becomes current on disk although the call fails. Then the write that gives the log a number
-    // above the copy's fails, too.
+    // The future log becomes current on disk although the call fails. The write that would give the source log a higher
+    // copy number then fails too.
     world.machine.disk.faults.inject({ ...fault, afterCount: 1, pathPrefix: '/b' })
     world.machine.disk.faults.inject({ ...fault, afterCount: 2, pathPrefix: '/a' })
     await expect(directories.handOver(log, present(to, 'b'))).rejects.toThrow('/a/table')
@@ -172,7 +176,7 @@ test('what is appended after both disks were full during a hand-over survives', 
   })
 })
 
-test('a log that is made where a copy of an earlier one was arriving is served, and stays', async () => {
+test("a log created in a directory that held a future log of the same partition is served and kept", async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports, process } = world.machine.start()
@@ -197,8 +201,8 @@ test('a log that is made where a copy of an earlier one was arriving is served, 
 const policy = plainPolicy('ack', 64 * 1024)
 
 /**
- * A partition left a broker while the failed directory `/a` kept its log, and came back to `/b`. Gives what the next
- * start finds: where the log is, its end, and why nothing vouches for it.
+ * A partition left a broker while the failed directory `/a` kept its log, and then came back to `/b`. Returns what the
+ * next startup finds: the log's directory, its end offset, and the reasons why it is unclean.
  */
 async function comesBack(of: {
   readonly countBefore: number
@@ -222,7 +226,7 @@ async function comesBack(of: {
     const earlier = await present(a, '/a').createLog({ ...what, copy: of.moveCount ?? 0 })
     await fill(earlier, of.countBefore, 1)
     const home = present(b, '/b')
-    // A directory that was not open when the log was made has told no number.
+    // A directory that was not open when the log was created has not reported its copy number.
     const log = await (of.isKnown ? directories.createLog(home, what) : home.createLog(what))
     await fill(log, of.countAfter, 2)
     world.powerOff()
@@ -238,18 +242,18 @@ async function comesBack(of: {
   })
 }
 
-test('the log of a replica that came back counts, not the one that a failed directory kept from before', async () => {
+test("the log of a returning replica wins over the stale one that a failed directory kept", async () => {
   const [countBefore, countAfter] = [3, 2]
   expect(await comesBack({ countBefore, countAfter, isKnown: true })).toEqual([['/b', 2]])
   const unsure = await comesBack({ countBefore, countAfter, isKnown: false })
   expect(unsure).toEqual([['/b', 2, 'interval']])
 })
 
-test('the log with the newest records counts, though the one from before had moved more often', async () => {
+test("the log with the newest records wins, even if the stale one had moved more often", async () => {
   const found = await comesBack({ countBefore: 3, countAfter: 2, isKnown: false, moveCount: 2 })
   expect(found).toEqual([['/b', 2, 'interval']])
 })
 
-test('a log without records takes no trust from another one of its partition', async () => {
+test("an empty duplicate does not make the other log of its partition unclean", async () => {
   expect(await comesBack({ countBefore: 0, countAfter: 2, isKnown: false })).toEqual([['/b', 2]])
 })

@@ -1,3 +1,4 @@
+/** Tests durability and backpressure for logs with `flush=interval`. */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import {
@@ -11,7 +12,7 @@ import {
 const host = openSimHost()
 const mib = 1024 * 1024
 
-test('what is written while a file is synced is durable after the next flush', async () => {
+test("data written during a sync is durable after the next flush", async () => {
   const settings = {
     journalBytes: 64 * mib,
     journalFirstBytes: 64 * mib,
@@ -25,7 +26,7 @@ test('what is written while a file is synced is durable after the next flush', a
     await world.format()
     const directory = await world.open()
     const log = await makeLog(directory, 1, 'interval')
-    // 16 MiB start a sync; the same again comes before it ends.
+    // Writing 16 MiB starts a sync, and another 16 MiB arrives before it ends.
     for (let round = 0; round < 8; round++)
       await Promise.all([1, 2, 3, 4].map(async () => appendTo(log, 'a', { bytes: mib })))
     const end = log.endOffset()
@@ -38,7 +39,7 @@ test('what is written while a file is synced is durable after the next flush', a
   })
 })
 
-test('an append does not wait for ever for what logs of the other flush mode hold', async () => {
+test("an append is not blocked indefinitely by the uncheckpointed bytes of logs in the other flush mode", async () => {
   const settings = { unsettledBytesMax: 16 * 1024, directBytesMin: 1e9, settleBytes: 64 * 1024 }
   const world = new StorageWorld({ seed: 2, host, settings })
   await world.scheduler.run(async () => {
@@ -46,7 +47,7 @@ test('an append does not wait for ever for what logs of the other flush mode hol
     const directory = await world.open()
     const quiet = await makeLog(directory, 1, 'interval', mib)
     const waiting = await makeLog(directory, 2, 'ack', mib)
-    // Too little to settle by itself, but enough to hold back further appends.
+    // Too little to trigger a checkpoint, but enough to hold back further appends.
     const appends = Array.from({ length: 6 }, async () => appendTo(quiet, 'a', { bytes: 3000 }))
     await Promise.all(appends)
     expect(await appendTo(waiting, 'b')).toBe(1)
@@ -54,8 +55,8 @@ test('an append does not wait for ever for what logs of the other flush mode hol
   })
 })
 
-test('a log that was dropped stays gone when the power fails right after the answer', async () => {
-  // Chance decides how much of what was not synced survives.
+test("a dropped log stays deleted when the power fails right after the drop returns", async () => {
+  // The seed decides how much unsynced data survives.
   for (let seed = 1; seed <= 8; seed++) {
     const world = new StorageWorld({ seed, host })
     await world.scheduler.run(async () => {

@@ -1,3 +1,4 @@
+/** Tests that pending reads of adjacent logs in a shared file are merged into one disk read. */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
@@ -10,10 +11,13 @@ import { type PartitionLog } from '../../../../src/engine/storage/partition-log.
 import { makeBatch, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
-/** More than are read at once, so that some wait. */
+/** More than the number of concurrent reads, so that some have to wait. */
 const logCount = 40
 
-/** Notes the reads of records from segment files. With `bad`, the first file that is read there has a bad sector. */
+/**
+ * Records the reads of batches from segment files. The first file that is read at `badPosition` gets a bad sector
+ * there.
+ */
 class WatchedReads {
   readonly lengths: number[] = []
   bad = Infinity
@@ -46,7 +50,7 @@ class WatchedReads {
   }
 }
 
-/** Logs of one batch each, which were written to one file together. */
+/** Runs `work` with logs of one batch each, which were written to the same file together. */
 async function withNeighbours(
   work: (logs: readonly PartitionLog[], reads: WatchedReads) => Promise<void>,
 ): Promise<void> {
@@ -77,7 +81,7 @@ async function readFrom(log: PartitionLog): Promise<Uint8Array> {
   return concatBytes((await log.read({ from: offset(0), bytesMax: 1e6 })).slices)
 }
 
-test('logs that lie side by side and wait to be read are read together', async () => {
+test("pending reads of adjacent logs are merged", async () => {
   await withNeighbours(async (logs, reads) => {
     const found = await Promise.all(logs.map(readFrom))
     expect(found).toEqual(logs.map((_, index) => batchOf(index)))
@@ -85,7 +89,7 @@ test('logs that lie side by side and wait to be read are read together', async (
   })
 })
 
-test('of logs that are read together only the one fails whose bytes cannot be read', async () => {
+test("in a merged read, only the log with the unreadable bytes fails", async () => {
   await withNeighbours(async (logs, reads) => {
     reads.bad = 64 + 1.5 * batchOf(0).length
     const found = await Promise.allSettled(logs.map(readFrom))
@@ -97,7 +101,7 @@ test('of logs that are read together only the one fails whose bytes cannot be re
   })
 })
 
-test('a reader that lets its records go takes them from nobody else', async () => {
+test("a reader that releases its buffers does not affect other readers", async () => {
   await withNeighbours(async (logs) => {
     const read = async (log: PartitionLog): Promise<LogRead> =>
       log.read({ from: offset(0), bytesMax: 1e6 })

@@ -1,3 +1,7 @@
+/**
+ * Tests the basic guarantees of a log directory: appends survive restarts and crashes, truncation works, and corruption
+ * is reported.
+ */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
@@ -12,7 +16,7 @@ import {
 
 const host = openSimHost()
 
-test('what was appended is read back before and after a clean restart', async () => {
+test("appended records are read back before and after a clean restart", async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -70,7 +74,7 @@ test('small and large appends to many logs survive a kill, in order and without 
   })
 })
 
-test('a truncation drops the whole batch over the offset, and appends go on there', async () => {
+test("a truncation drops the whole batch that contains the offset, and appends continue there", async () => {
   const world = new StorageWorld({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -94,7 +98,7 @@ test('a truncation drops the whole batch over the offset, and appends go on ther
   })
 })
 
-test('a directory with a damaged file says which, and what can be done', async () => {
+test("a directory with a corrupt file names the file and how to recover", async () => {
   const world = new StorageWorld({ seed: 4, host })
   await world.scheduler.run(async () => {
     await world.format()

@@ -1,4 +1,7 @@
-/** Whatever a log has lost is told: by the report of an open, or by a directory that stays offline. Nothing else is. */
+/**
+ * Checks that every loss of records is reported, either by the recovery report or by a directory that stays offline,
+ * and that there are no false reports.
+ */
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
 import { type KeyValueStore } from '../../../../src/engine/ports/key-value-store.ts'
@@ -16,7 +19,7 @@ import { inWorld } from '../../../sim/storage-matrix.ts'
 const mib = 1024 * 1024
 const inJournal = { settings: { settleBytes: mib, unsettledBytesMax: mib } }
 
-/** Flips a bit of a record with this text, or of the header of its group. */
+/** Flips a bit in the journal record that contains this text, or in the header of its group. */
 function flipInJournal(world: StorageWorld, text: string, where = 'record'): void {
   for (const [name, bytes] of world.asItLies().journals) {
     const at = Buffer.from(bytes).indexOf(text)
@@ -28,7 +31,7 @@ function flipInJournal(world: StorageWorld, text: string, where = 'record'): voi
   throw new Error(`no journal has ${text}`)
 }
 
-/** An open whose process ends before the table takes more than so many batches. */
+/** Opens the directory, but crashes the process after at most `batchCount` table batches. */
 async function openUpTo(world: StorageWorld, batchCount: number): Promise<void> {
   let left = batchCount
   const ending = (store: KeyValueStore): KeyValueStore => {
@@ -47,7 +50,7 @@ async function openUpTo(world: StorageWorld, batchCount: number): Promise<void> 
 }
 
 test.each([0, 1, 2, 3, 4, 5])(
-  'logs that broke in the journal are reported, also after an open that ended at batch %i',
+  "logs with journal corruption are reported, even after a recovery that crashed at batch %i",
   async (batchCount) => {
     const work = async (world: StorageWorld): Promise<void> => {
       const directory = await world.open()
@@ -67,7 +70,7 @@ test.each([0, 1, 2, 3, 4, 5])(
 )
 
 test.each(['ack', 'interval'] as const)(
-  'a loss that is found after a full disk keeps the directory offline, be the log clean before or not: %s',
+  "a loss found after a full disk keeps the directory offline, whether or not the log was clean before: %s",
   async (flush) => {
     const work = async (world: StorageWorld): Promise<void> => {
       await makeLog(await world.open(), 0, flush)
@@ -89,7 +92,7 @@ test.each(['ack', 'interval'] as const)(
   },
 )
 
-test('a full disk while old marks are taken off is no loss', async () => {
+test("a full disk while old unclean markers are cleared is not a loss", async () => {
   await inWorld('marks', async (world) => {
     await makeLog(await world.open(), 0, 'interval')
     world.powerOff()
@@ -104,7 +107,7 @@ test('a full disk while old marks are taken off is no loss', async () => {
 })
 
 test.each([0, 2])(
-  'a replayed cut beyond a missing row does not make the log longer, with %i appends after it',
+  "a replayed truncation beyond a missing row does not extend the log, with %i appends after it",
   async (appendCount) => {
     const work = async (world: StorageWorld): Promise<void> => {
       const open = async () => {
@@ -136,7 +139,7 @@ test.each([0, 2])(
   },
 )
 
-test('two cuts within one append that is older than a segment may be are no loss', async () => {
+test("two truncations inside one append that is older than segment.ms are not a loss", async () => {
   const work = async (world: StorageWorld): Promise<void> => {
     const directory = await world.open()
     const [log, other] = [await makeLog(directory, 0), await makeLog(directory, 1)]
@@ -144,7 +147,7 @@ test('two cuts within one append that is older than a segment may be are no loss
     await log.append(Buffer.concat([0, 1, 2, 3, 4].map((base) => makeBatch({ base, tag: 'a' }))))
     for (const tag of ['x', 'y']) await appendTo(other, tag)
     await world.pass(2000)
-    await other.truncateTo(offset(1)) // keeps the settler busy
+    await other.truncateTo(offset(1)) // keeps the checkpointer busy
     await log.truncateTo(offset(4))
     await log.truncateTo(offset(2))
     await appendTo(log, 'b')
@@ -157,7 +160,7 @@ test('two cuts within one append that is older than a segment may be are no loss
   await inWorld('two cuts', work, inJournal)
 })
 
-test('a hole in the journal that an open has told is no new loss after a full disk', async () => {
+test("a journal hole that recovery already reported is not a new loss after a full disk", async () => {
   const work = async (world: StorageWorld): Promise<void> => {
     const first = await world.open()
     const log = await makeLog(first, 0)

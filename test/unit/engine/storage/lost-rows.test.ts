@@ -1,3 +1,4 @@
+/** Tests recovery when LevelDB has silently lost a batch or a row of the directory's table. */
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
@@ -21,7 +22,10 @@ function databaseOf(world: StorageWorld): SimDatabase {
   return table.database
 }
 
-/** Opens a directory with three logs after a kill, and after `lose` has taken rows from its table. */
+/**
+ * Reopens a directory with three logs after a kill, once `lose` has removed rows from its table. Returns the result of
+ * `lose`.
+ */
 async function afterLoss(
   lose: (database: SimDatabase) => boolean,
   check: (world: StorageWorld, directory: LogDirectory) => Promise<void>,
@@ -42,7 +46,7 @@ async function afterLoss(
   return wasLost
 }
 
-test('whichever batch LevelDB loses: nothing of the directory is vouched for, until that is known', async () => {
+test("whichever batch LevelDB loses, every log is unclean until the report is acknowledged", async () => {
   let missingCount = 0
   for (let index = 0; ; index++) {
     const wasLost = await afterLoss(
@@ -74,8 +78,8 @@ test('whichever batch LevelDB loses: nothing of the directory is vouched for, un
 })
 
 /**
- * The state of a directory that lost batch `lostBatch` of its table, after it was opened again and its logs
- * were dropped; undefined when there is no such batch.
+ * Returns the state of a directory that lost table batch `lostBatch`, after it was reopened and its logs were dropped.
+ * Returns undefined if there is no such batch.
  */
 async function stateAfterDrops(lostBatch: number): Promise<string | undefined> {
   const shared = { directBytesMin: 1024, ownFileBytesMin: 1e9, settleBytes: 1024 }
@@ -107,7 +111,7 @@ async function stateAfterDrops(lostBatch: number): Promise<string | undefined> {
   return state
 }
 
-test('whichever batch is lost, the directory goes on, also when its logs are dropped after a restart', async () => {
+test("whichever batch is lost, the directory stays online, even when its logs are dropped after a restart", async () => {
   const states: string[] = []
   for (let state = await stateAfterDrops(0); state !== undefined;) {
     states.push(state)
@@ -117,7 +121,7 @@ test('whichever batch is lost, the directory goes on, also when its logs are dro
   expect(new Set(states)).toEqual(new Set(['online']))
 })
 
-test('a log whose row alone is gone is missed', async () => {
+test("the loss of a single log row is detected", async () => {
   await afterLoss(
     () => true,
     async (world, directory) => {

@@ -1,3 +1,4 @@
+/** Tests read errors on segment files: a persistent error is corruption, and a transient one is not. */
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
@@ -13,7 +14,7 @@ import {
 
 const host = openSimHost()
 
-/** A directory with a log that is only on disk. */
+/** Runs `work` with a log whose records are only on disk. */
 async function withLog(
   work: (world: StorageWorld, directory: LogDirectory, log: PartitionLog) => Promise<void>,
 ): Promise<void> {
@@ -29,7 +30,7 @@ async function withLog(
   })
 }
 
-test('a segment that cannot be read is damage, and the next open says so', async () => {
+test("an unreadable segment is corruption, and the next open reports it", async () => {
   await withLog(async (world, directory, log) => {
     const { faults } = world.machine.disk
     const pathPrefix = `${world.path}/segments`
@@ -44,7 +45,7 @@ test('a segment that cannot be read is damage, and the next open says so', async
   })
 })
 
-test('a read that fails once is no damage', async () => {
+test("a read that fails once is not corruption", async () => {
   await withLog(async (world, directory, log) => {
     const { faults } = world.machine.disk
     const pathPrefix = `${world.path}/segments`

@@ -1,8 +1,8 @@
-/** Opens a directory and counts the calls of its table: each scan may read the disk, and each batch syncs it. */
+/** Opens a directory and counts the calls to its table. Each scan may read the disk, and each batch syncs it. */
 import { type LogDirectory } from '../../../../src/engine/storage/log-directory.ts'
 import { type StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
 
-/** Opens the directory of a world; the counts may be set back. */
+/** Opens the directory of a `StorageWorld`. The caller may reset the counters. */
 export async function openCounting(world: StorageWorld): Promise<{
   readonly directory: LogDirectory
   readonly calls: { scanCount: number; batchCount: number }

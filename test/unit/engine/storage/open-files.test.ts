@@ -1,3 +1,4 @@
+/** Checks that no file handle leaks when creating a journal or segment file fails. */
 import { expect, test } from 'vitest'
 import { clusterId, nodeId } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
@@ -12,7 +13,7 @@ import {
 
 const host = openSimHost()
 
-/** The same files; `open` has the paths of those that are not closed. */
+/** Wraps a file store so that `open` holds the paths of the files that are not closed. */
 function watched(files: FileStore, open: Set<string>): FileStore {
   return {
     ...bound(files),
@@ -51,7 +52,7 @@ function bound(files: FileStore): FileStore {
 }
 
 for (const part of ['journal', 'segments'])
-  test(`no file in ${part} stays open when making one fails`, async () => {
+  test(`no file in ${part} stays open when creating one fails`, async () => {
     for (let afterCount = 0; afterCount < 12; afterCount++) {
       const world = new StorageWorld({ seed: afterCount, host })
       await world.scheduler.run(async () => {

@@ -1,4 +1,4 @@
-/** When snapshots of a log's producers are written to the table, and when they are deleted. */
+/** Tests when a log's producer state snapshots are written to the table, and when they are deleted. */
 import { expect, test } from 'vitest'
 import { epoch, offset, type Offset } from '../../../../src/base/id.ts'
 import { EpochHistory } from '../../../../src/core/record/epoch-history.ts'
@@ -19,7 +19,7 @@ function snapshotAt(end: number, of = 1): ProducersSnapshot {
   return { endOffset: offset(end), epoch: epoch(of), bytes: Uint8Array.of(end) }
 }
 
-/** A log of epoch 1, and from `changedAt` on of epoch 2. */
+/** Returns a log range in epoch 1, and in epoch 2 from `changedAt` on. */
 function logTo(end: number, changedAt?: number): LogRange {
   const epochs = new EpochHistory([{ epoch: epoch(1), startOffset: offset(0) }])
   if (changedAt !== undefined) epochs.assign(epoch(2), offset(changedAt))
@@ -39,7 +39,7 @@ test('a snapshot is written when the table reaches its offset, not before', () =
   expect(snapshots.reached(logTo(13), oneSegment)).toEqual([])
 })
 
-test('while the table is behind, the first that it will reach and the newest wait', () => {
+test("while the table lags, only the oldest and the newest pending snapshot are kept", () => {
   const snapshots = new ProducersSnapshots(1)
   for (const end of [10, 20, 30, 40]) snapshots.offer(snapshotAt(end))
   expect(kindsOf(snapshots.reached(logTo(15), oneSegment))).toEqual(['put'])
@@ -48,14 +48,14 @@ test('while the table is behind, the first that it will reach and the newest wai
   expect(snapshots.newest(logTo(40))).toEqual(snapshotAt(40))
 })
 
-test('a snapshot of records that were cut off and written anew is not written', () => {
+test("a snapshot of records that were truncated and replaced is not written", () => {
   const snapshots = new ProducersSnapshots(1)
   snapshots.offer(snapshotAt(10))
   expect(snapshots.reached(logTo(12, 8), oneSegment)).toEqual([])
   expect(snapshots.newest(logTo(12, 8))).toBeUndefined()
 })
 
-test('a snapshot at the start of the log counts, and goes with a cut below it', () => {
+test("a snapshot at the log start is valid, and is deleted by a truncation below it", () => {
   const snapshots = new ProducersSnapshots(1)
   snapshots.offer(snapshotAt(10))
   expect(snapshots.isAwaitedAt(offset(10))).toBe(true)
@@ -71,7 +71,7 @@ test('a snapshot at the start of the log counts, and goes with a cut below it', 
   expect(kindsOf(snapshots.reached(emptied, oneSegment))).toEqual(['delete'])
 })
 
-test('the newest two stay, and the last of some segments before', () => {
+test("the newest two snapshots are kept, plus the last one of a few earlier segments", () => {
   const snapshots = new ProducersSnapshots(1)
   const segmentOver = (end: Offset): Offset => offset(Math.floor((end - 1) / 100) * 100)
   const rows = new Set<number>()
@@ -86,7 +86,7 @@ test('the newest two stay, and the last of some segments before', () => {
   expect([...rows]).toEqual([700, 800, 900, 990, 1000])
 })
 
-test('after a crash a log has the snapshot of what its table has, whatever the journal holds behind it', async () => {
+test("after a crash a log has the snapshot that matches its table, whatever the journal holds beyond it", async () => {
   const world = new StorageWorld({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()

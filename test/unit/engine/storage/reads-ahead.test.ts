@@ -1,4 +1,7 @@
-/** Reads that are made before their reader asks. One that is answered without the simulated time passing came from memory. */
+/**
+ * Tests prefetching for sequential readers. A read that completes without simulated time passing was served from
+ * memory.
+ */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
@@ -9,10 +12,10 @@ import { type PartitionLog } from '../../../../src/engine/storage/partition-log.
 import { makeBatch, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
-/** Two make more than an extent, so each read from disk brings one. */
+/** Two batches exceed one extent, so each disk read returns one batch. */
 const batches = [0, 1, 2].map((base) => makeBatch({ base, tag: `${base} `, bytes: 600_000 }))
 
-/** A log on disk whose first batch was read, and whose second one was read ahead since. */
+/** Runs `work` with a log on disk whose first batch was read, and whose second has since been prefetched. */
 async function afterFirstRead(
   work: (log: PartitionLog, world: StorageWorld) => Promise<void>,
 ): Promise<void> {
@@ -38,12 +41,12 @@ async function read(log: PartitionLog, at: number, more?: Partial<LogQuery>): Pr
   return text
 }
 
-/** Texts are compared much faster than arrays. */
+/** Strings compare much faster than arrays. */
 function textOf(bytes: Uint8Array = new Uint8Array(0)): string {
   return Buffer.from(bytes).toString('latin1')
 }
 
-test('a reader that goes on does not wait for the disk', async () => {
+test("a sequential reader does not wait for the disk", async () => {
   await afterFirstRead(async (log, world) => {
     for (const at of [1, 2]) {
       const askedAtMs = world.clock.nowMs()
@@ -54,7 +57,7 @@ test('a reader that goes on does not wait for the disk', async () => {
   })
 })
 
-test('records that were read ahead and cut off since are not given', async () => {
+test("prefetched records that were since truncated are not returned", async () => {
   await afterFirstRead(async (log, world) => {
     await log.truncateTo(offset(1))
     const other = makeBatch({ base: 1, tag: 'other', bytes: 600_000 })
@@ -65,7 +68,7 @@ test('records that were read ahead and cut off since are not given', async () =>
   })
 })
 
-test('records that were read ahead are not given to a reader that may not see them yet', async () => {
+test("prefetched records beyond a reader's upper limit are not returned", async () => {
   await afterFirstRead(async (log) => {
     await log.append(makeBatch({ base: 3, count: 2, tag: 'two', bytes: 600_000 }))
     await log.append(makeBatch({ base: 5, tag: 'last', bytes: 600_000 }))

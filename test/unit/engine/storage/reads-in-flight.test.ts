@@ -1,3 +1,4 @@
+/** Tests a read that is in flight while retention deletes its segment file. */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
@@ -8,7 +9,7 @@ import { makeBatch, makeLog, StorageWorld } from '../../../../src/sim/storage/st
 
 const host = openSimHost()
 
-/** Files whose reads wait once `isHolding` is set, until `letGo`. */
+/** Wraps a file store so that reads block while `isHolding` is set, until `release` is called. */
 class HeldReads {
   isHolding = false
   count = 0
@@ -43,7 +44,7 @@ class HeldReads {
   }
 }
 
-test('a read that has begun gets its records, though retention removes their file meanwhile', async () => {
+test("an in-flight read returns its records even if retention deletes their file", async () => {
   const settings = { tailCacheBytes: 0, settleBytes: 1 }
   const world = new StorageWorld({ seed: 'retention', host, settings })
   const segmentPaths = (): readonly string[] =>

@@ -1,3 +1,4 @@
+/** Tests reads and timestamp lookups of a log, from memory and from disk, and how many table scans they cost. */
 import { expect, test } from 'vitest'
 import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
@@ -10,7 +11,7 @@ import { openCounting } from './open-counting.ts'
 
 const host = openSimHost()
 
-/** A log of ten batches of three records, with timestamps 100, 200, …; in memory or only on disk. */
+/** Runs `work` with a log of ten three-record batches with timestamps 100, 200, …, either in memory or only on disk. */
 async function withLog(
   where: 'memory' | 'disk',
   work: (log: PartitionLog, batches: readonly Uint8Array[]) => Promise<void>,
@@ -48,7 +49,7 @@ for (const where of ['memory', 'disk'] as const) {
     })
   })
 
-  test(`a read from ${where} stays within its bounds, but gives at least one batch`, async () => {
+  test(`a read from ${where} respects its limits, but bytesMax never excludes the first batch`, async () => {
     await withLog(where, async (log, batches) => {
       const size = batches[0]?.length ?? 0
       const two = await log.read({ from: offset(0), bytesMax: size * 2.5 })
@@ -60,7 +61,7 @@ for (const where of ['memory', 'disk'] as const) {
     })
   })
 
-  test(`a read from ${where} outside the log is refused by name`, async () => {
+  test(`a read from ${where} outside the log fails with not-found`, async () => {
     await withLog(where, async (log) => {
       const outside = async (): Promise<unknown> => log.read({ from: offset(31), bytesMax: 1 })
       await expect(outside()).rejects.toMatchObject({ code: 'not-found' })
@@ -68,7 +69,7 @@ for (const where of ['memory', 'disk'] as const) {
     })
   })
 
-  test(`a timestamp in ${where} finds the first batch that claims to be as late`, async () => {
+  test(`a timestamp lookup in ${where} finds the first batch whose maximum timestamp is at least the target`, async () => {
     await withLog(where, async (log) => {
       const at = async (timestampMs: number, from = 0, upTo = 30): Promise<number | undefined> => {
         const query = { timestampMs, from: offset(from), upTo: offset(upTo) }
@@ -83,7 +84,7 @@ for (const where of ['memory', 'disk'] as const) {
     })
   })
 
-  test(`the greatest timestamp in ${where} is that of what is asked for`, async () => {
+  test(`the maximum timestamp in ${where} respects the limits of the query`, async () => {
     await withLog(where, async (log) => {
       const below = async (upTo: number, limit = Infinity): Promise<number> =>
         log.greatestTimestampMs({ upTo: offset(upTo), below: limit })
@@ -95,7 +96,7 @@ for (const where of ['memory', 'disk'] as const) {
   })
 }
 
-test('a time in a log of many segments costs the rows and bytes of one', async () => {
+test("a timestamp lookup in a log of many segments scans only one of them", async () => {
   const settings = { tailCacheBytes: 0, settleBytes: 1 }
   const world = new StorageWorld({ seed: 'many', host, settings })
   await world.scheduler.run(async () => {
@@ -103,7 +104,7 @@ test('a time in a log of many segments costs the rows and bytes of one', async (
     const { directory, calls } = await openCounting(world)
     const log = await makeLog(directory, 0, 'ack', 4096)
     for (let base = 0; base < 300; base++) {
-      // Every tenth batch is of long ago.
+      // Every tenth batch has a much older timestamp.
       const timestampMs = base % 10 === 9 ? 1 : 1000 + base
       await log.append(makeBatch({ base, tag: 'x', bytes: 2000, timestampMs }))
     }
@@ -114,7 +115,7 @@ test('a time in a log of many segments costs the rows and bytes of one', async (
       const query = { timestampMs: 1000 + base, from: offset(0), upTo: log.endOffset() }
       const batch = await log.batchAtTime(query)
       expect(batch && baseOffset(batch, 0)).toBe(base)
-      expect(calls.scanCount).toBeLessThanOrEqual(2) // the extent, and the read of it
+      expect(calls.scanCount).toBeLessThanOrEqual(2) // one scan to find the extent, and one to read it
     }
     calls.scanCount = 0
     expect(await log.greatestTimestampMs({ upTo: log.endOffset(), below: Infinity })).toBe(1298)
@@ -122,7 +123,7 @@ test('a time in a log of many segments costs the rows and bytes of one', async (
   })
 })
 
-test('who reads on in small answers looks at the table and the disk once', async () => {
+test("sequential small reads scan the table only once", async () => {
   const settings = { tailCacheBytes: 0 }
   const world = new StorageWorld({ seed: 'on', host, settings })
   await world.scheduler.run(async () => {
@@ -138,7 +139,7 @@ test('who reads on in small answers looks at the table and the disk once', async
       expect(concatBytes(read.slices)).toEqual(concatBytes(run.slice(at, at + 4)))
     }
     expect(calls.scanCount).toBe(1)
-    // Records that were read before the log was cut must not be returned afterwards.
+    // Records that were cached before a truncation must not be returned after it.
     await log.truncateTo(offset(30))
     const other = makeBatch({ base: 30, count: 10, tag: 'other', bytes: 4000 })
     await log.append(other)
@@ -148,7 +149,7 @@ test('who reads on in small answers looks at the table and the disk once', async
   })
 })
 
-test('of many small reads only the latest are kept', async () => {
+test("of many small reads, only the most recent stay cached", async () => {
   const settings = { tailCacheBytes: 0, settleBytes: 1 }
   const world = new StorageWorld({ seed: 'small', host, settings })
   await world.scheduler.run(async () => {
@@ -167,7 +168,7 @@ test('of many small reads only the latest are kept', async () => {
   })
 })
 
-test('a read while a cut has yet to reach the table leaves nothing of what was cut off', async () => {
+test("a read before a truncation reaches the table caches none of the truncated records", async () => {
   const world = new StorageWorld({ seed: 'cut', host, settings: { tailCacheBytes: 0 } })
   await world.scheduler.run(async () => {
     await world.format()
@@ -189,7 +190,7 @@ test('a read while a cut has yet to reach the table leaves nothing of what was c
   })
 })
 
-test('what is appended is read from memory at once, also before it is durable', async () => {
+test("an append is readable from memory at once, even before it is durable", async () => {
   const world = new StorageWorld({ seed: 'now', host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -205,7 +206,7 @@ test('what is appended is read from memory at once, also before it is durable', 
   })
 })
 
-test('an append that does not go on at the end is a defect', async () => {
+test("an append that does not start at the log end offset fails an assertion", async () => {
   const world = new StorageWorld({ seed: 'gap', host })
   await world.scheduler.run(async () => {
     await world.format()

@@ -1,3 +1,7 @@
+/**
+ * Tests reopening a log directory, mostly after a full disk: reads during the outage, and what is preserved or reported
+ * afterwards.
+ */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { concatBytes, equalBytes } from '../../../../src/base/bytes.ts'
@@ -34,7 +38,7 @@ for (const writeCount of [0, 1, 2, 3, 4])
       faults.inject({ on: 'write', code: 'no-space', afterCount: writeCount })
       for (let passed = 0; passed < 4000; passed += 50) {
         await world.pass(50)
-        // The append that failed may be there.
+        // The failed append may or may not be present.
         const bytes = concatBytes(await readAll(log)).subarray(0, before.length)
         expect(equalBytes(bytes, before)).toBe(true)
         const query = { timestampMs: 0, from: offset(0), upTo: log.endOffset() }
@@ -46,8 +50,9 @@ for (const writeCount of [0, 1, 2, 3, 4])
     })
   })
 
-// By this code a leader knows that its log keeps all that it acknowledged (`cluster` seed 179828146186907).
-test('an append that waits for another change of its log is told that the disk is full', async () => {
+// This code tells a leader that its log still has everything that it acknowledged. Found by seed 179828146186907 of the
+// `cluster` scenario.
+test("an append that waits behind another change of its log fails with no-space when the disk is full", async () => {
   const codes = new Set<unknown>()
   for (const afterCount of [0, 1, 2, 3]) {
     const world = new StorageWorld({ seed: afterCount, host })
@@ -65,7 +70,7 @@ test('an append that waits for another change of its log is told that the disk i
   expect([...codes]).toEqual(['no-space'])
 })
 
-test('reads do not wait for ever for a directory that stays without room', async () => {
+test("reads do not wait indefinitely for a directory that stays full", async () => {
   const world = new StorageWorld({ seed: 9, host, settings: { tailCacheBytes: 0 } })
   await world.scheduler.run(async () => {
     await world.format()
@@ -87,7 +92,7 @@ test('reads do not wait for ever for a directory that stays without room', async
   })
 })
 
-test('a directory that is reopened into little room, and has no reserve, does not stay full for ever', async () => {
+test("a directory without a reserve that reopens with little space does not stay full permanently", async () => {
   const world = new StorageWorld({ seed: 11, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -107,7 +112,7 @@ test('a directory that is reopened into little room, and has no reserve, does no
   })
 })
 
-test('a log is run as before when its directory is opened again', async () => {
+test("a log keeps its policy when its directory is reopened", async () => {
   const world = new StorageWorld({ seed: 10, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -131,19 +136,19 @@ test('a log is run as before when its directory is opened again', async () => {
       world.machine.disk.filePaths().filter((path) => path.endsWith('.segment')).length
     expect(files()).toBeGreaterThan(2)
     await world.pass(10_000)
-    expect(files()).toBeLessThan(3) // the log's own, and the one that all share
+    expect(files()).toBeLessThan(3) // the log's dedicated file and the shared one
     await directory.close()
   })
 })
 
-test('an open does not vouch for records whose sync failed in the open before', async () => {
+test("an open reports a log as unclean if its sync failed during the previous open", async () => {
   const world = new StorageWorld({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()
     const log = await makeLog(await world.open(), 0)
     await appendTo(log, 'durable')
     await world.pass(200)
-    void appendTo(log, 'cached').catch(() => undefined) // its process ends before an answer
+    void appendTo(log, 'cached').catch(() => undefined) // the process dies before the append completes
     await world.pass(0.01)
     world.kill()
     const pathPrefix = `${world.path}/journal`
@@ -159,7 +164,7 @@ test('an open does not vouch for records whose sync failed in the open before', 
   })
 })
 
-test('a full directory serves reads while it has no room for the journal files of an open', async () => {
+test("a full directory serves reads while it lacks space for the journal files of a reopen", async () => {
   const journalFirstBytes = 128 * 1024
   const journal = { journalFirstBytes, journalBytes: 2 * journalFirstBytes }
   const settings = { ...journal, tailCacheBytes: 0, directBytesMin: 1e9 }
@@ -185,7 +190,7 @@ test('a full directory serves reads while it has no room for the journal files o
   })
 })
 
-test('a directory that lost answered records does not come back from a full disk as if it had them', async () => {
+test("a directory that lost acknowledged records does not come back online after a full disk", async () => {
   const world = new StorageWorld({ seed: 14, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -208,8 +213,8 @@ test('a directory that lost answered records does not come back from a full disk
   })
 })
 
-// Seed 3305460177 of the scenario `groups`.
-test('a log whose creation failed on a full disk is not there when the disk has room again', async () => {
+// Found by seed 3305460177 of the `groups` scenario.
+test("a log whose creation failed on a full disk does not exist once space returns", async () => {
   for (let afterCount = 0; afterCount < 4; afterCount++) {
     const world = new StorageWorld({ seed: afterCount, host })
     await world.scheduler.run(async () => {
@@ -231,8 +236,9 @@ test('a log whose creation failed on a full disk is not there when the disk has 
   }
 })
 
-// `cluster` seed 179830719844999: the older of them were settled alone, and the replay began in the middle.
-test('records that were cut off are no damage at the next start, however far apart they came', async () => {
+// Found by seed 179830719844999 of the `cluster` scenario: only the older records were checkpointed, and replay started
+// in the middle.
+test("truncated records are not corruption at the next startup, however far apart they were appended", async () => {
   const world = new StorageWorld({ seed: 11, host })
   await world.scheduler.run(async () => {
     await world.format()

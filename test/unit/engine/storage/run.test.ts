@@ -1,8 +1,9 @@
+/** Checks that `describeRun` and the body checksums together detect any single bit flip in a run of batches. */
 import { expect, test } from 'vitest'
 import { bodiesAreSound, describeRun } from '../../../../src/engine/storage/log/run.ts'
 import { makeBatch } from '../../../../src/sim/storage/storage-world.ts'
 
-test('no flipped bit in a run is a defect: it changes what the run says of itself, or a body', () => {
+test("any flipped bit in a run fails the header or body check, and never throws", () => {
   const bytes = new Uint8Array([
     ...makeBatch({ base: 7, tag: 'one ', bytes: 40, epoch: 3 }),
     ...makeBatch({ base: 8, tag: 'two ', bytes: 40, epoch: 3 }),

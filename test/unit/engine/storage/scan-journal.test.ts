@@ -1,3 +1,4 @@
+/** Tests scanning a journal file for groups, and reading their bodies in few disk reads. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { encodeGroup, tableBytes } from '../../../../src/engine/storage/journal/journal-group.ts'
@@ -14,7 +15,7 @@ interface Placed {
   readonly bodiesBytes: number
 }
 
-/** A journal file with groups in it; their bodies are full of their number. */
+/** Builds a journal file with these groups. Each group's bodies are filled with its number. */
 function journal(capacity: number, groups: readonly Placed[]): Uint8Array {
   const bytes = new Uint8Array(capacity)
   for (const { at, number, entryCount, bodiesBytes } of groups) {
@@ -68,7 +69,7 @@ function fileOf(bytes: Uint8Array): {
 
 const small = { entryCount: 1, bodiesBytes: 100 }
 
-test('groups are found behind damage, behind nothing, and with tables of any size', async () => {
+test("groups are found after corruption, after empty space, and with tables of any size", async () => {
   const bytes = journal(8 * mib, [
     { at: 0, number: 1, ...small },
     { at: 4096, number: 2, entryCount: 20_000, bodiesBytes: 4096 },
@@ -85,7 +86,7 @@ test('groups are found behind damage, behind nothing, and with tables of any siz
   expect(groups[2]?.bodiesPosition).toBe(2 * mib + 8192 + tableBytes(3))
 })
 
-test('a group whose table or bodies do not end in the file is none', async () => {
+test("a group whose table or bodies extend past the end of the file is ignored", async () => {
   const from = mib - 8192
   const cutBody = journal(mib, [{ at: from, number: 1, entryCount: 1, bodiesBytes: 8192 }])
   expect(await scanGroups(fileOf(cutBody), 0, seed)).toEqual([])
@@ -93,7 +94,7 @@ test('a group whose table or bodies do not end in the file is none', async () =>
   expect(await scanGroups(fileOf(cutTable), 0, seed)).toEqual([])
 })
 
-test('bodies are not read for their headers, and those of small groups come many at once', async () => {
+test("the header scan skips bodies, and the bodies of small groups are read together", async () => {
   const large = Array.from({ length: 7 }, (_, index) => ({
     at: index * mib,
     number: index + 1,

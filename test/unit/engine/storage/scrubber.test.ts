@@ -1,3 +1,4 @@
+/** Tests the scrubber, which periodically reads all extents to detect bit rot and missing table rows. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { equalBytes } from '../../../../src/base/bytes.ts'
@@ -20,7 +21,7 @@ const host = openSimHost()
 const intervalMs = 10_000
 const batchCount = 40
 
-/** A directory with two logs that are only on disk, each batch an extent of its own. */
+/** Runs `work` with two logs that are only on disk, with one extent per batch. */
 async function withLogs(
   work: (world: StorageWorld, directory: LogDirectory, logs: PartitionLog[]) => Promise<void>,
 ): Promise<void> {
@@ -37,7 +38,7 @@ async function withLogs(
   })
 }
 
-/** The middle of the body of the batch at an offset of the first log, wherever it lies. */
+/** Flips a bit in the body of the first log's batch at offset `at`, in whichever file holds it. */
 function flipBody(world: StorageWorld, at: number): void {
   const key = extentKey('extent', 1, at)
   const row = world.asItLies().rows.find((each) => equalBytes(each.key, key))
@@ -46,7 +47,7 @@ function flipBody(world: StorageWorld, at: number): void {
   world.machine.disk.flipBit(path, position + length - 2000)
 }
 
-/** Damages the row of the first extent of the first log. */
+/** Corrupts the row of the first extent of the first log. */
 function loseFirstRow(world: StorageWorld): void {
   const table = world.machine.disk.find(`${world.path}/table`)
   if (table?.type !== 'database') throw new Error('no table')
@@ -56,7 +57,7 @@ function loseFirstRow(world: StorageWorld): void {
   table.database.flipBit(key ?? new Uint8Array(0), 77)
 }
 
-test('the scrubber finds a flipped bit in a body within its period, and nobody reads it any more', async () => {
+test("the scrubber finds a flipped bit in a body within its period, and the batch is no longer served", async () => {
   await withLogs(async (world, directory, [log]) => {
     flipBody(world, 7)
     await world.pass(intervalMs)
@@ -75,7 +76,7 @@ test('the scrubber finds a flipped bit in a body within its period, and nobody r
   })
 })
 
-test('without rot a pass reads everything once, spread over the period', async () => {
+test("without corruption, a pass reads everything once, spread over the period", async () => {
   await withLogs(async (world, directory, logs) => {
     const before = world.machine.disk.faults.count('read')
     await world.pass(intervalMs / 2)
@@ -92,7 +93,7 @@ test('without rot a pass reads everything once, spread over the period', async (
   })
 })
 
-test('a pass takes one period though the clock was an hour ahead when it began, and at the last start', async () => {
+test("a pass takes one period even if the clock was an hour ahead at its start, with or without a restart", async () => {
   await withLogs(async (world, directory) => {
     world.machine.wallSkewMs = 3_600_000
     await world.pass(intervalMs)
@@ -112,7 +113,7 @@ test('a pass takes one period though the clock was an hour ahead when it began, 
   })
 })
 
-test('a restart goes on where the scrubber was', async () => {
+test("the scrubber resumes from its cursor after a restart", async () => {
   await withLogs(async (world, directory) => {
     await world.pass(intervalMs * 0.6)
     const before = directory.scrubbed()
@@ -125,7 +126,7 @@ test('a restart goes on where the scrubber was', async () => {
   })
 })
 
-test('a row that is gone is found, and the log says so at the next start', async () => {
+test("a missing row is detected, and the log is reported unclean at the next startup", async () => {
   await withLogs(async (world, _, [log]) => {
     loseFirstRow(world)
     await world.pass(intervalMs)
@@ -137,7 +138,7 @@ test('a row that is gone is found, and the log says so at the next start', async
   })
 })
 
-test('a log whose missing row was cut off is clean again', async () => {
+test("a log is clean again once its missing row is truncated away", async () => {
   await withLogs(async (world, directory) => {
     const log = await makeLog(directory, 0)
     loseFirstRow(world)
@@ -150,8 +151,8 @@ test('a log whose missing row was cut off is clean again', async () => {
   })
 })
 
-// Seed 179831077988877 of cluster: a replica stayed in the ELR without its last records.
-test('a log that an open finds unclean stays so, also if the replay cuts its damage off', async () => {
+// Found by seed 179831077988877 of the `cluster` scenario: a replica stayed in the ELR without its last records.
+test("a log that recovery finds unclean stays unclean, even if replay truncates its corruption", async () => {
   await withLogs(async (world, directory) => {
     const log = await makeLog(directory, 0)
     await log.configure(plainPolicy('interval', 1024 * 1024))

@@ -1,11 +1,17 @@
-/** Files that retention drops are cut off in steps: a disk that has to free gigabytes at once keeps syncs waiting. */
+/**
+ * Checks that files deleted by retention are truncated in steps, because freeing gigabytes at once stalls syncs on the
+ * disk.
+ */
 import { expect, test } from 'vitest'
 import { makeLog, type StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
 import { inWorld, Writer } from '../../../sim/storage-matrix.ts'
 
 const mib = 1024 * 1024
 
-/** Drops 48 MiB that lie in one file; how long they took to come back, and the most in one millisecond. */
+/**
+ * Deletes 48 MiB that lie in one file. Returns the time taken to free them, and the most bytes freed in one
+ * millisecond.
+ */
 async function dropped(
   world: StorageWorld,
   isAwaited: boolean,
@@ -29,7 +35,7 @@ async function dropped(
   return { lastMs, greatestBytes }
 }
 
-test('20 MB a second come back, in small steps', async () => {
+test("space is freed at 20 MB per second, in small steps", async () => {
   await inWorld('paced', async (world) => {
     const { lastMs, greatestBytes } = await dropped(world, false)
     expect(greatestBytes).toBeLessThan(17 * mib)
@@ -38,7 +44,7 @@ test('20 MB a second come back, in small steps', async () => {
   })
 })
 
-test('while producers wait for room it comes back at once', async () => {
+test("space is freed at once while producers wait for it", async () => {
   await inWorld('awaited', async (world) => {
     expect((await dropped(world, true)).lastMs).toBeLessThan(100)
   })

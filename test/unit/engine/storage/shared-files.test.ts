@@ -1,4 +1,7 @@
-/** Logs with small writes share files, and the room of deleted records in these comes back. */
+/**
+ * Checks that logs with small writes share segment files, and that the space of deleted records in those files is
+ * reclaimed.
+ */
 import { expect, test } from 'vitest'
 import {
   makeLog,
@@ -18,7 +21,7 @@ function segmentFileCount(world: StorageWorld): number {
   return world.machine.disk.filePaths().filter((path) => path.endsWith('.segment')).length
 }
 
-test('a hundred logs need no file each', async () => {
+test("a hundred small logs share a few files", async () => {
   await inWorld(
     'shared',
     async (world) => {
@@ -35,16 +38,17 @@ test('a hundred logs need no file each', async () => {
   )
 })
 
-test('a file that is mostly dead waits for others, unless the disk is full', () => {
+test("a single mostly dead file is not evacuated yet, unless the disk is full", () => {
   const space = new SharedSpace(new Map([[7, { live: 10, written: 100 }]]), 1000)
-  expect(space.wasteful(true)).toEqual(new Set()) // the journal may name more of it
+  expect(space.wasteful(true)).toEqual(new Set()) // the journal may still refer to more of the file
   space.replayIsOver()
   expect(space.wasteful(false)).toEqual(new Set())
   expect(space.wasteful(true)).toEqual(new Set([7]))
 })
 
-// Seeds 179831010248222 and 179831010128099 of cluster: the node asked for ever, and did nothing else.
-test('with a full disk too, a file that an evacuation went through is named again only after a change', () => {
+// Found by seeds 179831010248222 and 179831010128099 of the `cluster` scenario: the node retried the evacuation
+// endlessly, and did nothing else.
+test("even on a full disk, an evacuated file is selected again only after a change", () => {
   const space = new SharedSpace(new Map([[7, { live: 10, written: 100 }]]), 1000)
   space.replayIsOver()
   const evacuate = (): readonly number[] => {
@@ -60,14 +64,14 @@ test('with a full disk too, a file that an evacuation went through is named agai
   expect([evacuate(), evacuate()]).toEqual([[7], []])
 })
 
-test('a process goes on in the last file of the one before, unless that is mostly dead', () => {
+test("a restarted process continues in the last shared file, unless that is mostly dead", () => {
   const spaceOf = (live: number): SharedSpace =>
     new SharedSpace(new Map([[7, { live, written: 100 }]]), 1000)
   expect(spaceOf(90).lastFound()).toBe(7)
-  expect(spaceOf(10).lastFound()).toBeUndefined() // what lives there would be moved into itself
+  expect(spaceOf(10).lastFound()).toBeUndefined() // its live data would be moved into the same file
 })
 
-test('what lives in files that are mostly dead is moved, and their room comes back', async () => {
+test("live data in mostly dead files is moved, and their space is reclaimed", async () => {
   await inWorld(
     'evacuated',
     async (world) => {
@@ -92,7 +96,7 @@ test('what lives in files that are mostly dead is moved, and their room comes ba
   )
 })
 
-test('a segment is as long as its log says, also while files are being prepared', async () => {
+test("a segment does not roll before its configured size, even while files are being prepared", async () => {
   const large = { directBytesMin: 4 * kib, ownFileBytesMin: 256 * kib, settleBytes: 64 * kib }
   const journal = { journalBytes: 1024 * kib, journalFirstBytes: 1024 * kib }
   await inWorld(

@@ -1,6 +1,6 @@
 /**
- * Files that no row of the table names are removed some time after an open, but never one to which a log
- * still writes.
+ * Tests the removal of stray files. Files that no table row refers to are removed some time after an open, but never
+ * one that a log still writes to.
  */
 import { expect, test } from 'vitest'
 import { type File } from '../../../../src/engine/ports/file-store.ts'
@@ -19,10 +19,10 @@ const settings = {
   sharedFileBytes: 1024 * kib,
   topicWriterCount: 1,
 }
-/** A segment file's header names the log that owns it, at this place; 0 when logs share it. */
+/** Position of the owning log's ID in a segment file's header. The ID is 0 for a shared file. */
 const ownerAt = 44
 
-/** Journals take nothing more once a log has written to a file of its own: that group is torn. */
+/** Blocks all journal writes once a log has written to a dedicated file, which tears that group. */
 class TornGroup {
   isTorn = false
   readonly #owned = new Set<string>()
@@ -60,7 +60,7 @@ class TornGroup {
   }
 }
 
-test('the file of a segment that only the journal names is no stray', async () => {
+test("a segment file that only the journal refers to is not a stray", async () => {
   await inWorld(
     'stray',
     async (world) => {

@@ -1,6 +1,6 @@
 /**
- * The row of an unsealed segment sums up its first extents, so that an open does not read more rows as the
- * log grows.
+ * Tests segment summaries. The row of an unsealed segment summarizes its first extents, so that the number of rows read
+ * by an open does not grow with the log.
  */
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
@@ -11,7 +11,7 @@ import { expectWhole, inWorld, prefixOf, Writer } from '../../../sim/storage-mat
 const oneSegment = { settings: { directBytesMin: 500, ownFileBytesMin: 500 } }
 const segmentBytes = 2 ** 30
 
-test('a log of many extents in one segment is the same after each crash, cut below its sums or not', async () => {
+test("a segment with many extents is recovered after each crash, whether or not it was truncated below its summary", async () => {
   await inWorld(
     'summed',
     async (world) => {
@@ -36,7 +36,7 @@ test('a log of many extents in one segment is the same after each crash, cut bel
   )
 })
 
-test('an open reads the rows after the sums: one below them may be damaged, and fails when it is read', async () => {
+test("an open reads only the rows after the summary, so a corrupt earlier row fails when it is read", async () => {
   await inWorld(
     'summed and damaged',
     async (world) => {

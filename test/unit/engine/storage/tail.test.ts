@@ -1,4 +1,4 @@
-/** Which of a log's newest batches stay in memory. */
+/** Tests which of a log's newest batches stay in the tail cache. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
 import { encodeBatch } from '../../../../src/core/record/batch-writer.ts'
@@ -15,7 +15,7 @@ function batchAt(at: number): Uint8Array {
   })
 }
 
-test('what the cache has no room for keeps no memory alive', () => {
+test("batches evicted from the cache retain no memory", () => {
   const tail = new LogTail(new ChunkPool())
   const cache = new TailCache(3 * batchBytes)
   const entries = Array.from({ length: 10 }, (_, index) => {
