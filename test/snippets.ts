@@ -1,24 +1,26 @@
-/** The programs in our pages, as files that run where the package lies as source. */
+/**
+ * Extracts the code examples from documentation pages, and writes them to files that run against the package's source.
+ */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { present } from '../src/base/assert.ts'
 
 const root = new URL('..', import.meta.url).pathname
 
-/** The TypeScript blocks of a page, in order. */
+/** Returns the TypeScript blocks of a page, in order. */
 export function snippetsOf(page: string): readonly string[] {
   const text = readFileSync(join(root, page), 'utf8')
   return [...text.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code = '']) => code)
 }
 
-/** The lines of the first shell block of a page that has this text. */
+/** Returns the lines of the page's first shell block that contains the given text. */
 export function shellLinesOf(page: string, having: string): readonly string[] {
   const blocks = readFileSync(join(root, page), 'utf8').matchAll(/^```sh\n([\s\S]*?)\n```$/gm)
   const found = [...blocks].map(([, text = '']) => text).find((text) => text.includes(having))
   return present(found, `a block of ${page} with ${having}`).split('\n')
 }
 
-/** Writes each program to a file, and removes the files when `run` is done with them. */
+/** Writes each program to a temporary file, calls `run` with the paths, and then removes the files. */
 export async function asFiles<T>(
   programs: readonly string[],
   run: (paths: readonly string[]) => Promise<T>,

@@ -1,17 +1,17 @@
 /**
- * Two kinds of tests. Those of the project `computing` take only processor time: no clock of the machine decides them. The gate
- * (`scripts/check.ts`) runs them with what the others leave of the processors, which wait much for disks, timers and elections.
- * Those others come in groups, one after the other. In a group three files run at once on two cores; the run of chaos starts
- * first of its group, because projects go by name.
+ * The Vitest projects. Tests in `computing` are CPU-bound and do not depend on the host's clock. CI
+ * (`scripts/check.ts`) runs them on the CPU time left over by the other tests, which mostly wait for disks, timers and
+ * elections. Those other projects run in groups, one group after another. Within a group, three files run at once on
+ * two cores. The chaos run starts first in its group, because projects are ordered by name.
  *
- * Files share workers, and with them the loaded modules and the code that V8 has optimised: a worker of its own would cost a file
- * more than most of them take. So a test leaves the process as it found it.
+ * Test files share workers, and with them the loaded modules and the code that V8 has optimised, because a fresh worker
+ * costs more than most files take to run. Every test must therefore leave the process as it found it.
  */
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 
-// Workers take what is compiled from there, which halves the time to load the sources.
+// Workers share this compile cache, which halves the time to load the sources.
 process.env['NODE_COMPILE_CACHE'] ??= join(tmpdir(), 'node-compile-cache')
 
 const root = new URL('..', import.meta.url).pathname
@@ -21,19 +21,24 @@ const computing = [
   'test/unit/{base,core,engine,sim}/**/*.test.ts',
 ]
 
-/** Tests of the checks themselves: injected bugs must be caught. They only compute, but are not part of the fast tier. */
+/**
+ * Tests of the checks themselves: injected bugs must be caught. They are CPU-bound, but are not part of the fast tier.
+ */
 const checks = ['test/gate/**/*.test.ts', 'test/sim/mutants.test.ts']
 
-/** Chromium ends all its requests when a network comes or goes, so these never run beside containers. */
+/**
+ * Chromium aborts all requests when a network interface appears or disappears, so these tests never run alongside
+ * containers.
+ */
 const withBrowser = 'test/e2e/{access,console}.test.ts'
 
-/** It fills the machine by itself. */
+/** This test saturates the host, so it runs alone. */
 const alone = 'test/e2e/main-job.test.ts'
 
 const computingOptions = {
   maxWorkers: 2,
   hookTimeout: 480_000,
-  // Clients warn of records that are too old for their topic: such tests have many.
+  // Clients warn about records that are too old for their topic, and these tests produce many of them.
   execArgv: ['--disable-warning=SluiceWarning', '--min-semi-space-size=32'],
 }
 
@@ -54,9 +59,11 @@ function project(
       restoreMocks: true,
       testTimeout: 480_000,
       hookTimeout: 120_000,
-      // Node itself loads sources and tests. Vitest's loader, which only mocks need, looks up every imported name at each use.
+      // Node loads sources and tests natively. Vitest's loader, which only mocks need, looks up each imported name on
+      // every use.
       experimental: { viteModuleRunner: false, nodeLoader: false },
-      // kafkajs 2.2.4 gives `setTimeout` a negative delay, of which Node 24 warns. `systemClock` hands over none below zero.
+      // kafkajs 2.2.4 passes a negative delay to `setTimeout`, which Node 24 warns about. `systemClock` never passes
+      // one.
       execArgv: ['--disable-warning=TimeoutNegativeWarning'],
       ...options,
     },

@@ -1,4 +1,4 @@
-/** The tree keeps the rules that no other tool checks. Every rule names the files that break it. */
+/** Checks the repository conventions that no other tool enforces. A failing test lists the offending files. */
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
@@ -24,11 +24,11 @@ function holding(pattern: RegExp, among: readonly string[]): readonly string[] {
   return among.filter((file) => file !== self && pattern.test(textOf(file)))
 }
 
-test('there is a tree to look at', () => {
+test('the source files are found', () => {
   expect(sources.length).toBeGreaterThan(50)
 })
 
-test('no file or folder has a name that says nothing', () => {
+test('no file or directory has a generic name such as utils', () => {
   const banned = /(^|\/)(utils?|helpers?|common|misc|shared|stuff)(\.[a-z]+|\/|$)/
   expect(files.filter((file) => banned.test(file))).toEqual([])
 })
@@ -40,7 +40,7 @@ test('file names are kebab-case', () => {
   expect(names).toEqual([])
 })
 
-test('every folder of core, engine and edge, and src itself, has a README of a screen and a half', () => {
+test('every directory of core, engine and edge has a README of at most 90 lines, and the main directories have one too', () => {
   const rings = ['src/core', 'src/engine', 'src/edge']
   const folders = rings.flatMap((ring) =>
     readdirSync(join(root, ring))
@@ -54,11 +54,11 @@ test('every folder of core, engine and edge, and src itself, has a README of a s
   expect(long).toEqual([])
 })
 
-test('nothing is left for later', () => {
+test('no source file has a to-do marker or disables type checking', () => {
   expect(holding(/\b(TODO|FIXME|XXX|HACK)\b|@ts-(ignore|nocheck)/, sources)).toEqual([])
 })
 
-test('no test is skipped or runs alone', () => {
+test('no test is skipped or focused', () => {
   const tests = sources.filter((file) => file.startsWith('test/'))
   expect(holding(/\b(it|test|describe)\.(skip|only|todo|fails)\b/, tests)).toEqual([])
 })
@@ -79,7 +79,7 @@ test('no file has more than 500 lines, or more than the ceiling of its exception
   expect(sources.filter((file) => lineCount(file) > (ceilings.get(file) ?? 500))).toEqual([])
 })
 
-test('a size exception has a reason, and its ceiling comes down as the file shrinks', () => {
+test('a size exception has a reason, and its ceiling is lowered as the file shrinks', () => {
   expect(sizeExceptions.filter(({ above }) => !/^ *\/\/ \w/.test(above))).toEqual([])
   const loose = sizeExceptions.filter(
     ({ file, ceiling }) =>
@@ -88,17 +88,17 @@ test('a size exception has a reason, and its ceiling comes down as the file shri
   expect(loose).toEqual([])
 })
 
-test('every source file opens with a paragraph that says what it owns', () => {
+test('every source file opens with a header comment', () => {
   const bare = sources.filter((file) => file.startsWith('src/') && !textOf(file).startsWith('/**'))
   expect(bare).toEqual([])
 })
 
-test('a lint rule is switched off only with a reason on the same line', () => {
+test('a lint rule is disabled only with a reason on the same line', () => {
   const bare = /eslint-disable(?!.* -- \S)/
   expect(holding(bare, sources)).toEqual([])
 })
 
-test('no path of one machine and no host of a registry stands in the tree', () => {
+test('no file contains a host-specific path or a registry host name', () => {
   const paths = new RegExp(['/wo', 'rk/|/ro', 'ot/|/ho', 'me/[a-z]|\\.lib', 'rary'].join(''))
   const lock = files.filter((file) => basename(file) === 'package-lock.json')
   expect(holding(paths, ours)).toEqual([])
@@ -123,7 +123,7 @@ test('every script that package.json names exists', () => {
   expect(named.filter((file) => !existsSync(join(root, file)))).toEqual([])
 })
 
-test('tests mirror the folders they test', () => {
+test('unit test directories mirror the directories that they test', () => {
   const units = sources.filter((file) => file.startsWith('test/unit/') && file !== self)
   const strangers = units.filter((file) => {
     const folder = dirname(file).replace('test/unit/', '')

@@ -1,3 +1,6 @@
+/**
+ * Corrupts a log directory on real files, and checks what offline verification reports and which logs stay readable.
+ */
 import {
   chmodSync,
   cpSync,
@@ -25,7 +28,7 @@ import { makeBatch, smallStorage } from '../../../src/sim/storage/storage-world.
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
 const ports = storagePorts()
 const batchCount = 40
-/** Batches of this size are so large that each log has a file of its own. */
+/** Batches of this size are large enough that each log gets a dedicated segment file. */
 const batchBytes = 5000
 let path = ''
 
@@ -54,14 +57,14 @@ async function verify(): Promise<Verified> {
   return verifyLogDirectory(path, () => undefined)
 }
 
-/** The files of the two logs. */
+/** Returns the segment files of the two logs. */
 function segments(): readonly string[] {
   return readdirSync(join(path, 'segments'))
     .map((name) => join(path, 'segments', name))
     .filter((file) => statSync(file).size > (batchCount * batchBytes) / 2)
 }
 
-/** Whether every log still gives all its bytes; a log that does not is refused as corrupt. */
+/** Returns, for each log, whether it can be read to the end. A read that fails must fail as corrupt. */
 async function readable(): Promise<readonly boolean[]> {
   const directory = await open()
   const logs = directory.logs()
@@ -82,14 +85,14 @@ async function readable(): Promise<readonly boolean[]> {
   return found
 }
 
-test('a whole directory is found so, and counted', async () => {
+test('an intact directory verifies without findings, and its logs and bytes are counted', async () => {
   const { findings, logCount, bytes } = await verify()
   expect({ findings, logCount }).toEqual({ findings: [], logCount: 2 })
   expect(bytes).toBeGreaterThan(2 * batchCount * batchBytes)
   expect(await readable()).toEqual([true, true])
 })
 
-test('a flipped bit in a segment is found by name, and only its log suffers', async () => {
+test('a flipped bit in a segment is located, and affects only that log', async () => {
   const [file = ''] = segments()
   const bytes = readFileSync(file)
   bytes[5000] = (bytes[5000] ?? 0) ^ 1
@@ -101,7 +104,7 @@ test('a flipped bit in a segment is found by name, and only its log suffers', as
   expect((await readable()).toSorted()).toEqual([false, true])
 })
 
-test('the directories of further brokers inside are checked too, and named in findings', async () => {
+test('nested directories of additional brokers are verified too, and named in findings', async () => {
   const [copy, further] = [join(path, '..', 'copy'), join(path, 'broker-1001')]
   cpSync(path, copy, { recursive: true })
   renameSync(copy, further)
@@ -116,7 +119,7 @@ test('the directories of further brokers inside are checked too, and named in fi
   expect(findings.at(-1)).toMatchObject({ what: 'directory', name: unmarked })
 })
 
-test('a segment that was cut is found, and its log is refused by name', async () => {
+test('a truncated segment is detected, and reads of its log fail', async () => {
   const [file = ''] = segments()
   truncateSync(file, 10_000)
   const { findings } = await verify()
@@ -124,7 +127,7 @@ test('a segment that was cut is found, and its log is refused by name', async ()
   expect((await readable()).toSorted()).toEqual([false, true])
 })
 
-test('segments that changed places give nobody’s records to anybody', async () => {
+test('swapped segment files are detected, and neither log serves the records of the other', async () => {
   const [one = '', two = ''] = segments()
   const first = readFileSync(one)
   writeFileSync(one, readFileSync(two))
@@ -136,7 +139,7 @@ test('segments that changed places give nobody’s records to anybody', async ()
   expect(findings[0]?.problem).toMatch(/^it is not the segment of [ab]{22}-0$/)
 })
 
-test('an older copy of a segment is found, and its log is refused by name', async () => {
+test('a stale copy of a segment is detected, and reads of its log fail', async () => {
   const [file = ''] = segments()
   const stale = readFileSync(file).subarray(0, 30_000)
   writeFileSync(file, stale)
@@ -144,7 +147,7 @@ test('an older copy of a segment is found, and its log is refused by name', asyn
   expect((await readable()).toSorted()).toEqual([false, true])
 })
 
-test('a directory of another node, or of a newer or older version, is refused by name', async () => {
+test('a directory of another node, or in a newer or older format, is rejected with the reason', async () => {
   await expect(open({ ...owner, nodeId: nodeId(2) })).rejects.toThrow('belongs to node 1')
   const marker = join(path, 'sluice.properties')
   const text = readFileSync(marker, 'utf8')
@@ -159,7 +162,10 @@ test('a directory of another node, or of a newer or older version, is refused by
 
 const isRoot = process.getuid?.() === 0
 
-/** Makes the directory's disk read-only, in the way that this user may: root by a mount, others by mode. */
+/**
+ * Makes the directory read-only: with a bind mount for root, which ignores file modes, and with `chmod` for other
+ * users.
+ */
 function makeReadOnly(): boolean {
   if (!isRoot) {
     chmodSync(path, 0o500)
@@ -174,7 +180,7 @@ function makeWritable(): void {
   else chmodSync(path, 0o700)
 }
 
-test('a read-only directory is refused by name, and opens when it may be written to', async ({
+test('a read-only directory is rejected with its path, and opens once it is writable', async ({
   skip,
 }) => {
   try {
@@ -186,11 +192,11 @@ test('a read-only directory is refused by name, and opens when it may be written
   expect(await readable()).toEqual([true, true])
 })
 
-test('a directory without its table is refused with what to do next', async () => {
+test('a directory with a missing table is rejected with recovery advice', async () => {
   rmSync(join(path, 'table', 'CURRENT'))
   const refusal = /CURRENT is missing. Restore it, or move the whole/
   await expect(verify()).rejects.toThrow(refusal)
-  // Broken, and no mistake of the operator: beside others that open it is left out, and the node starts.
+  // This is corruption, not an operator error: if other directories open, the node starts without this one.
   await expect(open()).rejects.toMatchObject({
     code: 'corrupt',
     message: expect.stringMatching(refusal) as unknown,

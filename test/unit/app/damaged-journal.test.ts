@@ -1,6 +1,6 @@
 /**
- * Cuts, swaps or replaces the journal of a directory on real files: a log that may lack records is reported
- * as unclean, and no reader gets wrong bytes.
+ * Truncates, swaps or replaces the journal of a log directory on real files. A log that may have lost records is
+ * reported as unclean, and no reader gets wrong bytes.
  */
 import {
   copyFileSync,
@@ -26,7 +26,7 @@ const ports = storagePorts()
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
 const topics = ['a', 'b'] as const
 const batchCount = 20
-/** Two journal files for all of it: nothing settles before the directory is closed. */
+/** All records fit in two journal files, so no checkpoint runs before the directory is closed. */
 const journalBytes = 128 * 1024
 const settings = {
   ...smallStorage,
@@ -44,7 +44,10 @@ afterEach(() => {
   rmSync(root, { recursive: true, force: true })
 })
 
-/** A directory as a kill leaves it, and its journal half-way; `nonce` is in every byte of its records. */
+/**
+ * Creates a directory as a crash would leave it, plus a copy of its journal taken halfway. `nonce` goes into the
+ * payload of every batch.
+ */
 async function killed(name: string, nonce = ''): Promise<{ path: string; stale: string }> {
   const path = join(root, `${name}-running`)
   await LogDirectory.format({ ...ports, ...owner, path })
@@ -82,7 +85,10 @@ interface Opened {
   readonly ends: readonly number[]
 }
 
-/** Opens it and reads all: what is served is what was appended, to the byte, and it takes more. */
+/**
+ * Opens the directory and reads every log. Checks that the bytes match what was appended, and that each log accepts a
+ * new batch.
+ */
 async function openAndRead(path: string): Promise<Opened> {
   const directory = await LogDirectory.open({ ports, path, ...owner, settings })
   const ends: number[] = []
@@ -115,7 +121,7 @@ async function findings(path: string): Promise<string> {
 const missing = 'journal: acknowledged groups are missing'
 const nobodyVouches = ['a corrupt', 'b corrupt']
 
-test('the journal of a killed node is whole, and all of it comes back', async () => {
+test('the journal of a killed node is intact, and all records are recovered', async () => {
   const { path } = await killed('whole')
   expect(await findings(path)).toBe('')
   const { journalGroupCount } = await verifyLogDirectory(path, () => undefined)
@@ -123,14 +129,14 @@ test('the journal of a killed node is whole, and all of it comes back', async ()
   expect(await openAndRead(path)).toEqual({ unclean: [], ends: [batchCount, batchCount] })
 })
 
-test('a journal that was cut is found, and no log is vouched for', async () => {
+test('a truncated journal is detected, and every log is reported unclean', async () => {
   const { path } = await killed('cut')
   for (const file of journals(path)) truncateSync(file, 8192)
   expect(await findings(path)).toBe(missing)
   expect((await openAndRead(path)).unclean).toEqual(nobodyVouches)
 })
 
-test('without its commit mark a cut journal does not pass for a whole one', async () => {
+test('a truncated journal is not taken for intact when the commit mark is empty or missing', async () => {
   const { path } = await killed('unmarked')
   for (const file of journals(path)) truncateSync(file, 8192)
   const mark = join(path, 'mark')
@@ -141,7 +147,7 @@ test('without its commit mark a cut journal does not pass for a whole one', asyn
   expect(await findings(path)).toMatch(/^directory: .*mark: ENOENT/)
 })
 
-test('journal files that changed places are the same journal', async () => {
+test('swapping the names of journal files does not affect recovery', async () => {
   const { path } = await killed('swapped')
   const [one = '', two = ''] = journals(path)
   renameSync(one, join(root, 'aside'))
@@ -151,7 +157,7 @@ test('journal files that changed places are the same journal', async () => {
   expect(await openAndRead(path)).toEqual({ unclean: [], ends: [batchCount, batchCount] })
 })
 
-test('an older copy of the journal is found, and no log is vouched for', async () => {
+test('a stale copy of the journal is detected, and every log is reported unclean', async () => {
   const { path, stale } = await killed('stale')
   for (const file of journals(path)) rmSync(file)
   cpSync(stale, join(path, 'journal'), { recursive: true })
@@ -159,7 +165,7 @@ test('an older copy of the journal is found, and no log is vouched for', async (
   expect((await openAndRead(path)).unclean).toEqual(nobodyVouches)
 })
 
-test('the journal of another node gives nobody’s records to anybody', async () => {
+test('records from the journal of another node are never served', async () => {
   const { path } = await killed('ours')
   const other = await killed('theirs', ' of another')
   for (const file of journals(path)) rmSync(file)
@@ -168,7 +174,7 @@ test('the journal of another node gives nobody’s records to anybody', async ()
   expect((await openAndRead(path)).unclean).toEqual(nobodyVouches)
 })
 
-test('the segments of another node give nobody’s records to anybody', async () => {
+test('records from the segments of another node are never served', async () => {
   const { path } = await killed('mine')
   await openAndRead(path)
   const other = await killed('foreign', ' of another')

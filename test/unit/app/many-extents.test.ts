@@ -1,4 +1,4 @@
-/** A log of very many small runs on real files: it is cut, compacted and dropped like any other. */
+/** Checks, on real files, that a log with a very large number of small extents can be dropped like any other. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,10 +16,10 @@ import {
   topicOf,
 } from '../../../src/sim/storage/storage-world.ts'
 
-/** More than fit as arguments of one call. */
+/** More than the maximum number of arguments of one function call. */
 const extentCount = 140_000
 
-/** An extent of one batch; the file need not be there to be cut off. */
+/** Returns an extent of one batch. Its file need not exist for the extent to be removed. */
 function extentAt(index: number): Extent {
   return {
     first: offset(index),
@@ -35,7 +35,7 @@ function extentAt(index: number): Extent {
   }
 }
 
-test('a log of more runs than fit into one call is dropped, and its directory stays online', async () => {
+test('a log with more extents than fit in one argument list is dropped, and its directory stays online', async () => {
   const root = mkdtempSync(join(tmpdir(), 'sluice-many-'))
   const owner = {
     path: join(root, 'data'),

@@ -1,4 +1,4 @@
-/** Finds the logs that people name to `sluice log`: by the path of a directory, and one of its logs. */
+/** Tests how `sluice log` resolves its arguments: the path of a log directory, and one of the logs in it. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -21,7 +21,7 @@ afterEach(() => {
   rmSync(scratch, { recursive: true, force: true })
 })
 
-test('a path that is no log directory is refused with what to name instead', async () => {
+test('a path that is not a log directory is rejected with a hint', async () => {
   const verify = async (path: string): Promise<unknown> => verifyLogDirectory(path, () => undefined)
   await expect(verify(scratch)).rejects.toThrow(
     'is not a log directory: specify a directory of log.dirs',
@@ -29,7 +29,7 @@ test('a path that is no log directory is refused with what to name instead', asy
   await expect(verify(join(scratch, 'nope'))).rejects.toThrow('does not exist')
 })
 
-test('of a directory with one log no other partition is written', async () => {
+test('exporting a directory with one log does not ignore the requested partition', async () => {
   const path = join(scratch, 'data')
   const ports = storagePorts()
   const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }

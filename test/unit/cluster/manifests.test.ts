@@ -1,4 +1,6 @@
-/** The files in `cluster/` for Kubernetes, Docker and systemd are valid for these programs, and for Sluice. */
+/**
+ * Checks that the Kubernetes, Docker and systemd files in `cluster/` are valid, both for those programs and for Sluice.
+ */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -31,7 +33,7 @@ const kubernetes = JSON.parse(
 ) as Kubernetes
 const manifest = readFileSync('cluster/kubernetes/sluice.yaml', 'utf8')
 
-test('the Kubernetes manifest keeps to the schema', () => {
+test('the Kubernetes manifest conforms to the schema', () => {
   expect(complaints(manifest)).toEqual([])
   expect(complaints(manifest.replace('serviceName:', 'service:'))).toEqual([
     'apps/v1 StatefulSet.spec: there is no service',
@@ -39,7 +41,7 @@ test('the Kubernetes manifest keeps to the schema', () => {
   expect(complaints(manifest.replace('replicas: 3', 'replicas: three'))).toHaveLength(1)
 })
 
-test('every node of the compose files and of the Kubernetes manifest has settings and flags that there are', () => {
+test('the compose files and the Kubernetes manifest use only existing settings and flags', () => {
   const program = new Command()
   addCommand(program)
   const flags = new Set(program.commands[0]?.options.map(({ long }) => long))
@@ -63,7 +65,7 @@ test('every node of the compose files and of the Kubernetes manifest has setting
 })
 
 test.runIf(spawnSync('systemd-analyze', ['--version']).status === 0)(
-  'systemd takes the unit',
+  'systemd accepts the unit file',
   () => {
     const folder = mkdtempSync(join(tmpdir(), 'sluice-unit-'))
     try {
@@ -98,7 +100,7 @@ function composed(file: string): readonly Container[] {
   }))
 }
 
-/** The first pod of the manifest, with its variables as Kubernetes fills them in. */
+/** Returns the first pod of the manifest, with its variables expanded as Kubernetes would expand them. */
 function pod(): Container {
   const resources = parseAllDocuments(manifest).map((document) => document.toJS() as Resource)
   const set = resources.find(({ kind }) => kind === 'StatefulSet')
@@ -153,7 +155,7 @@ function check(value: unknown, schema: Schema, where: string): readonly string[]
   if (allowed?.includes(value) === false) return [`${where} is ${String(value)}`]
   const types = [type].flat()
   if (types.length > 0 && !types.includes(typeOf(value)))
-    return [`${where} is no ${types.join(' or ')}`]
+    return [`${where} is not of type ${types.join(' or ')}`]
   if (Array.isArray(value))
     return value.flatMap((item, index) => check(item, schema.items ?? {}, `${where}[${index}]`))
   if (typeof value !== 'object' || value === null) return []

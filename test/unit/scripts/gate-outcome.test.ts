@@ -1,3 +1,4 @@
+/** Tests the summary of failed tests that CI prints at the end of its output. */
 import { expect, test } from 'vitest'
 import { describeOutcome, outcomeOfReport } from '../../../scripts/gate-outcome.ts'
 
@@ -10,7 +11,7 @@ const failing = {
   ],
 }
 
-test('the end of the output names each failed test and each file that failed without one, with the reason', () => {
+test('the summary names each failed test, and each file that failed outside a test, with the reason', () => {
   const report = {
     numPassedTests: 2,
     testResults: [

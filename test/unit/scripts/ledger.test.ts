@@ -1,4 +1,4 @@
-/** The audit behind the quickstart's verdict: a checker that is itself checked, one bad run per rule. */
+/** Tests the ledger audit behind the quickstart's verdict, with one bad run per rule. */
 import { expect, test } from 'vitest'
 import { Ledger, type ReadRecord } from '../../../scripts/main-job/ledger.ts'
 
@@ -14,7 +14,7 @@ function ledgerOf(acks: readonly (readonly [index: number, offset: number])[]): 
 const read = (...pairs: readonly (readonly [offset: number, index: number])[]): ReadRecord[] =>
   pairs.map(([offset, index]) => ({ partition: 0, offset, index }))
 
-test('a run that is whole has nothing to say', () => {
+test('a correct run has no violations', () => {
   const ledger = ledgerOf([
     [0, 0],
     [1, 1],
@@ -40,13 +40,13 @@ test('an acknowledged record that is not read is lost', () => {
   expect(ledger.audit(read([0, 0]))).toMatchObject({ lostCount: 1, misplacedCount: 1 })
 })
 
-test('a record that was never acknowledged may be read or not', () => {
+test('a record that was never acknowledged may or may not be read', () => {
   const ledger = ledgerOf([[0, 0]])
   expect(ledger.audit(read([0, 0], [1, 1])).lostCount).toBe(0)
   expect(ledger.audit(read([0, 0])).lostCount).toBe(0)
 })
 
-test('a record read twice is a duplicate, and only its first place counts for the order', () => {
+test('a record read twice is a duplicate, and only its first occurrence counts for ordering', () => {
   const ledger = ledgerOf([
     [0, 0],
     [1, 1],
@@ -57,7 +57,7 @@ test('a record read twice is a duplicate, and only its first place counts for th
   })
 })
 
-test('first occurrences against the order of sending are disorder', () => {
+test('first occurrences that are not in send order are out of order', () => {
   const ledger = ledgerOf([
     [0, 1],
     [1, 0],
@@ -65,7 +65,7 @@ test('first occurrences against the order of sending are disorder', () => {
   expect(ledger.audit(read([0, 1], [1, 0])).disorderCount).toBe(1)
 })
 
-test('a record somewhere else than acknowledged is misplaced', () => {
+test('a record at a different offset than acknowledged is misplaced', () => {
   const ledger = ledgerOf([[0, 5]])
   expect(ledger.audit(read([0, 0]))).toMatchObject({ lostCount: 0, misplacedCount: 1 })
 })

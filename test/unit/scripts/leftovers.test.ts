@@ -1,7 +1,8 @@
+/** Tests the cleanup that runs when a benchmark is interrupted. */
 import { expect, test } from 'vitest'
 import { remember, removeLeftovers } from '../../bench/leftovers.ts'
 
-test('an interrupted bench does not end before what is being removed is gone', async () => {
+test('an interrupted benchmark waits for removals that are in progress', async () => {
   let finish = (): void => undefined
   let removedCount = 0
   const remove = remember(async () => {

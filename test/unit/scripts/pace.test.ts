@@ -1,3 +1,4 @@
+/** Tests `Pace`, which sends records at a steady rate and holds them back until each planned kill has happened. */
 import { expect, test } from 'vitest'
 import { Pace } from '../../../scripts/main-job/pace.ts'
 
@@ -15,7 +16,7 @@ test('records are sent at a steady rate, and wait for a kill that is late', () =
   expect(pace.due(180_000)).toBe(1000)
 })
 
-test('when the kills have failed the work ends all the same', () => {
+test('the workload still finishes when the kills fail', () => {
   const pace = newPace()
   pace.endKills()
   expect(pace.due(60_000)).toBe(1000)

@@ -1,3 +1,4 @@
+/** Tests the helper that removes the `prepare` script from `package.json` during packing. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

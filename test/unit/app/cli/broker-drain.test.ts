@@ -1,8 +1,11 @@
-/** What `sluice broker decommission` tells the operator to stop. */
+/** Tests which process `sluice broker decommission` tells the operator to stop. */
 import { expect, test } from 'vitest'
 import { howToStop } from '../../../../src/app/cli/commands/cluster/broker-drain.ts'
 
-/** Node 7 runs three processes, and node 8 was started beside it by hand. Node 2 runs two, and node 3 one. */
+/**
+ * Node 7 runs three broker processes, and node 8 was started manually on the same host. Node 2 runs two, and node 3
+ * runs one.
+ */
 const brokers = [
   ...[2, 3, 7].map((id) => ({ id })),
   ...[8, 1007, 2007].map((id) => ({ id, machine: 7 })),
@@ -20,6 +23,6 @@ test.each([
   expect(howToStop(brokers, id)).toBe(advice)
 })
 
-test('a further process that is not the last of its node is refused, and the last is named', () => {
+test('an additional broker process that is not the last of its node is rejected, and the error names the last', () => {
   expect(() => howToStop(brokers, 1007)).toThrow('sluice broker decommission 2007')
 })

@@ -1,6 +1,7 @@
 /**
- * A command in a message can be copied: it reaches to the end of its line, without a full stop, and is one that `sluice` takes.
- * The messages are those in the sources, with a 1 in place of each value. The same holds for the commands and settings in the pages.
+ * Checks that every `sluice` command in a message can be copied and run: it extends to the end of its line, has no
+ * trailing punctuation, and parses. Messages are extracted from the sources, with 1 in place of each interpolated
+ * value. The commands and settings in the docs are checked too.
  */
 import { globSync, readFileSync } from 'node:fs'
 import { Command } from 'commander'
@@ -13,7 +14,7 @@ const program = new Command('sluice')
 for (const { load } of Object.values(commands)) (await load()).addCommand(program)
 const names = Object.keys(commands).join('|')
 
-/** The text of a literal, of a template or of a sum of them; undefined for other expressions. */
+/** Returns the text of a string literal, a template or a concatenation of them, and undefined for other expressions. */
 function textOf(node: ts.Expression): string | undefined {
   if (ts.isStringLiteralLike(node)) return node.text
   if (ts.isTemplateExpression(node))
@@ -23,7 +24,9 @@ function textOf(node: ts.Expression): string | undefined {
   return left === undefined && right === undefined ? undefined : (left ?? '1') + (right ?? '1')
 }
 
-/** The messages of a source: all texts but help, whose commands stand among other things, and names of commands. */
+/**
+ * Returns the strings of a source file, except command names and help texts, where commands are mixed with other text.
+ */
 function messagesIn(path: string): readonly string[] {
   const found: string[] = []
   const look = (node: ts.Node): void => {
@@ -37,7 +40,7 @@ function messagesIn(path: string): readonly string[] {
   return found
 }
 
-/** Says why a command, given by its words, cannot be called; undefined for one that can. */
+/** Returns why the command line is invalid, or undefined if it is valid. */
 function wrongWith(words: readonly string[]): string | undefined {
   let command = program
   const left = [...words]
@@ -51,28 +54,29 @@ function wrongWith(words: readonly string[]): string | undefined {
   for (let word = left.shift(); word !== undefined; word = left.shift()) {
     if (word === '--help') return undefined
     const option = command.options.find(({ long, short }) => [long, short].includes(word))
-    if (word.startsWith('-') && word !== '-' && option === undefined) return `${word} is no option`
+    if (word.startsWith('-') && word !== '-' && option === undefined)
+      return `${word} is not an option`
     if (option === undefined) values.push(word)
     else if (option.required) left.shift()
   }
   const { registeredArguments: known } = command
   const isVariadic = known.some(({ variadic }) => variadic)
-  if (values.length < known.filter(({ required }) => required).length) return 'too few words'
-  if (values.length > known.length && !isVariadic) return 'text behind it'
-  const needsMore = command.commands.length > 0 && command.name() !== 'doctor' // it acts by itself, too
-  return needsMore ? 'no whole command' : undefined
+  if (values.length < known.filter(({ required }) => required).length) return 'too few arguments'
+  if (values.length > known.length && !isVariadic) return 'trailing text'
+  const needsMore = command.commands.length > 0 && command.name() !== 'doctor' // also runs without a subcommand
+  return needsMore ? 'missing subcommand' : undefined
 }
 
-/** The commands in a text, each with what is wrong with it, if anything is. */
+/** Returns the invalid commands in a text, each with the reason. */
 function wrongIn(text: string): readonly string[] {
   const found = text.matchAll(new RegExp(`\\bsluice ((?:${names})\\b.*)`, 'g'))
   return [...found].flatMap(([, words = '']) => {
-    const why = /[.,:;)]$/.test(words) ? 'a sign behind it' : wrongWith(words.split(' '))
+    const why = /[.,:;)]$/.test(words) ? 'trailing punctuation' : wrongWith(words.split(' '))
     return why === undefined ? [] : [`${words}: ${why}`]
   })
 }
 
-test('each command in a message reaches to the end of its line and can be called', () => {
+test('every command in a message extends to the end of its line and is valid', () => {
   const exclude = ['src/**/*settings.ts', 'src/edge/grpc/protos.ts']
   const wrong = globSync('src/**/*.ts', { exclude }).flatMap((path) =>
     messagesIn(path).flatMap((text) => wrongIn(text).map((what) => `${path}: ${what}`)),
@@ -82,7 +86,7 @@ test('each command in a message reaches to the end of its line and can be called
 
 const pages = globSync(['*.md', '{cluster,docs,proto,src,test}/**/*.md'])
 
-/** The lines of all blocks of one language in a page; those that end with a backslash are joined. */
+/** Returns the lines of each code block in the given language. Lines that end with a backslash are joined. */
 function linesIn(page: string, language: string): readonly (readonly string[])[] {
   const blocks = readFileSync(page, 'utf8').matchAll(
     new RegExp(`^ *\`\`\`${language}\\n([^]*?)^ *\`\`\`$`, 'gm'),
@@ -90,11 +94,11 @@ function linesIn(page: string, language: string): readonly (readonly string[])[]
   return [...blocks].map(([, text = '']) => text.replaceAll(/\\\n/g, '').trim().split('\n'))
 }
 
-/** Options of `sluice` itself, which stand before or behind any command. */
+/** Global options of `sluice`, which may appear before or after any command. */
 const ofAll =
   /\s--(json|quiet|tls|(bootstrap|timeout|user|tls-\w+|password-file|token-file) \S+)(?=\s|$)/g
 
-test('each command in the shell blocks of a page can be called', () => {
+test('every command in a shell block of the docs is valid', () => {
   const calls = pages.flatMap((page) =>
     linesIn(page, 'sh')
       .flat()
@@ -113,7 +117,7 @@ test('each command in the shell blocks of a page can be called', () => {
   expect(calls.length).toBeGreaterThan(30)
 })
 
-test('each setting in the properties of a page is one that a node knows and heeds', () => {
+test('every setting in a properties block of the docs is known and takes effect', () => {
   const blocks = pages.flatMap((page) =>
     linesIn(page, 'properties').map((lines) => ({ page, lines })),
   )

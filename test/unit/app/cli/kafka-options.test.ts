@@ -1,7 +1,8 @@
+/** Tests the hints that the CLI prints for options of Kafka's command-line tools. */
 import { expect, test } from 'vitest'
 import { withNameHere } from '../../../../src/app/cli/kafka-options.ts'
 
-test("an option of Kafka's tools is refused with what to write here", () => {
+test("an option of Kafka's tools is rejected with the Sluice equivalent", () => {
   expect(withNameHere("error: unknown option '--from-beginning'\n")).toBe(
     "error: unknown option '--from-beginning'; instead use --from earliest\n",
   )

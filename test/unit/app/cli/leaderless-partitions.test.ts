@@ -1,9 +1,9 @@
-/** Partitions without a leader while a topic is read. */
+/** Tests how the CLI waits for leaderless partitions before it reads a topic. */
 import { expect, test } from 'vitest'
 import { partitionsToRead } from '../../../../src/app/cli/records/leaderless-partitions.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 
-test('who waits for a leader stops when the time is over, or at Ctrl-C', async () => {
+test('waiting for a leader stops when the signal aborts, as on a timeout or Ctrl-C', async () => {
   const over = new AbortController()
   const describeTopic = async (): Promise<object> => {
     over.abort()

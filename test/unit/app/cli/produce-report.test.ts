@@ -1,9 +1,9 @@
-/** The sentences of `sluice produce` about the records that failed. */
+/** Tests how `sluice produce` reports failed records. */
 import { expect, test } from 'vitest'
 import { ProduceReport } from '../../../../src/app/cli/records/produce-report.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
 
-test('each reason is a sentence of its own', () => {
+test('each error code gets a separate sentence', () => {
   const report = new ProduceReport()
   for (const code of ['STORAGE_FULL', 'MESSAGE_TOO_LARGE'] as const) {
     report.sent()

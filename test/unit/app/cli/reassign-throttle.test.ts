@@ -1,3 +1,4 @@
+/** Tests parsing and formatting of the throttle rate of a partition reassignment. */
 import { expect, test } from 'vitest'
 import {
   rateText,
@@ -18,7 +19,7 @@ test('a rate is a number of bytes with or without a unit, or none', () => {
     expect(() => throttleRate(text), text).toThrow(/such as 50MB, or none/)
 })
 
-test('a rate is shown in the unit that people would choose', () => {
+test('a rate is formatted in a human-readable unit', () => {
   const texts = [null, 1, 1500, 50_000_000, 52_428_800].map(rateText)
   expect(texts).toEqual(['no limit', '1 B/s', '1.5 kB/s', '50 MB/s', '52.4 MB/s'])
 })

@@ -1,4 +1,4 @@
-/** The formats of `sluice consume`. */
+/** Tests the output formats of `sluice consume`. */
 import { expect, test } from 'vitest'
 import { type PrintableRecord } from '../../../../src/app/operations/json-record.ts'
 import { recordPrinter } from '../../../../src/app/cli/records/record-format.ts'
@@ -21,7 +21,7 @@ test('value prints the value, and an empty line for null', () => {
   expect(print('value', { ...record, value: undefined })).toBe('')
 })
 
-test('values, keys and headers that are no text are printed byte by byte', () => {
+test('binary values, keys and headers are printed unchanged', () => {
   const value = Uint8Array.of(255, 0, 254)
   const binary = { ...record, key: value, value, headers: [{ name: 'h', value }] }
   expect([...recordPrinter('value')(binary)]).toEqual([255, 0, 254])
@@ -41,19 +41,19 @@ test('json has the keys that programs rely on', () => {
   })
 })
 
-test('json keeps null apart from empty, and bytes that are no text as base64', () => {
+test('json distinguishes null from empty, and encodes binary data as base64', () => {
   const printed: unknown = JSON.parse(
     print('json', { ...record, key: undefined, value: Uint8Array.of(255, 0) }),
   )
   expect(printed).toMatchObject({ key: null, value: { base64: '/wA=' } })
 })
 
-test('a template names fields and may hold tabs', () => {
+test('a template refers to fields and may contain tabs', () => {
   const template = '{partition}\\t{offset}\\t{key}={value} {headers} {timestamp}'
   expect(print(template, record)).toBe('2\t41\tann=tea trace=x1 1970-01-01T00:00:00.000Z')
 })
 
-test('a template that names an unknown field, or none, is refused', () => {
+test('a template with an unknown field, or with no field, is rejected', () => {
   expect(() => recordPrinter('{valu}')).toThrow(/--format takes value, json or a template/)
   expect(() => recordPrinter('jsno')).toThrow(/not 'jsno'/)
 })

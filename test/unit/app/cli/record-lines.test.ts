@@ -1,4 +1,7 @@
-/** The input of `sluice produce` is bytes: what comes in between line feeds goes out as it was. */
+/**
+ * Tests how `sluice produce` splits its input into records. The input is bytes: everything between line feeds is sent
+ * unchanged.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -43,13 +46,13 @@ test('a line ends at a line feed, with or without a carriage return before it, a
   expect(kept).toEqual([`${odd}\r`, 'next', '\r', '\r'])
 })
 
-test('a line that is too long is told and not gathered, and the next one is read', async () => {
+test('an oversized line is reported without being buffered, and the next line is read', async () => {
   const how = { keepCr: false, bytesMax: 4 }
   expect(await cut(['abcd\nab', 'cd', 'ef\nx'], how)).toEqual(['abcd', 'too long', 'x'])
   expect(await cut(['abcde'], how)).toEqual(['too long'])
 })
 
-test('a byte-order mark is no data, wherever the chunks are cut', async () => {
+test('a byte-order mark is stripped, wherever the chunk boundaries fall', async () => {
   const mark = [0xef, 0xbb, 0xbf]
   for (const at of [1, 2, 3]) {
     const start = [Uint8Array.from(mark.slice(0, at)), Uint8Array.from(mark.slice(at))]
@@ -59,7 +62,7 @@ test('a byte-order mark is no data, wherever the chunks are cut', async () => {
   expect(await linesOf(Uint8Array.of(0xef))).toEqual(['\xef'])
 })
 
-test('UTF-16 with its mark is read, and other wide text is refused by name', async () => {
+test('UTF-16 with a byte-order mark is decoded, and other wide encodings are rejected by name', async () => {
   const wide = Buffer.from('\uFEFFann:tea\r\nbob:é\r\n', 'utf16le')
   const lines = ['ann:tea', 'bob:\xc3\xa9']
   expect(await linesOf(wide)).toEqual(lines)
@@ -69,22 +72,22 @@ test('UTF-16 with its mark is read, and other wide text is refused by name', asy
   await expect(linesOf(Uint8Array.of(0xff, 0xfe, 0, 0, 65, 0, 0, 0))).rejects.toThrow('is UTF-32')
 })
 
-test('bytes that are no UTF-8 come through', async () => {
+test('bytes that are not UTF-8 pass through', async () => {
   expect(await linesOf(Uint8Array.of(0xff, 0x00, 0xc3, 0x0a, 0x80))).toEqual(['\xff\0\xc3', '\x80'])
 })
 
-test('a last line without line feed counts, an empty rest does not', async () => {
+test('a final line without a line feed counts, but an empty remainder does not', async () => {
   expect(await linesOf('a\n\nb')).toEqual(['a', '', 'b'])
   expect(await linesOf('a\n')).toEqual(['a'])
   expect(await linesOf('\n')).toEqual([''])
   expect(await linesOf()).toEqual([])
 })
 
-test('lines go on over chunks, wherever these are cut', async () => {
+test('lines may span chunk boundaries', async () => {
   expect(await linesOf('ab', 'cd', '\nef\n', '\n', 'g')).toEqual(['abcd', 'ef', '', 'g'])
 })
 
-test('keys are cut at the first separator, byte for byte', () => {
+test('the key ends at the first separator, compared byte for byte', () => {
   const line = Uint8Array.of(0xff, 0x3a, 0x3a, 0x80, 0x3a, 0x01)
   const { key, value } = splitLine(line, Buffer.from('::'))
   expect(Array.from(key ?? [])).toEqual([0xff])
@@ -93,7 +96,7 @@ test('keys are cut at the first separator, byte for byte', () => {
   expect(splitLine(line, undefined)).toEqual({ key: undefined, value: line })
 })
 
-test('line numbers count over all files, blank lines too', async () => {
+test('line numbers continue across files, and count blank lines', async () => {
   const files = ['one', 'two'].map((name) => join(scratch, name))
   writeFileSync(files[0] ?? '', 'a\n\nb')
   writeFileSync(files[1] ?? '', 'c\n')
@@ -123,7 +126,7 @@ async function recordsOf(
   return seen
 }
 
-test('a separator is what people mean by it, and one that never occurs is told', async () => {
+test('a key separator may be an escape sequence, and one that never occurs causes a warning', async () => {
   const file = join(scratch, 'tabs')
   writeFileSync(file, 'ann\ttea\n')
   for (const [keySeparator, remark] of [
@@ -139,7 +142,7 @@ test('a separator is what people mean by it, and one that never occurs is told',
   expect(() => new RecordInput({ format: 'json', keySeparator: ':' })).toThrow('--format lines')
 })
 
-test('an input that is missing, a directory, or stdin twice is refused by name', async () => {
+test('a missing file, a directory, or stdin given twice is rejected with the reason', async () => {
   const missing = join(scratch, 'missing')
   await expect(checkInputs([missing])).rejects.toThrow(
     `${missing} cannot be read: it does not exist`,
@@ -150,37 +153,33 @@ test('an input that is missing, a directory, or stdin twice is refused by name',
 
 test.each([
   [
-    'old Macs end lines otherwise',
+    'classic Mac OS line endings',
     'a\rb\rc',
     ['carriage returns but no line feed, so it was sent as one record'],
   ],
   [
-    'the code page of an editor',
+    'Latin-1 text',
     Buffer.from('caf\xe9\ntea\n', 'latin1'),
     ['Not UTF-8, and stored byte for byte: line 1.'],
   ],
+  ['trailing blank lines', 'tea\n\n  \n', ['Blank lines were sent as records: line 2 and 1 more.']],
   [
-    'blank lines at the end',
-    'tea\n\n  \n',
-    ['Blank lines were sent as records: line 2 and 1 more.'],
-  ],
-  [
-    'JSON over several lines',
+    'multi-line JSON',
     '{\n  "a": 1,\n  "b": 2\n}\n',
     ['JSON that continues on the next line: line 1'],
   ],
   [
-    'an array of JSON',
+    'a JSON array',
     '[\n  { "a": 1 },\n  { "a": 2 }\n]\n',
     ['JSON that continues on the next line: line 1'],
   ],
   [
-    'a comment among JSON',
+    'a comment among JSON lines',
     '// made today\n{"a":1}\n{"a":2}\n',
     ['Not JSON objects, unlike the other lines: line 1.'],
   ],
   [
-    'a comma too many',
+    'a trailing comma',
     '{"a":1}\n{"a":2,}\n',
     ['Not JSON objects, unlike the other lines: line 2.'],
   ],
@@ -189,10 +188,10 @@ test.each([
     'tea\n{coffee}\r\n[milk]',
     ['Not JSON objects, unlike the other lines: line 1 and 1 more.'],
   ],
-  ['lines of JSON', '{"a":[1,2]}\n {"a":"é"}\r\n', []],
+  ['JSON lines', '{"a":[1,2]}\n {"a":"é"}\r\n', []],
   ['text', 'ann\nbob, carl\n', []],
 ])(
-  '%s: what is stored byte for byte gets a remark where it was probably meant otherwise',
+  '%s: input is stored byte for byte, with a warning if it looks unintended',
   async (_, text, remarks) => {
     const file = join(scratch, 'looked-at')
     writeFileSync(file, text)

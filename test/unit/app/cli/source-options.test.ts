@@ -1,3 +1,4 @@
+/** Tests how `--from-config` reads a Kafka client properties file to connect to a source cluster. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -20,7 +21,7 @@ const head = 'bootstrap.servers=a:9092,b:9092\nsecurity.protocol=SASL_PLAINTEXT\
 const java = `${head}sasl.mechanism=PLAIN\nsasl.jaas.config=PlainLoginModule required username="ann" password="p;w";\n`
 
 test.each([
-  ['Java’s clients', java],
+  ['a Java client', java],
   ['Windows', `\uFEFF${java.replaceAll('\n', '\r\n')}`],
   ['PowerShell', Buffer.from(`\uFEFF${java}`, 'utf16le')],
   [
@@ -31,19 +32,19 @@ test.each([
       .replace('SASL_PLAINTEXT', 'sasl_plaintext'),
   ],
   [
-    'those who name protocols and leave out ports',
+    'someone who adds protocols and omits ports',
     java.replace('a:9092,b:9092', 'SASL_PLAINTEXT://a:9092, b,'),
   ],
   [
-    'those who quote each value',
+    'someone who quotes each value',
     `${head}sasl.mechanisms=PLAIN\nsasl.username=ann\nsasl.password=p;w\n`.replaceAll(
       /=(.*)/g,
       '="$1"',
     ),
   ],
-  ['those who quote each address', java.replace('a:9092,b:9092', '"a:9092", "b:9092"')],
+  ['someone who quotes each address', java.replace('a:9092,b:9092', '"a:9092", "b:9092"')],
   ['librdkafka', `${head}sasl.mechanisms=PLAIN\nsasl.username=ann\nsasl.password=p;w\n`],
-])('a client’s properties are read as written by %s', (_, content) => {
+])('client properties written by %s are parsed', (_, content) => {
   expect(accessOf(content)).toEqual({
     from: 'a:9092,b:9092',
     login: { mechanism: 'PLAIN', username: 'ann', password: 'p;w' },
@@ -59,11 +60,11 @@ test.each([
   [`${head}sasl.mechanism=PLAIN\nsasl.username=\nsasl.password=p`, /Neither may be empty/],
   [`${head}sasl.mechanism=AWS_MSK_IAM`, /cannot authenticate with AWS_MSK_IAM/],
   ['security.protocol=SSL', /Specify the source/],
-])('properties that would connect in another way than meant are refused', (content, why) => {
+])('properties that would not connect as intended are rejected', (content, why) => {
   expect(() => accessOf(content)).toThrow(why)
 })
 
-test('quotes are part of a password in a file that Kafka’s clients take', () => {
+test('quotes are part of the password in a file that is valid for Kafka clients', () => {
   const content = `${head}sasl.mechanism=PLAIN\nsasl.username=ann\nsasl.password="p"`
   expect(accessOf(content)).toMatchObject({ login: { password: '"p"' } })
 })

@@ -1,4 +1,7 @@
-/** Passwords, plans and first users are read as their writers read them, or refused with the cause. */
+/**
+ * Tests user-supplied CLI input: password and token files, reassignment plans and `--add-scram`. Each is read as its
+ * author intended, or rejected with the cause.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -28,7 +31,7 @@ test.each<[string, (text: string) => string | Uint8Array]>([
   ['Notepad', (text) => `\uFEFF${text}\r\n`],
   ['PowerShell', (text) => Buffer.from(`\uFEFF${text}\r\n`, 'utf16le')],
   ['an editor that ends lines with a carriage return', (text) => `${text}\r`],
-])('a file means the same when %s has saved it', async (_, saved) => {
+])('a file saved by %s has the same meaning', async (_, saved) => {
   const login = loginOf({ tokenFile: fileWith(saved('token')) }, () => undefined)
   expect(login && 'token' in login && login.token()).toBe('token')
   expect(await planIn(saved(planWith(move)))).toEqual([move, move])
@@ -42,13 +45,13 @@ test.each<[string | Uint8Array, string, string?]>([
   [Buffer.from('sé\n', 'latin1'), 's\uFFFD', 'bytes that are not UTF-8'],
   [Buffer.from('\uFEFFab\r\n', 'utf16le'), '\uFFFD\uFFFDa\0b\0\r\0', 'as in UTF-16'],
   ['ab\r', 'ab\r', 'a carriage return'],
-])('a password keeps what an editor hides, with a remark: %#', (content, password, words) => {
+])('a password keeps invisible characters, with a warning: %#', (content, password, words) => {
   const notes: string[] = []
   expect(passwordIn(fileWith(content), (note) => notes.push(note))).toBe(password)
   expect(notes).toEqual(words === undefined ? [] : [expect.stringContaining(words)])
 })
 
-test('a plan may have a comment that is not UTF-8, and PKCS12 is told from PEM', async () => {
+test('a plan may have a comment that is not UTF-8, and PKCS12 is distinguished from PEM', async () => {
   const plan = JSON.stringify({ by: 'René', partitions: [move] })
   expect(await planIn(Buffer.from(plan, 'latin1'))).toEqual([move])
   expect(() => clientTls({ ca: fileWith(Buffer.from('3082ff00', 'hex')) })).toThrow('is not PEM')
@@ -65,7 +68,7 @@ test.each([
     'has "partition": "1", which is not a non-negative integer',
   ],
   [planWith({ ...move, replicas: '1,2' }), 'has "replicas": "1,2", which is not a list of'],
-])('a file that is no plan is refused with the place: %s', async (content, words) => {
+])('an invalid plan is rejected with the location of the error: %s', async (content, words) => {
   await expect(planIn(content)).rejects.toThrow(words)
 })
 
@@ -83,7 +86,7 @@ test.each([
 test.each([
   ['many', 4096],
   ['8192x', 8192],
-])('--add-scram says what it takes for iterations=%s', (count, iterations) => {
+])('--add-scram reports the value that it uses for iterations=%s', (count, iterations) => {
   const notes: string[] = []
   const text = `SCRAM-SHA-256=[name=ann,password=secret,iterations=${count}]`
   expect(firstUserIn(text, (note) => notes.push(note))).toMatchObject({ iterations })
@@ -94,7 +97,7 @@ test.each([
   'name=ann,password=secret,iterations=1',
   'name=ann,password=""',
   'name=ann,salt=c2FsdA==,saltedpassword=c2FsdA==',
-])('--add-scram refuses [%s]', (fields) => {
+])('--add-scram rejects [%s]', (fields) => {
   expect(() => firstUserIn(`SCRAM-SHA-256=[${fields}]`, () => undefined)).toThrow(
     '--add-scram takes',
   )

@@ -1,4 +1,4 @@
-/** Files of settings as people and their programs save them: each reads as it was meant, or is refused with the reason. */
+/** Tests configuration files as users and editors save them. Each is read as intended, or rejected with the reason. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,7 +19,7 @@ async function read(content: string | Uint8Array, name = 'node.properties'): Pro
 
 const wanted = { 'node.id': 7, 'broker.rack': 'zürich', 'log.dirs': ['/data/a', '/data/b'] }
 
-test('encodings with a mark, line ends and quotes change nothing', async () => {
+test('byte-order marks, line endings and quotes do not change the settings', async () => {
   const lines = ['node.id=7', 'broker.rack=zürich', 'log.dirs=/data/a,/data/b', '']
   const quoted = ['node.id="7"', 'broker.rack = "zürich"', "log.dirs='/data/a', '/data/b'"]
   const wide = Buffer.from(`\uFEFF${lines.join('\r\n')}`, 'utf16le')
@@ -35,7 +35,7 @@ test('encodings with a mark, line ends and quotes change nothing', async () => {
   await expect(read(Buffer.from(lines.join('\n'), 'latin1'))).rejects.toThrow('is not UTF-8')
 })
 
-test('an advertised address that leads clients nowhere is remarked on', async () => {
+test('an unusable advertised address causes a warning', async () => {
   const advertised = 'CLIENT://0.0.0.0:7092,OTHER://a:1,CONTROLLER://b:7093'
   const listeners = 'CLIENT://0.0.0.0:7092,CONTROLLER://0.0.0.0:7093'
   const { remarks } = await read(`listeners=${listeners}\nadvertised.listeners=${advertised}\n`)
@@ -59,7 +59,7 @@ test('YAML keeps values as they are written', async () => {
     expect((await read(`broker.rack: ${written}`, 'a.yaml')).settings['broker.rack']).toBe(rack)
 })
 
-test('a file that cannot be meant is refused in one sentence', async () => {
+test('an invalid file is rejected with the reason', async () => {
   await expect(read('a: &a {b: *a}', 'loop.yaml')).rejects.toThrow('nested in itself')
   await expect(read('node.id=7', 'not.yaml')).rejects.toThrow('not a YAML mapping')
   const twice = 'node.id: 1\nbroker: { rack: a }\nnode.id: 2\n'
@@ -69,14 +69,14 @@ test('a file that cannot be meant is refused in one sentence', async () => {
   await expect(read('Node.Id=7')).rejects.toThrow('did you mean node.id?')
 })
 
-test('a file that sets nothing is told', async () => {
+test('a file without settings causes a warning', async () => {
   expect((await read('')).remarks).toEqual([
     `The file ${join(scratch, 'node.properties')} contains no settings.`,
   ])
   expect((await read('# node.id=1\n', 'a.yaml')).remarks).toHaveLength(1)
 })
 
-test('what Kafka concludes from its listeners is concluded here', async () => {
+test('settings that Kafka derives from its listeners are derived in the same way', async () => {
   const kafka = [
     'node.id=1',
     'controller.quorum.voters=1@one:9093,2@two:9093',
@@ -94,21 +94,24 @@ test.each([
   ['', 'inside'],
   ['inter.broker.listener.name=CLIENT', 'client'],
   ['security.inter.broker.protocol=Client', 'client'],
-])('with listeners in small letters and "%s", brokers use %s', async (line, name) => {
-  const lines = [
-    'listeners=inside://h:1,client://:2,controller://h:3',
-    'advertised.listeners=CLIENT://a:2',
-  ]
-  const { settings, remarks } = await read([...lines, line].join('\n'))
-  expect(remarks.join()).not.toContain('not among listeners')
-  expect(settings).toMatchObject({
-    'inter.broker.listener.name': name,
-    'controller.listener.names': ['controller'],
-  })
-})
+])(
+  'with lowercase listener names and "%s", the inter-broker listener is %s',
+  async (line, name) => {
+    const lines = [
+      'listeners=inside://h:1,client://:2,controller://h:3',
+      'advertised.listeners=CLIENT://a:2',
+    ]
+    const { settings, remarks } = await read([...lines, line].join('\n'))
+    expect(remarks.join()).not.toContain('not among listeners')
+    expect(settings).toMatchObject({
+      'inter.broker.listener.name': name,
+      'controller.listener.names': ['controller'],
+    })
+  },
+)
 
 test.each(['constructor', '__proto__', 'toString', 'listener.name.client.constructor'])(
-  '%s is refused as any unknown key is',
+  '%s is rejected like any unknown key',
   async (key) => {
     const refusal = { code: 'INVALID_CONFIG' }
     await expect(read(`${key}=1`)).rejects.toMatchObject(refusal)
@@ -123,11 +126,16 @@ test.each([
   [String.raw`mark\\\users`, 1],
   [String.raw`mark\\users`, 0],
   [String.raw`mark\u0041`, 0],
-])('an escape that Java refuses is remarked on without the value: %s', async (value, count) => {
-  const { remarks } = await read(`# \\user\nbroker.rack=${value}\n`)
-  expect(remarks.filter((one) => /^broker\.rack .* four hex digits/.test(one))).toHaveLength(count)
-  expect(remarks.join()).not.toContain('mark')
-})
+])(
+  'an escape that Java rejects causes a warning that omits the value: %s',
+  async (value, count) => {
+    const { remarks } = await read(`# \\user\nbroker.rack=${value}\n`)
+    expect(remarks.filter((one) => /^broker\.rack .* four hex digits/.test(one))).toHaveLength(
+      count,
+    )
+    expect(remarks.join()).not.toContain('mark')
+  },
+)
 
 test.each(['SLUICE_TOKEN_FILE', 'SLUICE_TLS_KEY_PASSWORD'])(
   'a node ignores the client variable %s',

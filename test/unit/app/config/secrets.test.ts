@@ -1,4 +1,4 @@
-/** No output has a password or key: whatever is wrong with it, and however it was given. */
+/** Checks that no output contains a password or key, however malformed the secret is and however it was supplied. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -42,7 +42,7 @@ const keys = Object.keys(settings).filter(
   (key) => isSettingKey(key) && isSecret(declarationOf(key)),
 )
 
-/** All that people see of a start with these settings. */
+/** Returns all user-visible output of a startup with these settings. */
 async function shownAt(input: {
   readonly file?: string
   readonly set?: readonly string[]
@@ -79,7 +79,7 @@ test.each(keys)('%s', async (key) => {
   const set = Object.entries(others).map((pair) => pair.join('='))
   for (const value of values) {
     expect(await shownAt({ set: [...set, `${key}=${value}`] })).not.toContain(mark)
-    // A value without a key, as after a wrong quote in a shell.
+    // A value without a key, as after a quoting mistake in a shell.
     expect(await shownAt({ set: [...set, value] })).not.toContain(mark)
     for (const [name, text] of [
       ['a.properties', `${key}=${value}`],
@@ -93,7 +93,7 @@ test.each(keys)('%s', async (key) => {
   }
 })
 
-test('a password in an address is shown by no setting', async () => {
+test('no setting reveals a password embedded in a URL', async () => {
   const addresses = Object.keys(settings).filter((key) => /url|endpoint|listener|servers/.test(key))
   expect(addresses).toContain('remote.log.storage.url')
   for (const key of addresses)

@@ -1,3 +1,4 @@
+/** Tests the cluster health findings of `sluice doctor`. */
 import { expect, test } from 'vitest'
 import { checkCluster, type ClusterFacts } from '../../../../src/app/doctor/check-cluster.ts'
 import {
@@ -51,7 +52,7 @@ function cluster(
   }
 }
 
-test('a cluster that is well has a line for each of its parts', () => {
+test('a healthy cluster passes every check', () => {
   const found = checkCluster(cluster([partition(0)]))
   expect(found.map(({ check, isOk }) => isOk && check)).toEqual([
     'brokers',
@@ -63,7 +64,7 @@ test('a cluster that is well has a line for each of its parts', () => {
   ])
 })
 
-test('a super user that no caller can match is named once, with the brokers that have it', () => {
+test('a super user that no principal can match is reported once, with the affected brokers', () => {
   const settings = ['User:admin;User:*', 'User:admin', 'User:*']
   const superUsers = new Map(settings.map((setting, index) => [index + 1, setting]))
   const wrong = checkCluster(cluster([], { superUsers })).filter(({ isOk }) => !isOk)
@@ -72,7 +73,7 @@ test('a super user that no caller can match is named once, with the brokers that
   ])
 })
 
-test('two replicas on one machine are found, unless one of them is about to leave', () => {
+test('two replicas on one host are reported, unless one is being removed', () => {
   const shared = brokers().map((one) => (one.id === 3 ? { ...one, machine: nodeId(2) } : one))
   const partitions = [partition(0), partition(1, { removingReplicas: [nodeId(3)] })]
   const metadata = { brokers: shared, topics: [{ name: 'orders', partitions }] }
@@ -82,7 +83,7 @@ test('two replicas on one machine are found, unless one of them is about to leav
   ])
 })
 
-test('without an active controller nothing that the metadata say is well', () => {
+test('without an active controller, no check that depends on metadata passes', () => {
   const found = checkCluster(cluster([partition(0)], { quorum: undefined }))
   const wellKnown = found.filter(({ isOk }) => isOk).map(({ check }) => check)
   expect(wellKnown).toEqual(['disks', 'transactions'])
@@ -111,16 +112,16 @@ test.each<[string, ClusterFacts, RegExp]>([
     /^\/data of broker 3 is full: free disk space/,
   ],
   [
-    'a broker that this machine does not reach',
+    'a broker that is unreachable from this host',
     { ...sound, directories: [], silent: [2] },
     /^Broker 2 is up but does not respond to this host, .*: sluice doctor connect$/,
   ],
   [
-    'a transaction that hangs',
+    'a hanging transaction',
     { ...sound, hanging: ['transfers'] },
     /sluice transaction abort transfers$/,
   ],
-])('%s is the one line that fails, with what to do', (_, facts, says) => {
+])('%s fails exactly one check, with advice', (_, facts, says) => {
   const failed = checkCluster(facts).filter(({ isOk }) => !isOk)
   expect(failed.map(({ message }) => message)).toEqual([expect.stringMatching(says)])
 })

@@ -1,3 +1,4 @@
+/** Tests how `sluice doctor connect` diagnoses the addresses that brokers advertise. */
 import { expect, test } from 'vitest'
 import { type AdvertisedBroker, type FoundServer } from '../../../../src/app/doctor/ask-port.ts'
 import { checkConnection } from '../../../../src/app/doctor/check-connection.ts'
@@ -7,8 +8,8 @@ import { addressText } from '../../../../src/core/client/address.ts'
 const clusterId = 'N5Xdxw6DklsApQ0xCnzXUA'
 
 /**
- * The findings for a client that asks `kafka.example:7092`, when `others` are at the addresses that the
- * brokers name.
+ * Returns the findings for a client that bootstraps from `kafka.example:7092`. `others` overrides what is found at
+ * advertised addresses.
  */
 async function findingsOf(
   brokers: readonly AdvertisedBroker[],
@@ -25,26 +26,26 @@ async function findingsOf(
   return found
 }
 
-test('a cluster whose brokers are all reached where they say is fine', async () => {
+test('a cluster passes if all brokers are reachable at their advertised addresses', async () => {
   const found = await findingsOf([{ id: 1, host: 'kafka-1.example', port: 7092 }])
   expect(found.map(({ isOk }) => isOk)).toEqual([true, true])
 })
 
 test.each<[string, AdvertisedBroker, FoundServer | undefined, RegExp]>([
   [
-    'localhost, told to other machines',
+    'localhost, advertised to other hosts',
     { id: 2, host: 'localhost', port: 7092 },
     undefined,
     /localhost:7092, which is a loopback address: set advertised\.listeners of broker 2/,
   ],
   [
-    'the address of all interfaces',
+    'a wildcard address',
     { id: 2, host: '0.0.0.0', port: 7092 },
     undefined,
     /0\.0\.0\.0:7092, which is a wildcard address: set advertised\.listeners/,
   ],
   [
-    'a name that is known inside a network of containers only',
+    'a name that only resolves inside a container network',
     { id: 2, host: 'node-2', port: 7092 },
     { type: 'unresolved', text: 'ENOTFOUND' },
     /node-2:7092, which cannot be resolved here \(ENOTFOUND\): set advertised\.listeners .* DNS\.$/,
@@ -67,7 +68,7 @@ test.each<[string, AdvertisedBroker, FoundServer | undefined, RegExp]>([
     { type: 'cluster', clusterId: 'another', brokers: [] },
     /belongs to another cluster \(another\): set advertised\.listeners/,
   ],
-])('%s: one sentence names the setting', async (_, broker, found, says) => {
+])('%s: the finding says what to change', async (_, broker, found, says) => {
   const others = found === undefined ? {} : { [addressText(broker)]: found }
   const [bootstrap, finding] = await findingsOf([broker], others)
   expect(bootstrap?.isOk).toBe(true)
@@ -75,7 +76,7 @@ test.each<[string, AdvertisedBroker, FoundServer | undefined, RegExp]>([
   expect(finding?.message).toMatch(says)
 })
 
-test('two brokers at one address are told apart from a cluster that works', async () => {
+test('two brokers that advertise the same address are reported', async () => {
   const found = await findingsOf([
     { id: 1, host: 'proxy.example', port: 7092 },
     { id: 2, host: 'proxy.example', port: 7092 },

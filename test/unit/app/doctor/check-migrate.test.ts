@@ -1,3 +1,4 @@
+/** Tests the checks that `sluice doctor` runs before a migration from Kafka. Each case fails at most one check. */
 import { expect, test } from 'vitest'
 import {
   checkMigrate,
@@ -79,7 +80,7 @@ const cases: readonly (readonly [string, Partial<SourceFacts>, Partial<TargetFac
   ['quotas', { quotaProblems: ['Quotas are not copied: 2, the first of user ann.'] }, {}],
 ]
 
-test.each(cases)('the doctor objects to “%s” and to nothing else', (check, there, here) => {
+test.each(cases)('exactly the check “%s” fails', (check, there, here) => {
   const findings = checkMigrate({ ...source, ...there }, { ...target, ...here })
   expect(findings.flatMap((one) => (one.isOk ? [] : one.check)).join()).toBe(check)
 })

@@ -1,3 +1,4 @@
+/** Tests `sluice doctor --no-loss`, which looks for settings and states in which a topic or group can lose records. */
 import { expect, test } from 'vitest'
 import { checkNoLoss, type NoLossFacts } from '../../../../src/app/doctor/check-no-loss.ts'
 
@@ -38,50 +39,50 @@ const withGroup = (changes: Partial<NonNullable<NoLossFacts['group']>>): NoLossF
   return { ...sound, group: { ...group, ...changes } }
 }
 
-test('the defaults of a cluster of three lose nothing', () => {
+test('the defaults of a three-node cluster pass', () => {
   expect(checkNoLoss(sound).filter(({ isOk }) => !isOk)).toEqual([])
 })
 
 test.each<[string, NoLossFacts, string, RegExp]>([
   [
-    'a second copy alone',
+    'a replication factor of 2',
     { ...withSetting('min.insync.replicas', '2'), replicaCount: 2 },
     'replication-factor',
     /only 2 replicas: recreate it with --replication-factor 3/,
   ],
   [
-    'a replica that is away',
+    'an out-of-sync replica',
     { ...sound, outOfSync: [1, 4], brokersOutOfSync: [3] },
     'in-sync',
     /orders-1,4 are out of sync: start broker 3 /,
   ],
   [
-    'an acknowledgement of one broker',
+    'a minimum ISR of 1',
     withSetting('min.insync.replicas', '1'),
     'min.insync.replicas',
     /sluice config set topic orders min\.insync\.replicas=2$/,
   ],
   [
-    'unclean elections',
+    'unclean leader election',
     withSetting('unclean.leader.election.enable', 'true'),
     'unclean.leader.election.enable',
     /enable=false$/,
   ],
-  ['a late sync', withSetting('flush', 'interval'), 'flush', /flush=ack$/],
+  ['interval flushing', withSetting('flush', 'interval'), 'flush', /flush=ack$/],
   [
-    'a limit of size',
+    'size-based retention',
     withSetting('retention.bytes', '1000'),
     'retention.bytes',
     /more than 1000 bytes loses its oldest records.*retention\.bytes=-1$/,
   ],
   [
-    'a group that is too slow',
+    'a group that is falling behind retention',
     withGroup({ partitions: [{ ...read, committed: 120 }] }),
     'retention.ms',
     /more than half of the retention time \(7 days\) on orders-0/,
   ],
   [
-    'a group that was too slow',
+    'a group that has missed records',
     withGroup({ partitions: [{ ...read, committed: 50 }] }),
     'retention.ms',
     /missed records of orders-0/,
@@ -93,18 +94,18 @@ test.each<[string, NoLossFacts, string, RegExp]>([
     /no committed offset for orders-2.*from: 'earliest'/,
   ],
   [
-    'offsets that are forgotten before the records',
+    'offset retention shorter than record retention',
     withGroup({ offsetsRetentionMs: dayMs }),
     'offsets.retention.minutes',
     /after 24 hours of inactivity.*offsets\.retention\.minutes=10080/,
   ],
   [
-    'offsets on one broker',
+    'an unreplicated offsets topic',
     withGroup({ offsetsReplicaCount: 1 }),
     'offsets.topic.replication.factor',
     /only 1 replica: start more brokers/,
   ],
-])('%s is the one line that fails, and says what to change', (_, facts, check, says) => {
+])('%s fails exactly one check, which says what to change', (_, facts, check, says) => {
   const failed = checkNoLoss(facts).filter(({ isOk }) => !isOk)
   expect(failed).toEqual([{ isOk: false, check, message: expect.stringMatching(says) as unknown }])
 })

@@ -1,3 +1,4 @@
+/** Tests the `sluice doctor` check of whether broker 1 can be stopped without losing availability. */
 import { expect, test } from 'vitest'
 import { checkStop, type StopFacts } from '../../../../src/app/doctor/check-stop.ts'
 import {
@@ -44,7 +45,7 @@ function facts(
 test.each<[string, StopFacts, readonly string[]]>([
   ['all are in sync', facts([1, 2, 3]), []],
   ['it is not in sync', facts([2, 3]), []],
-  ['two are in sync, and two have to be', facts([1, 2]), ['writes']],
+  ['two are in sync, and two are required', facts([1, 2]), ['writes']],
   ['two are in sync, and one is enough', facts([1, 2], { minIsr: '1' }), []],
   [
     'another broker hangs and is still in the ISR',
@@ -52,21 +53,21 @@ test.each<[string, StopFacts, readonly string[]]>([
     ['writes'],
   ],
   ['another voter hangs', { ...facts([1, 2, 3]), silentVoters: [2] }, ['controller']],
-  ['it hangs itself', { ...facts([1, 2, 3]), silent: [1], silentVoters: [1] }, []],
-  ['it alone is in sync', facts([1]), ['partitions']],
+  ['the broker itself hangs', { ...facts([1, 2, 3]), silent: [1], silentVoters: [1] }, []],
+  ['it is the only in-sync replica', facts([1]), ['partitions']],
   [
-    'its machine has a second replica and a second voter',
+    'its host has a second replica and a second voter',
     { ...facts([1, 2, 3]), brokers: [{ id: 2, machine: 1 }] },
     ['writes', 'controller'],
   ],
   [
-    'its machine has all that are in sync',
+    'its host has all in-sync replicas',
     { ...facts([2]), brokers: [{ id: 2, machine: 1 }] },
     ['partitions', 'controller'],
   ],
-  ['it is a further broker of a machine', { ...facts([2]), brokers: [{ id: 1, machine: 2 }] }, []],
-  ['another controller is away', facts([1, 2, 3], { lagMs: 60_000 }), ['controller']],
-])('a broker may stop or not when %s', (_, known, wrong) => {
+  ['it is an additional broker on a host', { ...facts([2]), brokers: [{ id: 1, machine: 2 }] }, []],
+  ['another controller is down', facts([1, 2, 3], { lagMs: 60_000 }), ['controller']],
+])('stopping a broker fails the expected checks when %s', (_, known, wrong) => {
   const findings = checkStop(1, known)
   expect(findings.flatMap(({ check, isOk }) => (isOk ? [] : check))).toEqual(wrong)
 })

@@ -1,3 +1,4 @@
+/** Tests the advice for leaderless partitions, in particular when it recommends an unclean leader election. */
 import { expect, test } from 'vitest'
 import { adviseLeaderless } from '../../../../src/app/doctor/leaderless-advice.ts'
 

@@ -1,4 +1,4 @@
-/** The directory of a local cluster: files in it that are not the cluster's are never removed. */
+/** Tests the directory of a local cluster. Files that do not belong to the cluster are never removed. */
 import {
   existsSync,
   mkdirSync,
@@ -47,19 +47,19 @@ test('a cluster is removed with its directory', async () => {
   expect(existsSync(dir)).toBe(false)
 })
 
-test('other files beside a cluster stay when it is wiped', async () => {
+test('wiping a cluster keeps unrelated files', async () => {
   const dir = await dirWith({ cluster: true, file: true })
   await new LocalCluster(dir).wipe()
   expect(readdirSync(dir)).toEqual(['thesis.txt'])
 })
 
-test('a directory without a cluster loses nothing', async () => {
+test('nothing is removed from a directory without a cluster', async () => {
   const dir = await dirWith({ cluster: false, file: true })
   await removeCluster(dir)
   expect(readdirSync(dir)).toEqual(['node-1', 'thesis.txt'])
 })
 
-test('a cluster moves only into an empty directory', async () => {
+test('a cluster is only created in an empty directory', async () => {
   const dir = await dirWith({ cluster: false, file: true })
   await expect(new LocalCluster(dir).up(shape)).rejects.toThrow(`${dir} is not empty`)
   expect(readdirSync(dir)).toEqual(['node-1', 'thesis.txt'])
@@ -67,7 +67,7 @@ test('a cluster moves only into an empty directory', async () => {
   await requireClusterOrEmpty(join(dir, 'not-yet'))
 })
 
-test('a cluster keeps its number of brokers', async () => {
+test('the broker count of an existing cluster cannot change', async () => {
   const dir = await dirWith({ cluster: true, file: false })
   await expect(new LocalCluster(dir).up(shape)).rejects.toMatchObject({
     code: 'USAGE',
@@ -75,14 +75,14 @@ test('a cluster keeps its number of brokers', async () => {
   })
 })
 
-test('a wrong setting is refused before anything is written', async () => {
+test('an invalid setting is rejected before anything is written', async () => {
   const dir = join(scratch, 'never')
   const up = new LocalCluster(dir).up({ ...shape, set: ['log.segment.bites=1'] })
   await expect(up).rejects.toThrow('log.segment.bites')
   expect(existsSync(dir)).toBe(false)
 })
 
-test('the settings of a node, which may have passwords, are for its user alone', async () => {
+test("a node's configuration file, which may contain passwords, is readable only by its owner", async () => {
   const dir = join(scratch, 'secret')
   const ports = { grpc: 1, quorum: 2, http: 3 }
   const template = 'one-node/node-1.properties'

@@ -1,3 +1,4 @@
+/** Tests the lock on the state file of a local cluster. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -8,7 +9,7 @@ import {
   writeState,
 } from '../../../../src/app/local-cluster/state-file.ts'
 
-test('of commands that change the state at once, none undoes what another wrote', async () => {
+test('concurrent updates of the state file do not overwrite each other', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'sluice-state-'))
   try {
     const ids = [1, 2, 3, 4]

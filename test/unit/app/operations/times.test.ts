@@ -1,9 +1,9 @@
-/** Times and places as people type them. */
+/** Tests parsing of the timestamps and log positions that users type. */
 import { expect, test } from 'vitest'
 import { instantOf } from '../../../../src/app/operations/times.ts'
 import { positionOf } from '../../../../src/app/operations/positions.ts'
 
-test('a time without a zone is UTC, whether it has a clock time or not', () => {
+test('a timestamp without a zone is UTC, with or without a time of day', () => {
   const instants = {
     '2026-11-23': '2026-11-23T00:00:00.000Z',
     '2026-11-23T08:00': '2026-11-23T08:00:00.000Z',
@@ -17,14 +17,14 @@ test('a time without a zone is UTC, whether it has a clock time or not', () => {
     expect(new Date(instantOf(text) ?? NaN).toISOString()).toBe(instant)
 })
 
-test('a day or an hour that is in no calendar is refused, not moved', () => {
+test('a nonexistent date or time is rejected, not rolled over', () => {
   const wrong = ['2026-02-31', '2026-02-29', '2026-13-01', '2026-01-01T24:00', '2026-01-01T08:60']
   for (const text of [...wrong, '2026-01-01T08:00+99:00', '2026-1-1', '26-01-01', 'soon', '@', ''])
     expect(() => positionOf(text, '--before')).toThrow('--before takes')
   expect(positionOf('2028-02-29', '--before')).toEqual({ timestampMs: Date.UTC(2028, 1, 29) })
 })
 
-test('a place is an offset, an end, or so many records before the end', () => {
+test('a position is an offset, either end of the log, or N records before the end', () => {
   const placesOf = (...texts: string[]) => texts.map((text) => positionOf(text, '--from'))
   expect(placesOf('7', '-10')).toEqual([7, { beforeEnd: 10 }])
   expect(placesOf('earliest', 'beginning')).toEqual(['earliest', 'earliest'])

@@ -1,4 +1,4 @@
-/** The client option that turns off forced garbage collections, over a real socket. */
+/** Tests, over a real socket, the client option that disables forced garbage collection. */
 import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { expect, test } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'

@@ -1,4 +1,7 @@
-/** The TypeScript examples of the manual compile, and print what their comments say. `test/doc-pages.ts` lists the pages. */
+/**
+ * Checks that the TypeScript examples of the manual compile, and print what their comments say. `test/doc-pages.ts`
+ * lists the pages.
+ */
 import { execFile } from 'node:child_process'
 import { Channel, hasSubscribers } from 'node:diagnostics_channel'
 import { writeFileSync } from 'node:fs'
@@ -20,14 +23,14 @@ afterAll(() => {
   ).toEqual([])
 })
 
-/** The programs of a page: each later block behind the first one, or the only block. */
+/** Returns the programs of a page: each later block with the first block prepended, or the only block. */
 function programsOf(page: string): readonly string[] {
   const [preamble = '', ...blocks] = snippetsOf(page)
   expect(preamble, `${page} has no TypeScript block`).not.toBe('')
   return blocks.length === 0 ? [preamble] : blocks.map((block) => `${preamble}\n${block}`)
 }
 
-/** Comments behind `console.log`, and those on lines below it. */
+/** Returns the expected output of a program: the comments after a `console.log`, and those on the lines below it. */
 function promisedBy(program: string): readonly string[] {
   const lines = program.split('\n')
   return lines.flatMap((line, index) => {
@@ -37,7 +40,10 @@ function promisedBy(program: string): readonly string[] {
   })
 }
 
-/** A program may subscribe to the SDK's channels for good. Later tests of this process would find its headers in their records. */
+/**
+ * An example may subscribe to the SDK's diagnostics channels permanently. Later tests in this process would then find
+ * its headers in their records.
+ */
 function unsubscribeAfterTest(): void {
   const { mock } = vi.spyOn(Channel.prototype, 'subscribe')
   onTestFinished(() => {
@@ -111,7 +117,7 @@ test('the TypeScript examples of the manual and the assertions about SDK types c
   })
 }, 120_000)
 
-test('a group keeps its offsets when its members change from kafkajs to our client', async () => {
+test('a group keeps its offsets when its members switch from kafkajs to the Sluice client', async () => {
   await using cluster = await TestCluster.start({ brokers: 1, ports: 'auto' })
   const kafka = new Kafka({ brokers: cluster.bootstrap.split(','), logLevel: logLevel.NOTHING })
   const before = kafka.consumer({ groupId: 'moving' })

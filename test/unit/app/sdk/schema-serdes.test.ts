@@ -1,4 +1,6 @@
-/** Serdes with a registered schema, in producers, consumers and streams. */
+/**
+ * Tests the serdes that use the schema registry (Avro, Protobuf and JSON Schema) in producers, consumers and streams.
+ */
 import { type Timestamp, TimestampSchema } from '@bufbuild/protobuf/wkt'
 import { expect, expectTypeOf, test } from 'vitest'
 import {
@@ -46,7 +48,7 @@ async function started(...topics: string[]): Promise<TestCluster> {
   return cluster
 }
 
-/** The first values of a topic; the message of the error where one cannot be read. */
+/** Returns the first values of a topic, with the error message in place of each value that cannot be deserialized. */
 async function valuesOf<K, V>(
   client: Client,
   of: TopicHandle<K, V>,
@@ -64,7 +66,7 @@ async function valuesOf<K, V>(
   return values
 }
 
-test('types follow from the schema', () => {
+test('TypeScript types are inferred from the schema', () => {
   const tree = serde.avro({
     type: 'record',
     name: 'Tree',
@@ -103,7 +105,7 @@ test('types follow from the schema', () => {
   expectTypeOf(json).toEqualTypeOf<Serde<{ a: number; b?: 'x'[] }>>()
 })
 
-test('today’s program reads old records in every way, and asks for each id once', async () => {
+test('every consumer API reads old records with a newer schema, and each schema ID is fetched once', async () => {
   await using cluster = await started()
   const asked: string[] = []
   await using client = clientBehind(
@@ -165,7 +167,7 @@ test('today’s program reads old records in every way, and asks for each id onc
   ])
 })
 
-test('a key that waited for its id goes to the partition of the same key later', async () => {
+test('a key that waited for its schema ID goes to the same partition as in later sends', async () => {
   await using cluster = await started()
   await using client = cluster.client()
   await client.admin.createTopic('keyed', { partitions: 16 })
@@ -183,7 +185,7 @@ test('a key that waited for its id goes to the partition of the same key later',
   expect(await sendAll()).toEqual(await sendAll())
 })
 
-test('a send is refused with the field, and a schema that is only looked up works once somebody has registered it', async () => {
+test('an invalid value is rejected with the field name, and with register: false a send works once the schema is registered', async () => {
   await using cluster = await started()
   await using client = cluster.client()
   const producer = client.producer()
@@ -208,7 +210,7 @@ test('a send is refused with the field, and a schema that is only looked up work
   )
 })
 
-test('a registry that does not answer for a while costs no record', async () => {
+test('a temporary registry outage loses no record', async () => {
   await using cluster = await started()
   await cluster
     .client()
@@ -226,7 +228,7 @@ test('a registry that does not answer for a while costs no record', async () => 
   expect(await valuesOf(client, orders, 1)).toEqual([{ item: 'tea', count: 1 }])
 })
 
-test('a long beyond 2^53 is read as a bigint or refused, never rounded', async () => {
+test('a long beyond 2^53 is read as a bigint or rejected, never rounded', async () => {
   await using cluster = await started()
   await using client = cluster.client()
   const big = topic('orders', { value: serde.avro('long', { longs: 'bigint' }) })
@@ -237,7 +239,7 @@ test('a long beyond 2^53 is read as a bigint or refused, never rounded', async (
   ])
 })
 
-test('Protobuf names its message, registers its imports, and is readable as JSON', async () => {
+test('Protobuf encodes the message index, registers imports, and is readable as JSON', async () => {
   await using cluster = await started('times')
   await using client = cluster.client()
   const imports = {
@@ -275,7 +277,7 @@ test('Protobuf names its message, registers its imports, and is readable as JSON
   )
 })
 
-test('JSON is checked by its schema or its validator, and old records get today’s defaults', async () => {
+test('JSON is validated by its schema or validator, and old records get the defaults of the reader schema', async () => {
   await using cluster = await started('checked')
   await using client = cluster.client()
   const before = {
@@ -331,7 +333,7 @@ function summing<T extends { item: string; count: number }>(
   return builder.build()
 }
 
-test('a store’s changelog has schemas: a new program reads the old rows, or is refused at its start', async () => {
+test('a changelog uses schemas: a new version reads the old rows, or fails at startup', async () => {
   await using cluster = await started('sums')
   await using client = cluster.client()
   const sums = topic('sums', { value: serde.avro(first) })
@@ -355,20 +357,20 @@ test('a store’s changelog has schemas: a new program reads the old rows, or is
   ).rejects.toThrow('Order.rank is read but not written')
 })
 
-test('the test driver runs such a topology without a cluster', () => {
+test('the test driver runs a topology with schema serdes without a cluster', () => {
   const driver = new TopologyTestDriver(summing(serde.avro(first), { item: '', count: 0 }))
   for (const count of [2, 3])
     driver.pipe(newOrders, { key: 'ann', value: { item: 'tea', count, note: null } })
   expect(driver.read('sums').at(-1)?.value).toEqual({ item: 'tea', count: 5 })
 })
 
-test('what JSON cannot hold is refused also where the schema is open', () => {
+test('values that JSON cannot represent are rejected even by an open schema', () => {
   const open = topic('open', { value: serde.json<unknown>({}, { registry: true }) })
   for (const a of [NaN, new Set([1]), Uint8Array.of(1), 1n])
     expect(() => recordOf(open, { value: { a } })).toThrow(/a is .*JSON cannot represent/)
 })
 
-test('records of another registry’s schema are read, though its defaults are wrong and its root is a union', async () => {
+test('records with a schema from another registry are read despite invalid defaults and a top-level union', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['_schemas', 'orders']) await client.admin.createTopic(name, { partitions: 1 })
@@ -391,7 +393,7 @@ test('records of another registry’s schema are read, though its defaults are w
   ).toMatchObject({ version: 2 })
 })
 
-test('keys and values with schemas pass through a foreign-key join, a global table and the groups of a table', async () => {
+test('keys and values with schemas pass through a foreign-key join, a global table and a grouped table', async () => {
   await using cluster = await started('prices', 'labels', 'totals')
   await using client = cluster.client()
   const [text, price] = [serde.avro('string'), serde.avro('double')]

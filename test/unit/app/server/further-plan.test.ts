@@ -1,3 +1,4 @@
+/** Tests the settings derived for the additional broker processes of a node (`broker.processes`). */
 import { expect, test } from 'vitest'
 import { readConfig } from '../../../../src/app/config/read-config.ts'
 import { planFurtherBrokers } from '../../../../src/app/server/further-plan.ts'
@@ -6,7 +7,7 @@ async function plan(...set: readonly string[]): Promise<ReturnType<typeof planFu
   return planFurtherBrokers((await readConfig({ set: ['broker.processes=3', ...set] })).settings)
 }
 
-test('further brokers have ids, ports and folders of their own, and are no controllers', async () => {
+test('additional brokers get separate IDs, ports and directories, and are not controllers', async () => {
   const [, last] = await plan(
     'node.id=7',
     'log.dirs=/a/,/b',
@@ -23,7 +24,7 @@ test('further brokers have ids, ports and folders of their own, and are no contr
   })
 })
 
-test('a node that is no broker has no further ones', async () => {
+test('a node without the broker role has no additional brokers', async () => {
   expect(await plan('process.roles=controller')).toEqual([])
 })
 
@@ -31,6 +32,6 @@ test.each([
   ['listeners=CLIENT://127.0.0.1:65400', /the port 65600/],
   ['node.id=2147483000', /choose a smaller node.id/],
   ['broker.machine=1', /first node of a host/],
-])('%s is refused beside broker.processes', async (setting, why) => {
+])('%s is rejected together with broker.processes', async (setting, why) => {
   await expect(plan(setting)).rejects.toThrow(why)
 })

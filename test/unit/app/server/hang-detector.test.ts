@@ -1,3 +1,4 @@
+/** Tests how `HangDetector` classifies a broker process by the time since its last heartbeat. */
 import { expect, test } from 'vitest'
 import { HangDetector, heartbeatMs } from '../../../../src/app/server/hang-detector.ts'
 
@@ -19,7 +20,7 @@ test.each([
   expect(after(silentMs, detector)).toBe(liveness)
 })
 
-test('a busy broker that gets a turn every few seconds raises no alarm, and a late one recovers', () => {
+test('a busy broker that reports every few seconds stays responsive, and a late one recovers', () => {
   const detector = new HangDetector(30_000)
   detector.heard(true)
   for (let turn = 0; turn < 100; turn++) {

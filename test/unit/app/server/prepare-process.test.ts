@@ -1,10 +1,11 @@
+/** Tests the V8 flags and the thread pool size that a node sets at startup. */
 import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 
 const program = new URL('../../../../src/app/server/prepare-process.ts', import.meta.url).pathname
 
-/** V8 ignores a flag that it does not know, as a later one may do, and says so on stderr alone. */
-test('V8 knows every flag that a node sets, and the thread pool has room', () => {
+/** A later V8 may drop a flag. It then ignores the flag, and reports that only on stderr. */
+test('V8 knows every flag that a node sets, and the thread pool has 16 threads', () => {
   const script = `import { prepareProcess, releaseStartMemory } from ${JSON.stringify(program)}
     prepareProcess()
     releaseStartMemory()

@@ -1,4 +1,4 @@
-/** Each refusal of the testkit is a sentence that names the way out. */
+/** Checks that each misuse of the testkit fails with a message that says how to fix it. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { serde, SluiceError, topic } from '../../../../src/app/sdk/index.ts'
 import { recordOf, TestCluster } from '../../../../src/app/testkit/index.ts'
@@ -20,10 +20,10 @@ async function refusal(call: () => unknown): Promise<string> {
     if (cause instanceof SluiceError) return `${cause.code}: ${cause.message}`
     throw cause
   }
-  return 'it was taken'
+  return 'no error was thrown'
 }
 
-test('a broker that is not there, runs already or does not run', async () => {
+test('kill and start reject a broker that is unknown, already running or not running', async () => {
   expect(await refusal(async () => cluster.kill(7))).toBe(
     'INVALID_ARGUMENT: there is no broker 7: this cluster has 1, 2',
   )
@@ -37,7 +37,7 @@ test('a broker that is not there, runs already or does not run', async () => {
   await cluster.start(2)
 })
 
-test('a broker that is paused twice, or resumed without a pause', async () => {
+test('pause rejects a paused broker, and resume rejects a running one', async () => {
   const pause = (): void => {
     cluster.pause(2)
   }
@@ -50,9 +50,9 @@ test('a broker that is paused twice, or resumed without a pause', async () => {
   resume()
 })
 
-test('groups that share a broker are no partition, and one group is cut from nobody', async () => {
+test('a network partition requires at least two disjoint groups', async () => {
   const way = 'partition requires disjoint groups of brokers, such as partition([1], [2, 3])'
-  const bad: unknown = 2 // plain JavaScript may hand over anything
+  const bad: unknown = 2 // plain JavaScript can pass anything
   for (const groups of [[[1], [1, 2]], [[1]], [], [[1], bad as number[]]]) {
     const cut = (): void => {
       cluster.partition(...groups)
@@ -61,7 +61,7 @@ test('groups that share a broker are no partition, and one group is cut from nob
   }
 })
 
-test('real time does not jump, and has no seed', async () => {
+test('advance, seed and fullSpeed require the virtual clock', async () => {
   expect(await refusal(async () => cluster.advance(1000))).toContain(
     "start the cluster with { clock: 'virtual' }",
   )
@@ -73,7 +73,7 @@ test('real time does not jump, and has no seed', async () => {
   )
 })
 
-test('ports belong to the real clock, and are asked for at the start', async () => {
+test('ports require the real clock, and must be requested at startup', async () => {
   expect(await refusal(() => cluster.bootstrap)).toContain(
     "start it with { ports: 'auto' }, or use cluster.client()",
   )
@@ -82,7 +82,7 @@ test('ports belong to the real clock, and are asked for at the start', async () 
   )
 })
 
-test('options that make no sense are refused by name before anything starts', async () => {
+test('invalid options are rejected by name before anything starts', async () => {
   expect(await refusal(async () => TestCluster.start({ brokers: 0 }))).toContain('brokers is 0')
   expect(await refusal(async () => TestCluster.start({ controllers: -1 }))).toContain(
     'controllers is -1',
@@ -95,7 +95,7 @@ test('options that make no sense are refused by name before anything starts', as
   expect(await refusal(async () => TestCluster.start(taken))).toContain('the testkit sets it')
 })
 
-test('an ISR that does not come is told with what is missing', async () => {
+test('a timeout of waitForIsr says what is missing', async () => {
   const way = 'there is no topic orders: create it with client.admin.createTopic'
   const none = async (): Promise<void> => cluster.waitForIsr('orders', 1, { timeoutMs: 10 })
   expect(await refusal(none)).toBe(`TIMED_OUT: after 10 ms ${way}`)
@@ -107,7 +107,7 @@ test('an ISR that does not come is told with what is missing', async () => {
   )
 })
 
-test('a leader or a state that does not come is told', async () => {
+test('a timeout of waitUntil or leaderOf says what is missing', async () => {
   const never = async (): Promise<void> => cluster.waitUntil(() => false, { timeoutMs: 10 })
   expect(await refusal(never)).toBe(
     'TIMED_OUT: after 10 ms the condition is still false: () => false',
@@ -119,7 +119,7 @@ test('a leader or a state that does not come is told', async () => {
   )
 })
 
-test('a closed cluster says so', async () => {
+test('calls on a closed cluster fail with CLOSED', async () => {
   const closed = await TestCluster.start({ brokers: 1, seed: 1 })
   await closed.close()
   await closed.close()
@@ -131,7 +131,7 @@ test('a closed cluster says so', async () => {
     expect(await refusal(call)).toContain('CLOSED: the test cluster was closed')
 })
 
-test('a record for a handler went through its serdes, and one that cannot be sent is refused', async () => {
+test('recordOf round-trips a record through its serdes, and rejects one that cannot be sent', async () => {
   const orders = topic('orders', { key: serde.string, value: serde.json<{ item?: string }>() })
   const record = recordOf(orders, { key: 'ann', value: { item: 'tea' }, offset: 7 })
   expect(record.toJSON()).toMatchObject({

@@ -1,3 +1,7 @@
+/**
+ * Tests `TestCluster` as an application's tests would use it: on the real clock, on the virtual clock, and over TCP
+ * ports.
+ */
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, test, vi } from 'vitest'
 import { Client, serde, topic } from '../../../../src/app/sdk/index.ts'
@@ -6,7 +10,7 @@ import { TestCluster } from '../../../../src/app/testkit/index.ts'
 
 const orders = topic('orders', { key: serde.string, value: serde.json<{ item: string }>() })
 
-test('a program writes and reads on a cluster in its own process, among its own timers', async () => {
+test('a program produces and consumes on an in-process cluster while using real timers', async () => {
   await using cluster = await TestCluster.start({ brokers: 3 })
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 2 })
@@ -30,7 +34,7 @@ test('a program writes and reads on a cluster in its own process, among its own 
   await running
 })
 
-test('brokers are killed and started, and nothing that was acknowledged is lost', async () => {
+test('killing and restarting brokers loses no acknowledged record', async () => {
   await using cluster = await TestCluster.start()
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 3 })
@@ -48,28 +52,31 @@ test('brokers are killed and started, and nothing that was acknowledged is lost'
   expect(items).toEqual([1, 2, 3].map((id) => `while ${id} is down`))
 })
 
-test.each(['real', 'virtual'] as const)('a StreamsApp runs on it, %s clock', async (clock) => {
-  await using cluster = await TestCluster.start({ brokers: 1, clock })
-  await using client = cluster.client()
-  const items = topic('items', { key: serde.string, value: serde.int64 })
-  for (const { name } of [orders, items]) await client.admin.createTopic(name)
-  const builder = new StreamsBuilder()
-  const counts = builder
-    .stream(orders)
-    .groupBy(({ item }) => item)
-    .count({ store: 'items' })
-  counts.toStream().to(items)
-  const options = { applicationId: 'counting', stateDir: '/state' }
-  await using app = new StreamsApp(client, builder.build(), options)
-  await app.start()
-  await client.producer().send(orders, { key: 'ann', value: { item: 'tea' } })
-  for await (const { key, value } of client.consumer({ from: 'earliest' }).subscribe(items)) {
-    expect([key, value]).toEqual(['tea', 1])
-    break
-  }
-})
+test.each(['real', 'virtual'] as const)(
+  'a StreamsApp runs on a test cluster with the %s clock',
+  async (clock) => {
+    await using cluster = await TestCluster.start({ brokers: 1, clock })
+    await using client = cluster.client()
+    const items = topic('items', { key: serde.string, value: serde.int64 })
+    for (const { name } of [orders, items]) await client.admin.createTopic(name)
+    const builder = new StreamsBuilder()
+    const counts = builder
+      .stream(orders)
+      .groupBy(({ item }) => item)
+      .count({ store: 'items' })
+    counts.toStream().to(items)
+    const options = { applicationId: 'counting', stateDir: '/state' }
+    await using app = new StreamsApp(client, builder.build(), options)
+    await app.start()
+    await client.producer().send(orders, { key: 'ann', value: { item: 'tea' } })
+    for await (const { key, value } of client.consumer({ from: 'earliest' }).subscribe(items)) {
+      expect([key, value]).toEqual(['tea', 1])
+      break
+    }
+  },
+)
 
-test('programs with clients of their own reach it on ports of this machine, Kafka’s too', async () => {
+test('external clients, including Kafka clients, connect through local ports', async () => {
   await using cluster = await TestCluster.start({ brokers: 2, ports: 'auto' })
   await using client = new Client({ bootstrap: cluster.bootstrap })
   await client.admin.createTopic('orders', { partitions: 1 })
@@ -95,7 +102,7 @@ test('programs with clients of their own reach it on ports of this machine, Kafk
   await consumer.disconnect()
 })
 
-/** The events of a short story in the cluster, with their times by its clock. */
+/** Runs a short failover scenario and returns its events, with timestamps from the cluster's clock. */
 async function story(seed: number): Promise<readonly unknown[]> {
   await using cluster = await TestCluster.start({ seed })
   await using client = cluster.client()
@@ -121,7 +128,7 @@ async function story(seed: number): Promise<readonly unknown[]> {
   return facts
 }
 
-test('under the virtual clock a seed gives the same run each time, to the millisecond', async () => {
+test('on the virtual clock, the same seed gives the same run to the millisecond', async () => {
   const first = await story(7)
   expect(await story(7)).toEqual(first)
   expect(await story(8)).not.toEqual(first)

@@ -55,7 +55,7 @@ function partitionsOf(frame: Frame<string>): readonly number[] {
 
 const leaders = (count: number): readonly NodeId[] => Array.from({ length: count }, () => leader)
 
-test("a busy producer does not send small requests to each idle broker in turn", () => {
+test('a busy producer does not send small requests to each idle broker in turn', () => {
   const target = accumulator()
   const other = nodeId(2)
   target.setTopic('t', [leader, other])
@@ -70,7 +70,7 @@ test("a busy producer does not send small requests to each idle broker in turn",
   expect(target.drain(other, 3, false)?.bytes).toBeGreaterThan(0)
 })
 
-test("an idle producer sends a record at once, and a busy one waits for the linger time", () => {
+test('an idle producer sends a record at once, and a busy one waits for the linger time', () => {
   const target = accumulator()
   target.setTopic('t', leaders(2))
   put(target, 0, new Uint8Array(10))
@@ -82,7 +82,7 @@ test("an idle producer sends a record at once, and a busy one waits for the ling
   expect(partitionsOf(drained(target, 6))).toEqual([1])
 })
 
-test("a busy lane sends without lingering once sealed batches fill enough of a frame", () => {
+test('a busy lane sends without lingering once sealed batches fill enough of a frame', () => {
   const target = accumulator({ frameBytesMax: 10_000 })
   target.setTopic('t', leaders(3))
   put(target, 0, new Uint8Array(10))
@@ -94,7 +94,7 @@ test("a busy lane sends without lingering once sealed batches fill enough of a f
   expect(frame.runs[0]?.batches).toHaveLength(8) // a long run includes its open batch
 })
 
-test("a transaction keeps its keyless records together, and sixteen consecutive transactions start in the same partition", () => {
+test('a transaction keeps its keyless records together, and sixteen consecutive transactions start in the same partition', () => {
   const target = accumulator({ isIdempotent: true, frameBytesMax: 80_000 })
   const partitions = [14, 15, 16].map((producerEpoch) => {
     target.beginTransaction({ producerId: 6, producerEpoch })
@@ -138,7 +138,7 @@ test('one run of a partition is in flight at a time, and a retry goes first', ()
   expect(again.runs[0]?.batches.map((batch) => batch.mayHaveHappened)).toEqual([true, false])
 })
 
-test("a frame respects its size limit, but always carries at least one batch", () => {
+test('a frame respects its size limit, but always carries at least one batch', () => {
   const target = accumulator({ frameBytesMax: 3000 })
   target.setTopic('t', leaders(2))
   for (let index = 0; index < 8; index++) put(target, 0, new Uint8Array(900))
@@ -148,7 +148,7 @@ test("a frame respects its size limit, but always carries at least one batch", (
   expect(target.drain(leader, 100, true)).toBeUndefined() // two frames are in flight
 })
 
-test("a full buffer rejects appends until a batch completes", () => {
+test('a full buffer rejects appends until a batch completes', () => {
   const target = accumulator({ bufferBytesMax: 16_384, batchBytesMax: 16_384 })
   target.setTopic('t', leaders(1))
   expect(put(target, 0, new Uint8Array(16_000))).toBe('opened')
@@ -161,14 +161,14 @@ test("a full buffer rejects appends until a batch completes", () => {
   expect(put(target, 0, new Uint8Array(16_000))).toBe('opened')
 })
 
-test("a record larger than the buffer is accepted when the buffer is empty", () => {
+test('a record larger than the buffer is accepted when the buffer is empty', () => {
   const target = accumulator({ bufferBytesMax: 16_384 })
   target.setTopic('t', leaders(1))
   expect(put(target, 0, new Uint8Array(2_000_000))).toBe('opened')
   expect(put(target, 0, new Uint8Array(1))).toBe('full')
 })
 
-test("keyless records fill a batch before switching partition, and reach all partitions", () => {
+test('keyless records fill a batch before switching partition, and reach all partitions', () => {
   const target = accumulator({ framesInFlightMax: 1, frameBytesMax: 16_000 })
   target.setTopic('t', leaders(4))
   for (let index = 0; index < 40; index++) put(target, undefined, new Uint8Array(400))
@@ -179,7 +179,7 @@ test("keyless records fill a batch before switching partition, and reach all par
   expect(counts.reduce((sum, count) => sum + count, 0)).toBe(36)
 })
 
-test("a producer with a mostly empty buffer switches partition after each batch", () => {
+test('a producer with a mostly empty buffer switches partition after each batch', () => {
   const target = accumulator({ framesInFlightMax: 1, frameBytesMax: 80_000, bufferBytesMax: 1e7 })
   target.setTopic('t', leaders(100))
   for (let index = 0; index < 20; index++) put(target, undefined, new Uint8Array(400))
@@ -188,7 +188,7 @@ test("a producer with a mostly empty buffer switches partition after each batch"
   expect(runs.every(({ bytes }) => bytes.length <= 1000)).toBe(true)
 })
 
-test("a busy producer fills a request with keyless records before switching partition, for any number of brokers", () => {
+test('a busy producer fills a request with keyless records before switching partition, for any number of brokers', () => {
   const target = accumulator({ frameBytesMax: 80_000, bufferBytesMax: 2_000_000 })
   target.setTopic('t', [undefined, ...[1, 2, 3, 4, 5, 6, 7, 8].map(nodeId)])
   put(target, 0, new Uint8Array(300_000)) // this partition has no leader, so it keeps the producer busy
@@ -199,7 +199,7 @@ test("a busy producer fills a request with keyless records before switching part
   for (const { bytes } of frames.slice(1, -1)) expect(bytes).toBeGreaterThan(69_000)
 })
 
-test("the last free memory is allocated in a few large chunks, so that it is sent in few requests", () => {
+test('the last free memory is allocated in a few large chunks, so that it is sent in few requests', () => {
   const target = accumulator({ frameBytesMax: 2 ** 20, bufferBytesMax: 2 ** 21 })
   const topic = target.setTopic('t', [leader, undefined, undefined])
   put(target, 1, new Uint8Array(1_500_000))
@@ -215,7 +215,7 @@ test("the last free memory is allocated in a few large chunks, so that it is sen
   expect(frameCount).toBeLessThanOrEqual(5)
 })
 
-test("keyless records that are sent immediately rotate through the partitions", () => {
+test('keyless records that are sent immediately rotate through the partitions', () => {
   const target = accumulator()
   target.setTopic('t', leaders(100))
   const partitions = [1, 2, 3].map(() => {
@@ -227,7 +227,7 @@ test("keyless records that are sent immediately rotate through the partitions", 
   expect(new Set(partitions).size).toBe(3)
 })
 
-test("records wait while a partition is leaderless, and then go to the current leader", () => {
+test('records wait while a partition is leaderless, and then go to the current leader', () => {
   const target = accumulator()
   target.setTopic('t', [undefined])
   put(target, 0, new Uint8Array(1))
@@ -239,7 +239,7 @@ test("records wait while a partition is leaderless, and then go to the current l
   expect(partitionsOf(drained(target))).toEqual([0])
 })
 
-test("expired batches are removed unless they are in flight", () => {
+test('expired batches are removed unless they are in flight', () => {
   const target = accumulator()
   target.setTopic('t', leaders(2))
   put(target, 0, new Uint8Array(1), 10)
@@ -252,7 +252,7 @@ test("expired batches are removed unless they are in flight", () => {
   expect(target.unsettledCount).toBe(1)
 })
 
-test("a run that is too large for the broker is split, preserving order and tokens", () => {
+test('a run that is too large for the broker is split, preserving order and tokens', () => {
   const target = accumulator({ batchBytesMax: 4000 })
   target.setTopic('t', leaders(1))
   for (let index = 0; index < 4; index++) put(target, 0, new Uint8Array([index]))
@@ -273,7 +273,7 @@ test("a run that is too large for the broker is split, preserving order and toke
   expect(target.usedBytes).toBe(0)
 })
 
-test("the batch size shrinks after an oversized batch, and grows back each second", () => {
+test('the batch size shrinks after an oversized batch, and grows back each second', () => {
   const target = accumulator({ batchBytesMax: 4000 })
   target.setTopic('t', leaders(1))
   const fill = (nowMs: number): number => {
@@ -293,7 +293,7 @@ test("the batch size shrinks after an oversized batch, and grows back each secon
   expect(counts.at(-1)).toBe(10)
 })
 
-test("a chunk that a transport may still read is never reused", () => {
+test('a chunk that a transport may still read is never reused', () => {
   const target = accumulator({ bufferBytesMax: 16_384 })
   target.setTopic('t', leaders(1))
   put(target, 0, new Uint8Array([1]))
@@ -309,7 +309,7 @@ test("a chunk that a transport may still read is never reused", () => {
   }
 })
 
-test("if the new leader has only the first batch of a run, the run is resent batch by batch with its original sequence numbers", () => {
+test('if the new leader has only the first batch of a run, the run is resent batch by batch with its original sequence numbers', () => {
   const target = accumulator({ isIdempotent: true })
   target.setProducerId(7)
   target.setTopic('t', leaders(1))

@@ -13,18 +13,18 @@ test.each([
   ],
   ['[::1]:9', [{ host: '::1', port: 9 }]],
   ['broker', [{ host: 'broker', port: 7092 }]],
-])("%s is parsed", (text, addresses) => {
+])('%s is parsed', (text, addresses) => {
   expect(parseAddresses(text)).toEqual({ ok: true, addresses })
 })
 
 test.each(['a:0', 'a:65536', 'a:b', '::1', 'http://a:1', 'a b:1'])(
-  "%s is rejected, and quoted in the error",
+  '%s is rejected, and quoted in the error',
   (text) => {
     const parsed = parseAddresses(text)
     expect(parsed.ok ? '' : parsed.message).toContain(text)
   },
 )
 
-test("an empty list is rejected", () => {
+test('an empty list is rejected', () => {
   expect(parseAddresses(' , ')).toMatchObject({ ok: false })
 })

@@ -31,7 +31,7 @@ const recordOf = (text: string): RecordInput => {
   }
 }
 
-test("records keep their order after a pause in which the broker expired the producer state", () => {
+test('records keep their order after a pause in which the broker expired the producer state', () => {
   const day = 86_400_000
   let nowMs = 0
   const state = new ProducerState(offset(0))
@@ -68,7 +68,7 @@ test("records keep their order after a pause in which the broker expired the pro
   expect(log).toEqual(['a', 'b', 'c'])
 })
 
-test("a keyless record never goes to a partition that no longer exists", () => {
+test('a keyless record never goes to a partition that no longer exists', () => {
   const client = new Accumulator<string>({ ...options, isIdempotent: false })
   const topic = client.setTopic('t', [undefined, leader]) // partition 0 has no leader, so 1 is chosen
   client.append({ topic, partition: undefined }, recordOf('a'), () => 0, 'a')

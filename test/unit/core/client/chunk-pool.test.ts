@@ -4,7 +4,7 @@ import { ChunkPool, chunkBytesMax } from '../../../../src/core/client/chunk-pool
 
 const mib = 1_048_576
 
-test("the fair chunk size depends on the number of active partitions, not on the number of chunks in use", () => {
+test('the fair chunk size depends on the number of active partitions, not on the number of chunks in use', () => {
   const pool = new ChunkPool(32 * mib)
   for (let count = 0; count < 6; count++) pool.noteHolder(1)
   const before = pool.fairBytes
@@ -17,7 +17,7 @@ test("the fair chunk size depends on the number of active partitions, not on the
   expect(pool.fairBytes).toBe(before)
 })
 
-test("a pooled chunk is reused instead of allocating, even if it is one size larger", () => {
+test('a pooled chunk is reused instead of allocating, even if it is one size larger', () => {
   const pool = new ChunkPool(32 * mib)
   const chunk = pool.take(mib)
   if (chunk === undefined) throw new Error('an unused pool must have capacity')

@@ -25,7 +25,7 @@ function reader(partition = 0, at = 0): PartitionReader {
   return made
 }
 
-test("a fetch from the middle of a batch delivers records from that offset", () => {
+test('a fetch from the middle of a batch delivers records from that offset', () => {
   const target = reader(0, 3)
   expect(target.take(concatBytes([batch(0, 5), batch(5, 2)]))).toBeUndefined()
   expect([target.position, target.fetchOffset]).toEqual([3, 7])
@@ -37,7 +37,7 @@ test("a fetch from the middle of a batch delivers records from that offset", () 
   expect(target.bufferedBytes).toBe(0)
 })
 
-test("control batches are skipped, and advance the position", () => {
+test('control batches are skipped, and advance the position', () => {
   const target = reader()
   target.take(concatBytes([batch(0, 1, true), batch(1, 1), batch(2, 1, true)]))
   expect(target.peek()?.baseOffset).toBe(1)
@@ -46,20 +46,20 @@ test("control batches are skipped, and advance the position", () => {
   expect(target.position).toBe(3)
 })
 
-test("a compaction gap is accepted, but an offset that goes backwards is not", () => {
+test('a compaction gap is accepted, but an offset that goes backwards is not', () => {
   const target = reader()
   expect(target.take(concatBytes([batch(0, 1), batch(10, 1)]))).toBeUndefined()
   expect(reader().take(concatBytes([batch(10, 1), batch(10, 2)]))).toMatch('after offset')
 })
 
-test("batches emptied by compaction are skipped, and advance the position", () => {
+test('batches emptied by compaction are skipped, and advance the position', () => {
   const one = reader()
   one.take(concatBytes([sealEmpty(batch(0, 4)), batch(7, 2)]))
   expect(one.peek()?.baseOffset).toBe(7)
   expect(one.position).toBe(4)
 })
 
-test("a batch with a corrupt byte is rejected", () => {
+test('a batch with a corrupt byte is rejected', () => {
   const bytes = batch(0, 3)
   bytes[bytes.length - 1] = 9
   const target = reader()
@@ -67,14 +67,14 @@ test("a batch with a corrupt byte is rejected", () => {
   expect(target.fetchOffset).toBe(0)
 })
 
-test("a partial batch at the end of a response is left for the next fetch", () => {
+test('a partial batch at the end of a response is left for the next fetch', () => {
   const target = reader()
   expect(target.take(concatBytes([batch(0, 2), batch(2, 2).slice(0, 30)]))).toBeUndefined()
   expect(target.fetchOffset).toBe(2)
   expect(reader().take(batch(0, 2).slice(0, 30))).toBe('not a whole batch')
 })
 
-test("a seek discards buffered data and invalidates in-flight fetches", () => {
+test('a seek discards buffered data and invalidates in-flight fetches', () => {
   const target = reader()
   target.take(batch(0, 5))
   const { generation } = target
@@ -97,7 +97,7 @@ function plan(
   })
 }
 
-test("lagging partitions get separate requests, two at a time if there is only one broker", () => {
+test('lagging partitions get separate requests, two at a time if there is only one broker', () => {
   const readers = Array.from({ length: 8 }, (_, index) => reader(index))
   for (const target of readers.slice(4)) target.isBehind = false
   const { groups } = plan(readers)
@@ -112,7 +112,7 @@ test("lagging partitions get separate requests, two at a time if there is only o
   expect(plan(ofOneBroker).groups.map(({ isHot }) => isHot)).toEqual([true, true, false])
 })
 
-test("the more brokers have records, the smaller the response requested from each", () => {
+test('the more brokers have records, the smaller the response requested from each', () => {
   const sizes = [1, 2, 4, 100].map((count) => {
     const readers = Array.from({ length: count }, (_, index) => reader(index))
     const { groups } = planFetches({
@@ -127,7 +127,7 @@ test("the more brokers have records, the smaller the response requested from eac
   expect(sizes).toEqual([1000, 1000, 500, 125].map((bytes) => new Set([bytes])))
 })
 
-test("partitions that share requests are served fairly, even if a response only fits the first", () => {
+test('partitions that share requests are served fairly, even if a response only fits the first', () => {
   const readers = Array.from({ length: 6 }, (_, index) => reader(2 * index))
   const counts = new Map(readers.map((target) => [target, 0]))
   let nowMs = 0
@@ -141,7 +141,7 @@ test("partitions that share requests are served fairly, even if a response only 
   expect([...counts.values()]).toEqual([10, 10, 10, 10, 10, 10])
 })
 
-test("a partition that is paused, in flight, full or not started is not fetched", () => {
+test('a partition that is paused, in flight, full or not started is not fetched', () => {
   const paused = reader(0)
   paused.isPaused = true
   const flying = reader(2)
@@ -152,13 +152,13 @@ test("a partition that is paused, in flight, full or not started is not fetched"
   expect(plan([paused, flying, full, unstarted]).groups).toEqual([])
 })
 
-test("the buffer size limits concurrent fetches, but one fetch is always allowed", () => {
+test('the buffer size limits concurrent fetches, but one fetch is always allowed', () => {
   const readers = Array.from({ length: 4 }, (_, index) => reader(index * 2))
   expect(plan(readers, [], 2500).groups).toHaveLength(2)
   expect(plan(readers, [], 10).groups).toHaveLength(1)
 })
 
-test("nothing more is fetched while a response awaits delivery, unless its partition is paused", () => {
+test('nothing more is fetched while a response awaits delivery, unless its partition is paused', () => {
   const full = reader(0)
   full.take(batch(0, 200))
   const empty = reader(2)
@@ -167,7 +167,7 @@ test("nothing more is fetched while a response awaits delivery, unless its parti
   expect(plan([full, empty]).groups).toHaveLength(1)
 })
 
-test("separate long polls to one broker are cancelled so that they can be merged", () => {
+test('separate long polls to one broker are cancelled so that they can be merged', () => {
   const target = reader(0)
   target.isBehind = false
   const parked = Array.from({ length: 4 }, () => ({ broker: nodeId(0), isHot: false }))
@@ -175,7 +175,7 @@ test("separate long polls to one broker are cancelled so that they can be merged
   expect(plan([target], parked.slice(1)).cancels).toEqual([])
 })
 
-test("a partition that failed is not fetched until its backoff ends", () => {
+test('a partition that failed is not fetched until its backoff ends', () => {
   const target = reader(0)
   target.retryAtMs = 70
   expect(plan([target])).toEqual({ groups: [], cancels: [], releases: [], wakeAtMs: 70 })

@@ -39,7 +39,7 @@ function answer(at: number, leader: number, cluster = 'AAAAAAAAAAAAAAAAAAAACQ'):
   }
 }
 
-test("a response from a lagging broker never replaces a newer one", () => {
+test('a response from a lagging broker never replaces a newer one', () => {
   const cache = new MetadataCache()
   expect(cache.learn(answer(10, 1))).toBe(true)
   expect(cache.learn(answer(5, 2))).toBe(true)
@@ -48,14 +48,14 @@ test("a response from a lagging broker never replaces a newer one", () => {
   expect(cache.leaderOf('t', 0)?.leader).toBe(3)
 })
 
-test("a response from another cluster is ignored", () => {
+test('a response from another cluster is ignored', () => {
   const cache = new MetadataCache()
   cache.learn(answer(10, 1))
   expect(cache.learn(answer(20, 2, 'AAAAAAAAAAAAAAAAAAAADQ'))).toBe(false)
   expect(cache.leaderOf('t', 0)?.leader).toBe(1)
 })
 
-test("a topic or partition that no response mentioned is unknown", () => {
+test('a topic or partition that no response mentioned is unknown', () => {
   const cache = new MetadataCache()
   cache.learn(answer(10, 1))
   expect(cache.leaderOf('t', 1)).toBeUndefined()

@@ -18,15 +18,15 @@ const kafka: readonly (readonly [string, number])[] = [
   ['23', -996_148_796],
 ]
 
-test.each(kafka)("the hash of %j matches Kafka’s", (key, hash) => {
+test.each(kafka)('the hash of %j matches Kafka’s', (key, hash) => {
   expect(murmur2(utf8(key))).toBe(hash)
 })
 
-test("a negative hash is made positive by masking, not by its absolute value", () => {
+test('a negative hash is made positive by masking, not by its absolute value', () => {
   expect(partitionOfKey(utf8('21'), 10)).toBe((-973_932_308 & 0x7fffffff) % 10)
 })
 
-test("the partition of a key is always in range", () => {
+test('the partition of a key is always in range', () => {
   for (let index = 0; index < 1000; index++) {
     const partition = partitionOfKey(utf8(`key ${index}`), 7)
     expect(partition).toBeGreaterThanOrEqual(0)

@@ -144,7 +144,7 @@ async function prepare(cluster: TestCluster, { api }: Change, name: string): Pro
 }
 
 test.each(['before it happened', 'after it happened'] as const)(
-  "a change whose response is lost %s is applied, with no follow-up by the caller",
+  'a change whose response is lost %s is applied, with no follow-up by the caller',
   async (when) => {
     await using cluster = await startCluster(4, { settings: secured })
     await cluster
@@ -191,7 +191,7 @@ const mirrorChanges: readonly (readonly [(mirrors: Mirrors) => Promise<unknown>,
 ]
 
 test.each(['before it happened', 'after it happened'] as const)(
-  "a mirror change whose response is lost %s is applied, and only a restart is not retried",
+  'a mirror change whose response is lost %s is applied, and only a restart is not retried',
   async (when) => {
     await besideKafka(1, async (stage) => {
       for (const name of ['a', 'b', 'c']) stage.fill(stage.log(name), 1)
@@ -230,7 +230,7 @@ test.each(['before it happened', 'after it happened'] as const)(
   },
 )
 
-test("only deletions are not retried, because a retry could delete something created since", () => {
+test('only deletions are not retried, because a retry could delete something created since', () => {
   const once = apiNames.filter((api) => {
     const { viaBrokers, isRead, isRepeatable } = operationOf(api)
     return viaBrokers === true && isRead !== true && isRepeatable !== true
@@ -267,7 +267,7 @@ const calls: Readonly<
   'deadLetters.delete': async (admin, t, options) => admin.deadLetters.delete(t, options),
 }
 
-test("every call that takes a topic accepts its handle, honours its signal, and fails once the client is closed", async () => {
+test('every call that takes a topic accepts its handle, honours its signal, and fails once the client is closed', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -312,7 +312,7 @@ const otherCalls: Readonly<
   'mirrors.stop': async (admin, options) => admin.mirrors.stop(options),
 }
 
-test("every other call honours its signal, and fails once the client is closed", async () => {
+test('every other call honours its signal, and fails once the client is closed', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -329,7 +329,7 @@ test("every other call honours its signal, and fails once the client is closed",
 })
 
 test.each([{}, { group: 'g' }])(
-  "a consumer with %j accepts topic handles in partition arguments",
+  'a consumer with %j accepts topic handles in partition arguments',
   async (of) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()

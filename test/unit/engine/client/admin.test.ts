@@ -34,7 +34,7 @@ test('a topic is created, listed, described, given more partitions and deleted',
   expect(await admin.listTopics()).toEqual([])
 })
 
-test("a rejection carries the error code of the server", async () => {
+test('a rejection carries the error code of the server', async () => {
   await using cluster = await startCluster(1)
   const { admin } = cluster.client()
   await admin.createTopic('taken')
@@ -66,7 +66,7 @@ test('configs are set, read with their source, and unset', async () => {
   expect(await codeOf(admin.alterConfig(topic, { 'no.such.key': '1' }))).toBe('INVALID_CONFIG')
 })
 
-test("offsets are listed by earliest, latest and timestamp", async () => {
+test('offsets are listed by earliest, latest and timestamp', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('timed', { partitions: 1 })
@@ -86,7 +86,7 @@ test("offsets are listed by earliest, latest and timestamp", async () => {
   ])
 })
 
-test("the cluster and the quorum are described, even after a controller failover", async () => {
+test('the cluster and the quorum are described, even after a controller failover', async () => {
   await using cluster = await startCluster(3)
   const { admin } = cluster.client()
   const before = await admin.describeQuorum()
@@ -99,7 +99,7 @@ test("the cluster and the quorum are described, even after a controller failover
   expect(brokers.filter(({ isFenced }) => isFenced).map(({ id }) => id)).toEqual([before.leaderId])
 })
 
-test("a client that first saw a single broker also queries brokers that it discovers later", async () => {
+test('a client that first saw a single broker also queries brokers that it discovers later', async () => {
   await using cluster = await startCluster(2, { controllers: 3 })
   const servingCount = async (): Promise<number> =>
     (await admin.describeCluster()).brokers.filter(({ isFenced }) => !isFenced).length
@@ -119,7 +119,7 @@ test("a client that first saw a single broker also queries brokers that it disco
   expect(seen).toBe(1)
 })
 
-test("a topic handle is accepted wherever a topic name is", async () => {
+test('a topic handle is accepted wherever a topic name is', async () => {
   await using cluster = await startCluster(1)
   const { admin } = cluster.client()
   const orders = topic('orders', { key: serde.string })

@@ -16,7 +16,7 @@ async function timesOf(client: Client, count: number): Promise<readonly number[]
   return times
 }
 
-test("LogAppendTime applies from the config change on, is returned to producers, and survives a failover", async () => {
+test('LogAppendTime applies from the config change on, is returned to producers, and survives a failover', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   const { admin } = client
@@ -45,7 +45,7 @@ test("LogAppendTime applies from the config change on, is returned to producers,
   expect(await admin.listOffsets(topic, { type: 'max-timestamp' })).toEqual([found])
 })
 
-test("a consumer starts at the exact record for a timestamp, even inside a batch, or at the end if there is none", async () => {
+test('a consumer starts at the exact record for a timestamp, even inside a batch, or at the end if there is none', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic(topic, { partitions: 1 })

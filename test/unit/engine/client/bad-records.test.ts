@@ -133,7 +133,7 @@ const claimCodes: Readonly<Record<ClaimRefusal['code'], true>> = {
 }
 
 test.each(Object.keys(claimCodes) as (keyof typeof claimCodes)[])(
-  "whichever record a broker rejects with %s, the other nine of its batch are stored",
+  'whichever record a broker rejects with %s, the other nine of its batch are stored',
   async (code) => {
     await using cluster = await startCluster(1)
     await using client = clientBehind(cluster, refusing('bad', code))
@@ -147,7 +147,7 @@ test.each(Object.keys(claimCodes) as (keyof typeof claimCodes)[])(
   },
 )
 
-test("the error identifies the rejected record, even if it was sent with sendMany", async () => {
+test('the error identifies the rejected record, even if it was sent with sendMany', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -163,7 +163,7 @@ test("the error identifies the rejected record, even if it was sent with sendMan
   )
 })
 
-test("a record too large for a consumer to decompress is rejected before compression", async () => {
+test('a record too large for a consumer to decompress is rejected before compression', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -172,7 +172,7 @@ test("a record too large for a consumer to decompress is rejected before compres
   await expect(sent).rejects.toMatchObject({ code: 'MESSAGE_TOO_LARGE', outcome: 'refused' })
 })
 
-test("100,000 concurrent sends on a new producer are all written", async () => {
+test('100,000 concurrent sends on a new producer are all written', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 3 })
@@ -182,7 +182,7 @@ test("100,000 concurrent sends on a new producer are all written", async () => {
   expect(await Promise.all(sends)).toHaveLength(100_000)
 })
 
-test("sendMany accepts the valid records and reports the number of invalid ones", async () => {
+test('sendMany accepts the valid records and reports the number of invalid ones', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })

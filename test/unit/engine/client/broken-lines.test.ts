@@ -76,7 +76,7 @@ async function withTwo(
   await Promise.all(running)
 }
 
-test("the partitions of a killed member are reassigned within two seconds", async () => {
+test('the partitions of a killed member are reassigned within two seconds', async () => {
   await withTwo(async ({ cluster, line, other }) => {
     const startMs = cluster.nowMs()
     await line.cut()
@@ -115,7 +115,7 @@ function standingStill(cluster: TestCluster, stoodStillMs: () => number, between
 }
 
 test.each(['partition', 'key'] as const)(
-  "by %s, a member that stalled past its session timeout gets no record until it learns whether it is still a member",
+  'by %s, a member that stalled past its session timeout gets no record until it learns whether it is still a member',
   async (by) => {
     const settings = { 'group.consumer.session.timeout.ms': 6000 }
     await using cluster = await startCluster(1, { settings })
@@ -157,7 +157,7 @@ test.each(['partition', 'key'] as const)(
 )
 
 // Found by seed 7720002 of the `groups` scenario.
-test("a record that arrives while others wait for a heartbeat response waits too", async () => {
+test('a record that arrives while others wait for a heartbeat response waits too', async () => {
   const settings = { 'group.consumer.session.timeout.ms': 6000 }
   await using cluster = await startCluster(1, { settings })
   await cluster.client().admin.createTopic('t', { partitions: 2 })
@@ -193,7 +193,7 @@ test("a record that arrives while others wait for a heartbeat response waits too
   await running
 })
 
-test("a member that lost its partitions on a commit can switch topic, and its buffered records are discarded", async () => {
+test('a member that lost its partitions on a commit can switch topic, and its buffered records are discarded', async () => {
   // A busy loop would starve the timer that ends the test. `batches` checks its signal on each iteration, which can
   // break such a loop, so it runs first.
   await goOnToOtherTopic(async (consumer) => {

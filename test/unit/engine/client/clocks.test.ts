@@ -313,7 +313,7 @@ function hasUploads({ cluster }: Stage): boolean {
   return [...cluster.objectStore.objects.keys()].some((key) => key.endsWith('.records'))
 }
 
-test("records are accepted while the clocks of all brokers are temporarily an hour behind", async () => {
+test('records are accepted while the clocks of all brokers are temporarily an hour behind', async () => {
   await onCluster(1, async (stage) => {
     await using client = stage.newClient()
     await client.admin.createTopic('orders', { partitions: 1 })

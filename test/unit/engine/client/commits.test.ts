@@ -193,7 +193,7 @@ const endings: Readonly<
 }
 
 test.each(Object.entries(endings))(
-  "%s: a group resumes at the first unmarked record",
+  '%s: a group resumes at the first unmarked record',
   async (name, { exit = 'break', end }) => {
     await using cluster = await startCluster(1, { settings: { 'log.cleaner.backoff.ms': 500 } })
     await using client = cluster.client()

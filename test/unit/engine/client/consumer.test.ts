@@ -40,7 +40,7 @@ async function codeOf(work: Promise<unknown>): Promise<string | undefined> {
   return outcome instanceof SluiceError ? outcome.code : undefined
 }
 
-test("a consumer starts at the beginning, at an offset or at a timestamp", async () => {
+test('a consumer starts at the beginning, at an offset or at a timestamp', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'starts', 10)
@@ -50,7 +50,7 @@ test("a consumer starts at the beginning, at an offset or at a timestamp", async
   expect(await take(consumer, 'starts', 2, { from: { timestampMs: 4500 } })).toEqual([4, 5])
 })
 
-test("a function may choose the start of each partition, and an invalid result leaves the consumer usable", async () => {
+test('a function may choose the start of each partition, and an invalid result leaves the consumer usable', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('each', { partitions: 3 })
@@ -74,7 +74,7 @@ test("a function may choose the start of each partition, and an invalid result l
   expect(read.sort()).toEqual(['0:2', '1:1', '1:2', '2:0'])
 })
 
-test("a consumer that starts at the end receives only new records", async () => {
+test('a consumer that starts at the end receives only new records', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'tail', 5)
@@ -85,7 +85,7 @@ test("a consumer that starts at the end receives only new records", async () => 
   expect(await heard).toEqual([5])
 })
 
-test("a new loop resumes with the next record, even inside a batch", async () => {
+test('a new loop resumes with the next record, even inside a batch', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('again', { partitions: 1 })
@@ -102,7 +102,7 @@ test("a new loop resumes with the next record, even inside a batch", async () =>
   expect(consumer.lag({ topic: 'again', partition: 0 })).toBe(0)
 })
 
-test("seek repositions a partition, pause stops it, and resume continues it", async () => {
+test('seek repositions a partition, pause stops it, and resume continues it', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'moves', 10)
@@ -130,7 +130,7 @@ test("seek repositions a partition, pause stops it, and resume continues it", as
   expect(resumed).toBe(true)
 })
 
-test("batches hold at most recordCountMax records, and may wait to fill up", async () => {
+test('batches hold at most recordCountMax records, and may wait to fill up', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'cut', 10)
@@ -148,7 +148,7 @@ test("batches hold at most recordCountMax records, and may wait to fill up", asy
   expect(offsets).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
 })
 
-test("partitions on several brokers are read completely and in order through a leader failover", async () => {
+test('partitions on several brokers are read completely and in order through a leader failover', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('spread', { partitions: 7, replicationFactor: 3 })
@@ -176,7 +176,7 @@ test("partitions on several brokers are read completely and in order through a l
   }
 })
 
-test("after an offset was deleted, outOfRange chooses between earliest, latest and failing", async () => {
+test('after an offset was deleted, outOfRange chooses between earliest, latest and failing', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'deleted', 10)
@@ -193,7 +193,7 @@ test("after an offset was deleted, outOfRange chooses between earliest, latest a
   expect(await take(strict, 'deleted', 1, { from: 'beginning' })).toEqual([6])
 })
 
-test("an offset beyond the end fails with OFFSET_OUT_OF_RANGE, and the consumer stays usable", async () => {
+test('an offset beyond the end fails with OFFSET_OUT_OF_RANGE, and the consumer stays usable', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'beyond', 3)
@@ -202,7 +202,7 @@ test("an offset beyond the end fails with OFFSET_OUT_OF_RANGE, and the consumer 
   expect(await take(consumer, 'beyond', 1, { from: 'earliest' })).toEqual([0])
 })
 
-test("partitions added to a subscribed topic are read from their beginning", async () => {
+test('partitions added to a subscribed topic are read from their beginning', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'grows', 1)
@@ -220,7 +220,7 @@ test("partitions added to a subscribed topic are read from their beginning", asy
   ])
 })
 
-test("an unknown topic, an unknown partition and a second concurrent loop are rejected", async () => {
+test('an unknown topic, an unknown partition and a second concurrent loop are rejected', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'exists', 1)
@@ -248,7 +248,7 @@ test('closing a consumer ends its loop without an error', async () => {
   expect(await codeOf(take(consumer, 'quiet', 1))).toBe('CLOSED')
 })
 
-test("a value that cannot be deserialized fails only its record, which can be skipped", async () => {
+test('a value that cannot be deserialized fails only its record, which can be skipped', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'json', 0)
@@ -270,7 +270,7 @@ test("a value that cannot be deserialized fails only its record, which can be sk
   expect(read).toEqual([{ n: 1 }, 'DESERIALIZATION_FAILED', { n: 2 }])
 })
 
-test("a consumer switches to the new leader when the old one hangs with its connection open", async () => {
+test('a consumer switches to the new leader when the old one hangs with its connection open', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('silent', { partitions: 1, replicationFactor: 3 })
@@ -287,7 +287,7 @@ test("a consumer switches to the new leader when the old one hangs with its conn
   expect(cluster.nowMs() - startMs).toBeLessThan(10_000)
 })
 
-test("a broker that restarts without a quorum, and so knows no topics yet, does not fail a consumer", async () => {
+test('a broker that restarts without a quorum, and so knows no topics yet, does not fail a consumer', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('kept', { partitions: 1, replicationFactor: 3 })
@@ -307,7 +307,7 @@ test("a broker that restarts without a quorum, and so knows no topics yet, does 
   await Promise.all(starts)
 })
 
-test("an invalid option value is rejected, and the error quotes it", async () => {
+test('an invalid option value is rejected, and the error quotes it', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   // @ts-expect-error -- untyped JavaScript can make this call
@@ -316,7 +316,7 @@ test("an invalid option value is rejected, and the error quotes it", async () =>
   expect(() => client.producer({ acks: 2 })).toThrow(/acks is 2.*'all'/)
 })
 
-test("a record serializes to JSON with all its fields", async () => {
+test('a record serializes to JSON with all its fields', async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
   await fill(client, 'printed', 1)
@@ -334,7 +334,7 @@ test("a record serializes to JSON with all its fields", async () => {
   expect(() => client.producer()).toThrow(/closed/)
 })
 
-test("buffered records are delivered even if the following ones were deleted in the meantime", async () => {
+test('buffered records are delivered even if the following ones were deleted in the meantime', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 'held', 10)
@@ -357,7 +357,7 @@ test("buffered records are delivered even if the following ones were deleted in 
   expect(offsets.slice(-5)).toEqual([25, 26, 27, 28, 29])
 })
 
-test("partitions that all lag far behind are read at the same pace", async () => {
+test('partitions that all lag far behind are read at the same pace', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('even', { partitions: 6 })

@@ -8,7 +8,7 @@ const transactionTimeoutMs = 10_000
 // Found by seed 5257178412 of the `streams` scenario. A killed process left a transaction open, and the new
 // coordinator's clock was 17 s behind the old one's. The transaction stayed open that much longer, and hid all later
 // results.
-test("an abandoned transaction times out on time under a new coordinator whose clock is behind", async () => {
+test('an abandoned transaction times out on time under a new coordinator whose clock is behind', async () => {
   await onCluster(
     3,
     async ({ cluster, newClient, sleep, leaderOf }) => {

@@ -47,7 +47,7 @@ async function jobsFrom(client: Client, from: number): Promise<readonly object[]
   return records
 }
 
-test("dead letters are selected by reason or ID, and each is retried once as its original record", async () => {
+test('dead letters are selected by reason or ID, and each is retried once as its original record', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { deadLetters } = client.admin
@@ -72,7 +72,7 @@ test("dead letters are selected by reason or ID, and each is retried once as its
   expect(await deadLetters.list('jobs')).toMatchObject({ count: 0, reasons: [], letters: [] })
 })
 
-test("a dead letter without its payload is not retried as an empty record, and a misspelt filter selects nothing", async () => {
+test('a dead letter without its payload is not retried as an empty record, and a misspelt filter selects nothing', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { deadLetters } = client.admin

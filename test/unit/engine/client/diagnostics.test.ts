@@ -5,7 +5,7 @@ import { textOf, utf8 } from '../../../../src/base/bytes.ts'
 import { type HandleMessage, type SendMessage } from '../../../../src/engine/ports/diagnostics.ts'
 import { startCluster } from './start-cluster.ts'
 
-test("a traceparent set by the sender or by a subscriber reaches the handler, whose start and end are published", async () => {
+test('a traceparent set by the sender or by a subscriber reaches the handler, whose start and end are published', async () => {
   const heard: string[] = []
   const addParent = (message: unknown): void => {
     const { topic, headers } = message as SendMessage

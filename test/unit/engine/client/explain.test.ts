@@ -11,7 +11,7 @@ async function why(client: Client, subject: ExplainRequest): Promise<string> {
   return (await client.admin.explain(subject)).map(line).join('\n')
 }
 
-test("a leader change is explained by the fenced broker, which later rejoins the ISR", async () => {
+test('a leader change is explained by the fenced broker, which later rejoins the ISR', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 1 })
@@ -39,7 +39,7 @@ test("a leader change is explained by the fenced broker, which later rejoins the
   )
 })
 
-test("an unknown topic or broker is rejected at once", async () => {
+test('an unknown topic or broker is rejected at once', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await expect(why(client, { type: 'topic', name: 'nix' })).rejects.toThrow(
@@ -50,7 +50,7 @@ test("an unknown topic or broker is rejected at once", async () => {
   )
 })
 
-test("a group reports which members joined and left, and which partitions moved as a result", async () => {
+test('a group reports which members joined and left, and which partitions moved as a result', async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client({ clientId: 'first' })
   await client.admin.createTopic('orders', { partitions: 2 })
@@ -77,7 +77,7 @@ test("a group reports which members joined and left, and which partitions moved 
   await reading.catch(() => undefined)
 })
 
-test("an aborted transaction reports its cause: a timeout, an operator or a new producer", async () => {
+test('an aborted transaction reports its cause: a timeout, an operator or a new producer', async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client({ clientId: 'payer' })
   await client.admin.createTopic('debits', { partitions: 1 })

@@ -29,7 +29,7 @@ function untyped(client: Client): Untyped {
 
 const newClient = (options: unknown): Client => new Client(options as object)
 
-test("options of other clients are rejected with their Sluice equivalents", async () => {
+test('options of other clients are rejected with their Sluice equivalents', async () => {
   await using real = new Client()
   const client = untyped(real)
   const refused: readonly (readonly [() => unknown, string])[] = [
@@ -51,7 +51,7 @@ test("options of other clients are rejected with their Sluice equivalents", asyn
   for (const [call, words] of refused) expect(call).toThrow(words)
 })
 
-test("calls in the style of other clients are rejected, and none waits for a topic without a name", async () => {
+test('calls in the style of other clients are rejected, and none waits for a topic without a name', async () => {
   await using real = new Client()
   const client = untyped(real)
   const member = client.consumer({ group: 'g' })
@@ -69,7 +69,7 @@ test("calls in the style of other clients are rejected, and none waits for a top
   await expect(creating).rejects.toThrow('numPartitions, use partitions')
 })
 
-test("arguments that would be ignored or misread are rejected with a correction", async () => {
+test('arguments that would be ignored or misread are rejected with a correction', async () => {
   await using cluster = await startCluster(1)
   await using real = cluster.client()
   const client = untyped(real)
@@ -89,7 +89,7 @@ test("arguments that would be ignored or misread are rejected with a correction"
     await expect(Promise.resolve().then(call)).rejects.toThrow(words)
 })
 
-test("an ambiguous offset reset changes no offset", async () => {
+test('an ambiguous offset reset changes no offset', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { groups } = client.admin
@@ -117,7 +117,7 @@ test("an ambiguous offset reset changes no offset", async () => {
   expect(await groups.resetOffsets('g', 'end')).toMatchObject([{ to: 2 }])
 })
 
-test("numbers, booleans and lists in a config are converted to strings, and null removes a value", async () => {
+test('numbers, booleans and lists in a config are converted to strings, and null removes a value', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -136,7 +136,7 @@ test("numbers, booleans and lists in a config are converted to strings, and null
   })
 })
 
-test("a misused transaction reports what it needs, and the next one succeeds", async () => {
+test('a misused transaction reports what it needs, and the next one succeeds', async () => {
   await using cluster = await startCluster(1)
   await using real = cluster.client()
   const client = untyped(real)
@@ -158,7 +158,7 @@ test("a misused transaction reports what it needs, and the next one succeeds", a
   expect(sent).toMatchObject({ partition: 0 })
 })
 
-test("a topic handle that reuses the serdes of another keeps its own name", () => {
+test('a topic handle that reuses the serdes of another keeps its own name', () => {
   const orders = topic('orders', { key: serde.string, value: serde.string })
   expect(topic('invoices', orders)).toEqual({ ...orders, name: 'invoices' })
 })

@@ -26,7 +26,7 @@ async function readAll(consumer: GroupConsumer, topic: string, seen: string[]): 
 
 const numbers = Array.from({ length: 40 }, (_, index) => `v${index}`)
 
-test("two members share a topic, and when one leaves the other resumes where it stopped", async () => {
+test('two members share a topic, and when one leaves the other resumes where it stopped', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('shared', { partitions: 4 })
@@ -45,7 +45,7 @@ test("two members share a topic, and when one leaves the other resumes where it 
   await Promise.all(reading)
 })
 
-test("a member that crashes loses its partitions, and only its uncommitted records are redelivered", async () => {
+test('a member that crashes loses its partitions, and only its uncommitted records are redelivered', async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
   const line = { isCut: false }
@@ -96,7 +96,7 @@ test("a silent member keeps its partitions for its group's session timeout, not 
   await Promise.all([doomed.close(), client.close(), ...reading])
 })
 
-test("a member that dies while its join is being committed keeps no partition", async () => {
+test('a member that dies while its join is being committed keeps no partition', async () => {
   const settings = {
     'broker.session.timeout.ms': 60_000, // the coordinator stays the same
     'group.consumer.session.timeout.ms': 6000,
@@ -128,7 +128,7 @@ test("a member that dies while its join is being committed keeps no partition", 
   await Promise.all([doomed.close(), next.close(), dead, reading])
 })
 
-test("an acknowledged commit survives the loss of its coordinator", async () => {
+test('an acknowledged commit survives the loss of its coordinator', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('kept', { partitions: 1, replicationFactor: 3 })

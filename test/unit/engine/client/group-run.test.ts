@@ -16,7 +16,7 @@ async function fill(client: Client, values: readonly string[]): Promise<void> {
   await producer.close()
 }
 
-test("run handles different keys concurrently and each key in order, and commits everything when its signal aborts", async () => {
+test('run handles different keys concurrently and each key in order, and commits everything when its signal aborts', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 1 })
@@ -48,7 +48,7 @@ test("run handles different keys concurrently and each key in order, and commits
   expect(consumer.committed({ topic: 'jobs', partition: 0 })).toBe(30)
 })
 
-test("commits do not pass a record that is still being handled", async () => {
+test('commits do not pass a record that is still being handled', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 1 })
@@ -74,7 +74,7 @@ test("commits do not pass a record that is still being handled", async () => {
   await running
 })
 
-test("a failing record is retried, then dead-lettered with the details of the failure", async () => {
+test('a failing record is retried, then dead-lettered with the details of the failure', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 1 })
@@ -110,7 +110,7 @@ test("a failing record is retried, then dead-lettered with the details of the fa
   }
 })
 
-test("without a failure policy, run rejects with the error, and the record is redelivered", async () => {
+test('without a failure policy, run rejects with the error, and the record is redelivered', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 1 })
@@ -136,7 +136,7 @@ test("without a failure policy, run rejects with the error, and the record is re
 })
 
 // Found by seed 3305459932 of the `groups` scenario.
-test("a record that is waiting for a handler when its partition is lost is left to the next owner", async () => {
+test('a record that is waiting for a handler when its partition is lost is left to the next owner', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 2 })
@@ -181,7 +181,7 @@ test("a record that is waiting for a handler when its partition is lost is left 
   await running
 })
 
-test("run works with an older cluster that does not support permission checks", async () => {
+test('run works with an older cluster that does not support permission checks', async () => {
   await using cluster = await startCluster(1)
   const asked: string[] = []
   await using client = clientBehind(cluster, async (api, ask) => {

@@ -7,7 +7,7 @@ import { startCluster } from './start-cluster.ts'
 
 const offsets = '__consumer_offsets'
 
-test("adding partitions to a coordinator topic is rejected, so groups keep their offsets", async () => {
+test('adding partitions to a coordinator topic is rejected, so groups keep their offsets', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -28,7 +28,7 @@ test("adding partitions to a coordinator topic is rejected, so groups keep their
     expect(await admin.groups.describe(group)).toMatchObject({ partitions: [{ committed: 0 }] })
 })
 
-test("a group created on a single-broker cluster survives that broker once the cluster has grown", async () => {
+test('a group created on a single-broker cluster survives that broker once the cluster has grown', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   const { admin } = client

@@ -86,7 +86,7 @@ const careless: typeof serde.string = {
 }
 
 test.each(ways)(
-  "%s, every attempt, onFailure and the dead letter see the record as it was sent",
+  '%s, every attempt, onFailure and the dead letter see the record as it was sent',
   async (way) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
@@ -150,7 +150,7 @@ function clientWithBuffers(cluster: TestCluster): Client {
 }
 
 test.each(ways.flatMap((way) => (['key', 'value'] as const).map((part) => [way, part] as const)))(
-  "%s, the dead letter has the original record when its %s serde mutates the bytes and throws",
+  '%s, the dead letter has the original record when its %s serde mutates the bytes and throws',
   async (way, part) => {
     await using cluster = await startCluster(1)
     await using client = clientWithBuffers(cluster)
@@ -173,7 +173,7 @@ test.each(ways.flatMap((way) => (['key', 'value'] as const).map((part) => [way, 
   },
 )
 
-test("a Buffer may be modified right after send, even during the topic lookup", async () => {
+test('a Buffer may be modified right after send, even during the topic lookup', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('dead', { partitions: 1 })
@@ -186,7 +186,7 @@ test("a Buffer may be modified right after send, even during the topic lookup", 
   expect(await firstLetter(client)).toEqual({ key: text, value: text, headers: { a: text } })
 })
 
-test("in Streams, the dead letter has the original record even if onError mutates it", async () => {
+test('in Streams, the dead letter has the original record even if onError mutates it', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['t', 'dead']) await client.admin.createTopic(name, { partitions: 1 })
@@ -207,7 +207,7 @@ test("in Streams, the dead letter has the original record even if onError mutate
   await app.close()
 })
 
-test("an onEvent callback that mutates its event affects neither the client nor the log", async () => {
+test('an onEvent callback that mutates its event affects neither the client nor the log', async () => {
   await using cluster = await startCluster(1)
   const lines: unknown[] = []
   const logger = { ...warningsTo(() => undefined), info: (fields: unknown) => lines.push(fields) }
@@ -255,7 +255,7 @@ const badRecords: Readonly<Record<string, { readonly thrown?: unknown; readonly 
     'a value that is not JSON': { value: 'not JSON' },
   }
 
-test.each(ways)("%s, one bad record among 20 affects no other", async (way) => {
+test.each(ways)('%s, one bad record among 20 affects no other', async (way) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const topic = client.topic('t', { key: serde.string, value: serde.json<string>() })
@@ -306,7 +306,7 @@ const outcomes = {
 } as const
 
 test.each(ways)(
-  "%s, an error counts against a record only if it would not also affect the next record",
+  '%s, an error counts against a record only if it would not also affect the next record',
   async (way) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
@@ -376,7 +376,7 @@ const spoilers: Readonly<Record<string, TransactionalHandler<string, string>>> =
 let slowly: () => Promise<void> = async () => Promise.resolve()
 
 test.each(Object.entries(spoilers))(
-  "in transactions, the bad record is identified while others keep arriving: %s",
+  'in transactions, the bad record is identified while others keep arriving: %s',
   async (_, spoiler) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()

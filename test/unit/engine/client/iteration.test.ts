@@ -23,7 +23,7 @@ async function fill(client: Client, topic: string, count: number): Promise<void>
 }
 
 test.each([false, true])(
-  "a producer survives an outage (another producer is closed during it: %s)",
+  'a producer survives an outage (another producer is closed during it: %s)',
   async (closesOne) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()
@@ -42,7 +42,7 @@ test.each([false, true])(
   },
 )
 
-test("a pending next() of a closed iterator consumes no record", async () => {
+test('a pending next() of a closed iterator consumes no record', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -55,7 +55,7 @@ test("a pending next() of a closed iterator consumes no record", async () => {
   expect(await offsetOf(consumer.subscribe('t').next())).toBe(0)
 })
 
-test("an iterator that is closed while it starts does not block its consumer", async () => {
+test('an iterator that is closed while it starts does not block its consumer', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 't', 1)
@@ -67,7 +67,7 @@ test("an iterator that is closed while it starts does not block its consumer", a
   expect(await offsetOf(consumer.subscribe('t').next())).toBe(0)
 })
 
-test("two concurrent next() calls return two records", async () => {
+test('two concurrent next() calls return two records', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 't', 3)
@@ -76,7 +76,7 @@ test("two concurrent next() calls return two records", async () => {
   expect(both).toEqual([0, 1])
 })
 
-test("a failure is reported once, and does not carry over to the next subscription", async () => {
+test('a failure is reported once, and does not carry over to the next subscription', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 't', 5)
@@ -89,7 +89,7 @@ test("a failure is reported once, and does not carry over to the next subscripti
   expect(await offsetOf(next)).toBe(3)
 })
 
-test("starting from a timestamp misses no record that arrives during the offset lookup", async () => {
+test('starting from a timestamp misses no record that arrives during the offset lookup', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const missed: number[] = []
@@ -108,7 +108,7 @@ test("starting from a timestamp misses no record that arrives during the offset 
   expect(missed).toEqual([])
 })
 
-test("paused partitions do not block the others", async () => {
+test('paused partitions do not block the others', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 4 })
@@ -132,7 +132,7 @@ test("paused partitions do not block the others", async () => {
   expect(counts).toEqual([1, 1, 1, 100])
 })
 
-test("a batch does not wait for waitMsMax when the broker already has the records", async () => {
+test('a batch does not wait for waitMsMax when the broker already has the records', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -152,7 +152,7 @@ test("a batch does not wait for waitMsMax when the broker already has the record
   expect(cluster.nowMs() - startMs).toBeLessThan(2000)
 })
 
-test("batches of a compacted partition are never empty", async () => {
+test('batches of a compacted partition are never empty', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const config = {
@@ -178,7 +178,7 @@ test("batches of a compacted partition are never empty", async () => {
   expect(sizes).not.toContain(0)
 })
 
-test("closing a consumer ends a loop that is still looking up its topic", async () => {
+test('closing a consumer ends a loop that is still looking up its topic', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, 't', 1)
@@ -196,7 +196,7 @@ test("closing a consumer ends a loop that is still looking up its topic", async 
   expect(await Promise.race([ended, cluster.advance(120_000)])).toBe(true)
 })
 
-test("a paused partition delivers no batch, not even one that is being decompressed", async () => {
+test('a paused partition delivers no batch, not even one that is being decompressed', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })

@@ -34,7 +34,7 @@ async function withMember(
 }
 
 test.each(['break', 'throw'])(
-  "a sequential loop that exits by %s delays close by at most a second",
+  'a sequential loop that exits by %s delays close by at most a second',
   async (how) => {
     await withMember(async (consumer, { client, close }) => {
       const loop = async (): Promise<void> => {
@@ -54,7 +54,7 @@ test.each(['break', 'throw'])(
   },
 )
 
-test("a batch at which a loop exited delays close by at most a second", async () => {
+test('a batch at which a loop exited delays close by at most a second', async () => {
   await withMember(async (consumer, { close }) => {
     for await (const batch of consumer.batches(jobs, { recordCountMax: 2 })) {
       if ([...batch].some(({ value }) => value === 'c')) break
@@ -64,7 +64,7 @@ test("a batch at which a loop exited delays close by at most a second", async ()
   })
 })
 
-test("close stops waiting for a record once its loop exits", async () => {
+test('close stops waiting for a record once its loop exits', async () => {
   await withMember(async (consumer, { close, sleep }) => {
     let closing: Promise<number> | undefined
     for await (const record of consumer.subscribe(jobs)) {
@@ -81,7 +81,7 @@ test("close stops waiting for a record once its loop exits", async () => {
   })
 })
 
-test("close waits for concurrently processed records after their loop has exited", async () => {
+test('close waits for concurrently processed records after their loop has exited', async () => {
   await withMember(async (consumer, { client, close, sleep }) => {
     const work: Promise<void>[] = []
     for await (const record of consumer.subscribe(jobs)) {

@@ -40,30 +40,33 @@ const causes: Readonly<Record<string, readonly [(parts: Parts) => Promise<unknow
   ],
 }
 
-test.each(Object.entries(causes))("%s: the consumer warns about what it skipped", async (_, cause) => {
-  const [leaveOut, sentence] = cause
-  await using cluster = await startCluster(1)
-  const reasons: unknown[] = []
-  const logger = warningsTo((fields) => reasons.push(fields['reason']))
-  await using client = cluster.client({ logger })
-  await client.admin.createTopic('t', { partitions: 1 })
-  await fill(client, 5)
-  const consumer = client.consumer({ group: 'g', from: 'earliest' })
-  let count = 0
-  const running = consumer.run('t', () => (count += 1))
-  await cluster.waitUntil(() => count === 5)
-  consumer.pause()
-  await cluster.advance(2000)
-  await leaveOut({ cluster, client, consumer })
-  await fill(client, 1)
-  consumer.resume()
-  await cluster.waitUntil(() => count === 6)
-  expect(reasons).toContain(sentence)
-  await consumer.close()
-  await running
-})
+test.each(Object.entries(causes))(
+  '%s: the consumer warns about what it skipped',
+  async (_, cause) => {
+    const [leaveOut, sentence] = cause
+    await using cluster = await startCluster(1)
+    const reasons: unknown[] = []
+    const logger = warningsTo((fields) => reasons.push(fields['reason']))
+    await using client = cluster.client({ logger })
+    await client.admin.createTopic('t', { partitions: 1 })
+    await fill(client, 5)
+    const consumer = client.consumer({ group: 'g', from: 'earliest' })
+    let count = 0
+    const running = consumer.run('t', () => (count += 1))
+    await cluster.waitUntil(() => count === 5)
+    consumer.pause()
+    await cluster.advance(2000)
+    await leaveOut({ cluster, client, consumer })
+    await fill(client, 1)
+    consumer.resume()
+    await cluster.waitUntil(() => count === 6)
+    expect(reasons).toContain(sentence)
+    await consumer.close()
+    await running
+  },
+)
 
-test("records are deleted: the broker warns about what a share group missed", async () => {
+test('records are deleted: the broker warns about what a share group missed', async () => {
   const reasons: unknown[] = []
   await using cluster = await startCluster(1, {
     logger: warningsTo((fields) => reasons.push(fields['reason'])),
@@ -84,7 +87,7 @@ test("records are deleted: the broker warns about what a share group missed", as
   )
 })
 
-test("a foreign-key join warns about a row without a foreign key, but not about its tombstone", async () => {
+test('a foreign-key join warns about a row without a foreign key, but not about its tombstone', async () => {
   await using cluster = await startCluster(1)
   const reasons: unknown[] = []
   await using client = cluster.client({

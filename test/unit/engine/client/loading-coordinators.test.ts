@@ -17,7 +17,7 @@ function firstWhileLoading(): Between {
   }
 }
 
-test("group and transaction calls wait for a coordinator that is loading", async () => {
+test('group and transaction calls wait for a coordinator that is loading', async () => {
   await using cluster = await startCluster(1)
   await using client = clientBehind(cluster, firstWhileLoading())
   await client.admin.createTopic('read', { partitions: 1 })

@@ -34,7 +34,7 @@ async function errorOf(work: Promise<unknown>): Promise<SluiceError> {
   return outcome as SluiceError
 }
 
-test("an unreachable advertised address causes one warning, and is the cause of the final error", async () => {
+test('an unreachable advertised address causes one warning, and is the cause of the final error', async () => {
   await using cluster = await startCluster(1)
   await cluster.client().admin.createTopic('t', { partitions: 10 })
   const { logger, said } = listener()
@@ -62,7 +62,7 @@ test("an unreachable advertised address causes one warning, and is the cause of 
   await reading
 })
 
-test("an unreachable cluster causes one warning with its addresses, and is the cause of the timeout", async () => {
+test('an unreachable cluster causes one warning with its addresses, and is the cause of the timeout', async () => {
   await using cluster = await startCluster(1)
   const { logger, said } = listener()
   const client = cluster.client({ logger })
@@ -75,7 +75,7 @@ test("an unreachable cluster causes one warning with its addresses, and is the c
   expect(said.filter((line) => line.includes('no broker responded at node-1'))).toHaveLength(1)
 })
 
-test("when a cluster is recreated at the same addresses, every call fails with INCONSISTENT_CLUSTER_ID", async () => {
+test('when a cluster is recreated at the same addresses, every call fails with INCONSISTENT_CLUSTER_ID', async () => {
   await using cluster = await startCluster(1)
   let isAnew = false
   const other = withMetadata((answer) => ({
@@ -104,7 +104,7 @@ test("when a cluster is recreated at the same addresses, every call fails with I
   expect(cluster.nowMs() - startMs).toBeLessThan(10_000)
 })
 
-test("a consumer discovers added partitions within seconds", async () => {
+test('a consumer discovers added partitions within seconds', async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -119,7 +119,7 @@ test("a consumer discovers added partitions within seconds", async () => {
   await Promise.all([client.close(), other.close()])
 })
 
-test("close fails after ten seconds without an acknowledgement, or earlier on its timeout or signal", async () => {
+test('close fails after ten seconds without an acknowledgement, or earlier on its timeout or signal', async () => {
   await using cluster = await startCluster(1)
   const clients = [cluster.client(), cluster.client(), cluster.client()]
   await cluster.client().admin.createTopic('t', { partitions: 1 })
@@ -145,7 +145,7 @@ test("close fails after ten seconds without an acknowledgement, or earlier on it
     expect(['CLOSED', 'BROKER_UNREACHABLE']).toContain(code)
 })
 
-test("records that are already past retention cause one warning that names the setting", async () => {
+test('records that are already past retention cause one warning that names the setting', async () => {
   await using cluster = await startCluster(1)
   const said: string[] = []
   const logger = warningsTo(({ message }) => said.push(String(message)))
@@ -162,7 +162,7 @@ test("records that are already past retention cause one warning that names the s
 })
 
 test.each(['refused', 'timeout'] as const)(
-  "a first connection that fails with %s for seconds gives up early only if it is refused",
+  'a first connection that fails with %s for seconds gives up early only if it is refused',
   async (code) => {
     await using cluster = await startCluster(1)
     const startMs = cluster.nowMs()
@@ -181,7 +181,7 @@ test.each(['refused', 'timeout'] as const)(
   },
 )
 
-test("a consumer that starts before its cluster waits for it, and warns", async () => {
+test('a consumer that starts before its cluster waits for it, and warns', async () => {
   await using cluster = await startCluster(1)
   const { admin } = cluster.client()
   await admin.createTopic('t', { partitions: 1 })

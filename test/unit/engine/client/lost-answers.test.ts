@@ -19,7 +19,7 @@ function losesNews(lost: string[]): Between {
   }
 }
 
-test("a member whose heartbeat response is lost still gets its assignment, and keeps its partitions", async () => {
+test('a member whose heartbeat response is lost still gets its assignment, and keeps its partitions', async () => {
   await using cluster = await startCluster(1)
   await using admin = cluster.client()
   await admin.admin.createTopic('shared', { partitions: 4 })
@@ -42,7 +42,7 @@ test("a member whose heartbeat response is lost still gets its assignment, and k
 
 // Found by seed 179826960650287 of the `groups` scenario: the connection was reset, and the broker read the request
 // much later.
-test("a heartbeat that was overtaken by a newer one releases no partition", async () => {
+test('a heartbeat that was overtaken by a newer one releases no partition', async () => {
   await using cluster = await startCluster(1)
   await using admin = cluster.client()
   await admin.admin.createTopic('shared', { partitions: 4 })
@@ -77,7 +77,7 @@ test("a heartbeat that was overtaken by a newer one releases no partition", asyn
 
 // Found by seed 179828441255858 of the `groups` scenario: only the previous coordinator knew the heartbeat sequence
 // numbers.
-test("a late heartbeat that is the first to reach a new coordinator releases no partition", async () => {
+test('a late heartbeat that is the first to reach a new coordinator releases no partition', async () => {
   await using cluster = await startCluster(1)
   await using admin = cluster.client()
   await admin.admin.createTopic('shared', { partitions: 4 })
@@ -111,7 +111,7 @@ test("a late heartbeat that is the first to reach a new coordinator releases no 
 })
 
 test.each([0, 2])(
-  "after a commit whose responses were all lost, a seek back to %i rewinds the committed offset",
+  'after a commit whose responses were all lost, a seek back to %i rewinds the committed offset',
   async (to) => {
     await using cluster = await startCluster(1)
     let isDeaf = false
@@ -167,7 +167,7 @@ test.each([
   expect((await client.admin.groups.describe('g')).partitions[0]?.committed).toBe(offsets.at(-1))
 })
 
-test("a rewind in a deleted topic does not block commits for other topics", async () => {
+test('a rewind in a deleted topic does not block commits for other topics', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['gone', 'kept']) await client.admin.createTopic(name, { partitions: 1 })

@@ -16,7 +16,7 @@ const talk: MemberTalk = {
 }
 
 // Found by container seed 22845.1.
-test("waiting for the coordinator keeps the process alive, but only until the wait ends", async () => {
+test('waiting for the coordinator keeps the process alive, but only until the wait ends', async () => {
   const scheduler = new SimScheduler({ seed: 1, host: openSimHost() })
   const { ports } = new SimMachine(scheduler, 'client').start()
   let timerCount = 0

@@ -7,7 +7,7 @@ const settings = {
   'offsets.retention.check.interval.ms': '5000',
 }
 
-test("offsets expire some time after the last member leaves, and never while the group has members", async () => {
+test('offsets expire some time after the last member leaves, and never while the group has members', async () => {
   await using cluster = await startCluster(1, { settings })
   await using client = cluster.client()
   const { admin } = client

@@ -8,7 +8,7 @@ import { type Channel, type Transport } from '../../../../src/engine/ports/trans
 
 const scheduledId = topicId(`${'A'.repeat(21)}g`)
 
-test("a request forwarded to another broker is authorized locally, with the ACLs of the original caller", async () => {
+test('a request forwarded to another broker is authorized locally, with the ACLs of the original caller', async () => {
   const asked: string[] = []
   const channel = {
     request: async (api: string) => {

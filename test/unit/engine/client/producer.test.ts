@@ -26,7 +26,7 @@ async function readAll(client: Client, topic: string, count: number): Promise<re
   return values
 }
 
-test("a sent record is read back unchanged at the partition and offset of its result", async () => {
+test('a sent record is read back unchanged at the partition and offset of its result', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 3 })
@@ -51,7 +51,7 @@ test("a sent record is read back unchanged at the partition and offset of its re
   }
 })
 
-test("sends to one partition keep their order, however they are batched", async () => {
+test('sends to one partition keep their order, however they are batched', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('one', { partitions: 1 })
@@ -63,7 +63,7 @@ test("sends to one partition keep their order, however they are batched", async 
   expect(await readAll(client, 'one', 300)).toEqual(values)
 })
 
-test("sendMany and flush neither lose nor duplicate records, with many partitions and a small buffer", async () => {
+test('sendMany and flush neither lose nor duplicate records, with many partitions and a small buffer', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('many', { partitions: 5 })
@@ -83,7 +83,7 @@ test("sendMany and flush neither lose nor duplicate records, with many partition
   expect(read.toSorted()).toEqual(values.toSorted())
 })
 
-test("records round-trip with every compression codec", async () => {
+test('records round-trip with every compression codec', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const compression of ['gzip', 'snappy', 'lz4', 'zstd'] as const) {
@@ -100,7 +100,7 @@ test("records round-trip with every compression codec", async () => {
   }
 })
 
-test("records sent during a leader failover are all written, in order", async () => {
+test('records sent during a leader failover are all written, in order', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('safe', { partitions: 1, replicationFactor: 3 })
@@ -117,7 +117,7 @@ test("records sent during a leader failover are all written, in order", async ()
   expect([...read]).toEqual(Array.from({ length: 100 }, (_, index) => `value ${index}`))
 })
 
-test("a send to an unknown topic fails within seconds, and the producer stays usable", async () => {
+test('a send to an unknown topic fails within seconds, and the producer stays usable', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const producer = client.producer()
@@ -129,7 +129,7 @@ test("a send to an unknown topic fails within seconds, and the producer stays us
   expect((await producer.send('there', { value: utf8('x') })).offset).toBe(0)
 })
 
-test("an unreachable bootstrap address is named in the error", async () => {
+test('an unreachable bootstrap address is named in the error', async () => {
   await using cluster = await startCluster(1)
   await using client = clientBehind(cluster, async (_api, ask) => ask(), {
     bootstrap: 'node-1:1',
@@ -142,7 +142,7 @@ test("an unreachable bootstrap address is named in the error", async () => {
   expect(cluster.nowMs() - startMs).toBeLessThan(10_000)
 })
 
-test("a record that is not acknowledged within the delivery timeout fails its send or the next flush", async () => {
+test('a record that is not acknowledged within the delivery timeout fails its send or the next flush', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('late', { partitions: 1 })
@@ -158,7 +158,7 @@ test("a record that is not acknowledged within the delivery timeout fails its se
   expect((await errorOf(producer.flush())).message).toContain('2 records')
 })
 
-test("a record above max.message.bytes is rejected, but the rest of its batch is not", async () => {
+test('a record above max.message.bytes is rejected, but the rest of its batch is not', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('small', {
@@ -178,7 +178,7 @@ test("a record above max.message.bytes is rejected, but the rest of its batch is
   expect(outcomes).toEqual([0, 1, 'MESSAGE_TOO_LARGE', 2, 3, 4])
 })
 
-test("records that wait for topic metadata use limited memory", async () => {
+test('records that wait for topic metadata use limited memory', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const producer = client.producer({ bufferBytesMax: 16_384 })
@@ -194,7 +194,7 @@ test("records that wait for topic metadata use limited memory", async () => {
   expect(outcomes.filter((outcome) => outcome === 'BUFFER_FULL')).toHaveLength(14)
 })
 
-test("calls beyond waitingCountMax fail at once, and the others are written", async () => {
+test('calls beyond waitingCountMax fail at once, and the others are written', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('full', { partitions: 1 })
@@ -213,7 +213,7 @@ test("calls beyond waitingCountMax fail at once, and the others are written", as
   expect(outcomes.filter((outcome) => outcome === 'written')).toHaveLength(4)
 })
 
-test("close sends buffered records, rejects later calls, and is idempotent", async () => {
+test('close sends buffered records, rejects later calls, and is idempotent', async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
   await client.admin.createTopic('end', { partitions: 2 })
@@ -228,7 +228,7 @@ test("close sends buffered records, rejects later calls, and is idempotent", asy
   expect(() => client.producer()).toThrow(SluiceError)
 })
 
-test("a flush resolves when the record that it waits for fails before being buffered", async () => {
+test('a flush resolves when the record that it waits for fails before being buffered', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const producer = client.producer()
@@ -239,7 +239,7 @@ test("a flush resolves when the record that it waits for fails before being buff
   expect(cluster.nowMs() - startMs).toBeLessThan(5000)
 })
 
-test("close with a timeout fails the remaining records with CLOSED, and reports their outcome", async () => {
+test('close with a timeout fails the remaining records with CLOSED, and reports their outcome', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('left', { partitions: 1 })
@@ -256,7 +256,7 @@ test("close with a timeout fails the remaining records with CLOSED, and reports 
   expect((await closing).code).toBe('TIMED_OUT')
 })
 
-test("invalid arguments are rejected with the reason", async () => {
+test('invalid arguments are rejected with the reason', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('args', { partitions: 2 })
@@ -278,7 +278,7 @@ test("invalid arguments are rejected with the reason", async () => {
   expect(() => new Client({ bootstrap: 'a:b' })).toThrow('not an address')
 })
 
-test("a send to a newly added partition is rejected once, not until the next periodic metadata refresh", async () => {
+test('a send to a newly added partition is rejected once, not until the next periodic metadata refresh', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('grown', { partitions: 1 })
@@ -291,7 +291,7 @@ test("a send to a newly added partition is rejected once, not until the next per
   expect(await producer.send('grown', { value, partition: 1 })).toMatchObject({ partition: 1 })
 })
 
-test("an aborted send fails at once with an unknown outcome", async () => {
+test('an aborted send fails at once with an unknown outcome', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('stop', { partitions: 1 })
@@ -332,7 +332,7 @@ for (const bad of [null, 5])
     expect(seen).toEqual(['0:0', '1:a', '2:c', '3:d'])
   })
 
-test("a record that shares its request with a slow partition is eventually acknowledged", async () => {
+test('a record that shares its request with a slow partition is eventually acknowledged', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('slow', { partitions: 1, replicationFactor: 3 })
@@ -362,7 +362,7 @@ test("a record that shares its request with a slow partition is eventually ackno
   expect(await late).toBe('acknowledged')
 })
 
-test("a sendMany that keeps making progress does not time out waiting for buffer space", async () => {
+test('a sendMany that keeps making progress does not time out waiting for buffer space', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -378,7 +378,7 @@ test("a sendMany that keeps making progress does not time out waiting for buffer
   expect(cluster.nowMs() - startedAtMs).toBeGreaterThan(deliveryTimeoutMs)
 })
 
-test("a partially written sendMany fails with an unknown outcome", async () => {
+test('a partially written sendMany fails with an unknown outcome', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const topic of ['t', 'u']) await client.admin.createTopic(topic, { partitions: 1 })
@@ -393,7 +393,7 @@ test("a partially written sendMany fails with an unknown outcome", async () => {
   expect(error).toMatchObject({ code: 'BUFFER_FULL', outcome: 'unknown' })
 })
 
-test("a buffer may be reused once send has returned", async () => {
+test('a buffer may be reused once send has returned', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -412,7 +412,7 @@ test("a buffer may be reused once send has returned", async () => {
   expect(seen).toBe('abc')
 })
 
-test("an argument that is not a record, or not an array of records, is rejected with the reason", async () => {
+test('an argument that is not a record, or not an array of records, is rejected with the reason', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('plain')
@@ -434,7 +434,7 @@ test("an argument that is not a record, or not an array of records, is rejected 
 })
 
 // Found by seed 5257178506 of the `streams` scenario.
-test("a producer that is closed with a timeout of zero sends nothing more", async () => {
+test('a producer that is closed with a timeout of zero sends nothing more', async () => {
   await using cluster = await startCluster(1)
   const line = { sentCount: 0, cut: new AbortController() }
   const client = clientBehind(cluster, async (api, ask) => {

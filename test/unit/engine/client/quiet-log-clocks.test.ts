@@ -8,7 +8,7 @@ import { onCluster, type Stage } from './cluster.ts'
 
 const hourMs = 3_600_000
 
-test("the metadata log is trimmed on time even if the clocks were an hour ahead when it started", async () => {
+test('the metadata log is trimmed on time even if the clocks were an hour ahead when it started', async () => {
   const settings = {
     'metadata.log.max.record.bytes.between.snapshots': '100',
     'metadata.max.retention.bytes': '0',
@@ -54,7 +54,7 @@ test("the metadata log is trimmed on time even if the clocks were an hour ahead 
   await onCluster(3, play, { settings })
 })
 
-test("a quiet log is compacted on time even if the clock was an hour ahead at its first record", async () => {
+test('a quiet log is compacted on time even if the clock was an hour ahead at its first record', async () => {
   const config = {
     'cleanup.policy': 'compact',
     'message.timestamp.type': 'LogAppendTime',

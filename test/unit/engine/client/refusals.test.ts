@@ -247,7 +247,7 @@ async function endOf(
   return end
 }
 
-test("for every error code, a rejected call fails at once or warns why it is waiting", async () => {
+test('for every error code, a rejected call fails at once or warns why it is waiting', async () => {
   await using cluster = await startCluster(1)
   const { admin } = cluster.client()
   for (const name of ['t', 'u']) await admin.createTopic(name, { partitions: 1 })
@@ -266,7 +266,7 @@ test("for every error code, a rejected call fails at once or warns why it is wai
   expect(wrong).toEqual([])
 })
 
-test("a failed offset fetch is retried, and no record is skipped", async () => {
+test('a failed offset fetch is retried, and no record is skipped', async () => {
   await using cluster = await startCluster(1)
   const client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })

@@ -252,7 +252,7 @@ test('a metadata log that was truncated keeps its new records for the whole peri
   await onTiers(1, play, settings)
 })
 
-test("explain still knows a topic, a broker or the controller whose events were trimmed from the metadata log", async () => {
+test('explain still knows a topic, a broker or the controller whose events were trimmed from the metadata log', async () => {
   const play = async (stage: TieredStage): Promise<void> => {
     for (const name of ['kept', 'deleted']) await stage.admin.createTopic(name, { partitions: 1 })
     await stage.admin.deleteTopic('deleted')

@@ -30,7 +30,7 @@ async function withJobs(
   })
 }
 
-test("a record that awaits a retry does not delay shutdown, and later records of its key do not overtake it", async () => {
+test('a record that awaits a retry does not delay shutdown, and later records of its key do not overtake it', async () => {
   await withJobs(async (client, { nowMs, until }) => {
     const consumer = client.consumer(group)
     const stop = new AbortController()
@@ -57,7 +57,7 @@ test("a record that awaits a retry does not delay shutdown, and later records of
   })
 })
 
-test("on shutdown, a hanging handler is aborted after the rebalance timeout, and its record is redelivered", async () => {
+test('on shutdown, a hanging handler is aborted after the rebalance timeout, and its record is redelivered', async () => {
   await withJobs(async (client, { nowMs, until }) => {
     const consumer = client.consumer({ ...group, rebalanceTimeoutMs: 2000 })
     const stop = new AbortController()
@@ -89,7 +89,7 @@ test("on shutdown, a hanging handler is aborted after the rebalance timeout, and
   })
 })
 
-test("a run whose signal is already aborted ends without an error", async () => {
+test('a run whose signal is already aborted ends without an error', async () => {
   await withJobs(async (client) => {
     const transaction = client.producer({ transactionalId: 'x' })
     const signal = AbortSignal.abort()
@@ -132,7 +132,7 @@ const ways: Readonly<
   },
 }
 
-test("a close before the first record ends every consumption mode without an error", async () => {
+test('a close before the first record ends every consumption mode without an error', async () => {
   await withJobs(async ({ admin }, { newClient, sleep }) => {
     await admin.createTopic('dead')
     const failures: string[] = []
@@ -155,7 +155,7 @@ test("a close before the first record ends every consumption mode without an err
   })
 })
 
-test("a run that starts after close is rejected", async () => {
+test('a run that starts after close is rejected', async () => {
   await withJobs(async (client) => {
     const consumer = client.consumer(group)
     await consumer.close()
@@ -163,7 +163,7 @@ test("a run that starts after close is rejected", async () => {
   })
 })
 
-test("without onEvent, a stuck group causes a warning with the cause", async () => {
+test('without onEvent, a stuck group causes a warning with the cause', async () => {
   await withJobs(async (client, { sleep }, warnings) => {
     const consumer = client.consumer({ ...group, stuckAfterMs: 1000, rebalanceTimeoutMs: 100 })
     const running = consumer.run(jobs, async (_, { signal }) => {
@@ -182,7 +182,7 @@ test("without onEvent, a stuck group causes a warning with the cause", async () 
   })
 })
 
-test("invalid arguments of run are rejected by name before a record is read", async () => {
+test('invalid arguments of run are rejected by name before a record is read', async () => {
   await withJobs(async (client) => {
     const consumer = client.consumer(group)
     const never = () => expect.fail('no record should be read')
@@ -256,19 +256,16 @@ test.each<[string, Use]>([
   ['resetOffsets has no option reason', resetting({ offset: '1' }, { reason: 'replay' }, 1)],
   ["treats 'LATEST' as 'latest'", resetting('LATEST', {}, 3)],
   ["a negative offset as 'earliest'", resetting({ offset: -97 }, {}, 0)],
-])(
-  "an argument that has no effect is ignored, with one warning: %s",
-  async (words, use) => {
-    await withJobs(async (client, stage, warnings) => {
-      await use(client, stage)
-      await stage.sleep(1)
-      await use(client, stage)
-      expect(warnings).toEqual([expect.stringContaining(words)])
-    })
-  },
-)
+])('an argument that has no effect is ignored, with one warning: %s', async (words, use) => {
+  await withJobs(async (client, stage, warnings) => {
+    await use(client, stage)
+    await stage.sleep(1)
+    await use(client, stage)
+    expect(warnings).toEqual([expect.stringContaining(words)])
+  })
+})
 
-test("a consumed record can be sent again without a warning", async () => {
+test('a consumed record can be sent again without a warning', async () => {
   await withJobs(async (client, _, warnings) => {
     const consumer = client.consumer(group)
     await consumer.run(jobs, async (record) => {
@@ -279,7 +276,7 @@ test("a consumed record can be sent again without a warning", async () => {
   })
 })
 
-test("an invalid result of onFailure skips no record", async () => {
+test('an invalid result of onFailure skips no record', async () => {
   await withJobs(async (client) => {
     const consumer = client.consumer(group)
     const failing = consumer.run(

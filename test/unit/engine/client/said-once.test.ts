@@ -37,7 +37,7 @@ const passing = errorCodes.filter((code) => {
 })
 
 test.each(Object.entries(waits))(
-  "a %s request that is rejected for seconds causes one warning",
+  'a %s request that is rejected for seconds causes one warning',
   async (api, wait) => {
     await using cluster = await startCluster(1)
     const first = cluster.client()

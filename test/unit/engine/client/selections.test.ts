@@ -64,7 +64,7 @@ test.each(
   (['retry', 'delete'] as const).flatMap((action) =>
     choices.map(([choice, count]) => ({ action, choice, count })),
   ),
-)("deadLetters.$action with $choice affects the listed records and no later ones", async (row) => {
+)('deadLetters.$action with $choice affects the listed records and no later ones', async (row) => {
   const topic = await newTopic()
   const reasons = ['order 1', 'order 12', 'order 1', 'order 2', '']
   await fail(topic, reasons)
@@ -76,7 +76,7 @@ test.each(
   expect(await idsOf(topic)).toEqual(others)
 })
 
-test("a snapshot excludes scheduled records that failed later, and records of a recreated topic", async () => {
+test('a snapshot excludes scheduled records that failed later, and records of a recreated topic', async () => {
   const topic = await newTopic()
   await fail(topic, ['old'])
   await using producer = client.producer()
@@ -98,7 +98,7 @@ test("a snapshot excludes scheduled records that failed later, and records of a 
   expect(await idsOf(topic)).toEqual([late.scheduleId, '0@0'].sort())
 })
 
-test("applyReset commits the offsets of a dry run, even after more records have arrived", async () => {
+test('applyReset commits the offsets of a dry run, even after more records have arrived', async () => {
   const topic = await newTopic()
   await fail(topic, ['a', 'b'])
   const resets = await admin.groups.resetOffsets('shown', 'latest', { topic, dryRun: true })
@@ -270,7 +270,7 @@ test('every destructive call rejects a selector that it would otherwise ignore, 
   expect(await state()).toEqual(before)
 })
 
-test("the reason of a dead-letter record lists each error of the cause chain once", () => {
+test('the reason of a dead-letter record lists each error of the cause chain once', () => {
   const refused = new Error('connect ECONNREFUSED')
   expect(reasonOf(new TypeError('fetch failed', { cause: refused }))).toBe(
     'fetch failed: connect ECONNREFUSED',

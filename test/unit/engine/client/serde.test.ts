@@ -28,13 +28,13 @@ function codeOf(work: () => unknown): string {
   }
 }
 
-test("strings and JSON round-trip", () => {
+test('strings and JSON round-trip', () => {
   expect(serde.string.deserialize(serde.string.serialize('été'))).toBe('été')
   const json = serde.json<{ a: readonly number[] }>()
   expect(json.deserialize(json.serialize({ a: [1, 2] }))).toEqual({ a: [1, 2] })
 })
 
-test("every character round-trips, including a byte-order mark", () => {
+test('every character round-trips, including a byte-order mark', () => {
   for (const text of ['\uFEFFk', '\uFEFF', 'a\uFEFFb', '\0\r\n'])
     expect(serde.string.deserialize(serde.string.serialize(text))).toBe(text)
   expect(serde.json().deserialize(utf8('\uFEFF{"a":1}'))).toEqual({ a: 1 })
@@ -59,7 +59,7 @@ const placesOfText: Readonly<Record<string, (text: string) => string | undefined
 }
 
 test.each(Object.entries(placesOfText))(
-  "%s round-trips, or is rejected for a lone surrogate",
+  '%s round-trips, or is rejected for a lone surrogate',
   (_, readBack) => {
     const unit = fc.constantFrom('a', 'é', '\uFFFD', '😀', '\uD83D', '\uDE00', 'long '.repeat(10))
     const property = fc.property(fc.string({ unit, maxLength: 4 }), (text) => {
@@ -75,7 +75,7 @@ test.each(Object.entries(placesOfText))(
   },
 )
 
-test("a validator checks both serialization and deserialization", () => {
+test('a validator checks both serialization and deserialization', () => {
   const json = serde.json(counted)
   expect(json.deserialize(json.serialize({ n: 1 }))).toEqual({ n: 1 })
   expect(codeOf(() => json.deserialize(utf8('{"n":"1"}')))).toBe(
@@ -85,7 +85,7 @@ test("a validator checks both serialization and deserialization", () => {
   expect(codeOf(() => json.serialize(wrong as { n: number }))).toMatch(/^SERIALIZATION_FAILED/)
 })
 
-test("an asynchronous validator is rejected with the reason", () => {
+test('an asynchronous validator is rejected with the reason', () => {
   const later: StandardSchema<string> = {
     '~standard': { validate: async (value) => Promise.resolve({ value }) },
   }
@@ -94,7 +94,7 @@ test("an asynchronous validator is rejected with the reason", () => {
   )
 })
 
-test("null is rejected unless the serde is nullable", () => {
+test('null is rejected unless the serde is nullable', () => {
   expect(codeOf(() => serde.string.deserialize(undefined))).toMatch('serde.nullable')
   const nullable = serde.nullable(serde.string)
   expect(nullable.serialize(undefined)).toBeUndefined()
@@ -105,20 +105,20 @@ test("null is rejected unless the serde is nullable", () => {
   expect(nullable.deserialize(utf8('x'))).toBe('x')
 })
 
-test("data in the wrong format is rejected with the reason", () => {
+test('data in the wrong format is rejected with the reason', () => {
   expect(codeOf(() => serde.string.deserialize(new Uint8Array([0xff])))).toMatch('not UTF-8')
   expect(codeOf(() => serde.json().deserialize(utf8('{')))).toMatch('not JSON')
   expect(codeOf(() => serde.json<unknown>().serialize(undefined))).toMatch('undefined is not JSON')
 })
 
-test("the string serde rejects a value that is not a string", () => {
+test('the string serde rejects a value that is not a string', () => {
   const wrong = 5 as unknown as string
   expect(codeOf(() => serde.string.serialize(wrong))).toBe(
     'SERIALIZATION_FAILED: serde.string requires a string, not a value of type number',
   )
 })
 
-test("an error reports whether it is retriable and whether the operation may have happened", () => {
+test('an error reports whether it is retriable and whether the operation may have happened', () => {
   const facts = (error: SluiceError): readonly unknown[] => [error.isRetriable, error.outcome]
   expect(facts(new SluiceError('NOT_LEADER_OR_FOLLOWER', 'x'))).toEqual([true, 'refused'])
   expect(facts(new SluiceError('REQUEST_TIMED_OUT', 'x'))).toEqual([true, 'unknown'])
@@ -158,7 +158,7 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(fields.map(([name, field]) => [name, plain(field)]))
 }
 
-test("a value either round-trips through serde.json or is rejected", () => {
+test('a value either round-trips through serde.json or is rejected', () => {
   const rare = fc.constantFrom<unknown>(
     new Date(Number.NaN),
     Buffer.from('ab'),
@@ -202,13 +202,13 @@ test.each([
   [{ query: new URLSearchParams('a=b') }, 'query is a non-array iterable'],
   [[new Headers({ a: 'b' })], '[0] is a non-array iterable'],
   [{ why: new Error('x') }, 'why is an Error'],
-])("serde.json names the path of a value that JSON cannot represent: %o", (value, message) => {
+])('serde.json names the path of a value that JSON cannot represent: %o', (value, message) => {
   expect(codeOf(() => serde.json().serialize(value))).toContain(
     `${message}, which JSON cannot represent`,
   )
 })
 
-test("a validator that parses a string into a date accepts a date for serialization", () => {
+test('a validator that parses a string into a date accepts a date for serialization', () => {
   const dated: StandardSchema<Date> = {
     '~standard': {
       validate: (value) =>

@@ -20,7 +20,7 @@ async function copyAll(
     })
 }
 
-test("a partition that is reassigned while its batch is filling is copied exactly once", async () => {
+test('a partition that is reassigned while its batch is filling is copied exactly once', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 2 })

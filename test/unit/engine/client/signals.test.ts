@@ -8,7 +8,7 @@ import { type Client } from '../../../../src/app/sdk/client.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { startCluster, warningsTo } from './start-cluster.ts'
 
-test("a subscription that fails to start leaves no listener on its signal", async () => {
+test('a subscription that fails to start leaves no listener on its signal', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { signal } = new AbortController()
@@ -17,7 +17,7 @@ test("a subscription that fails to start leaves no listener on its signal", asyn
   expect(getEventListeners(signal, 'abort')).toEqual([])
 })
 
-test("a record sent with an already aborted signal is not written", async () => {
+test('a record sent with an already aborted signal is not written', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('given-up', { partitions: 1 })
@@ -50,7 +50,7 @@ const crowds: Readonly<Record<string, (client: Client, signal: AbortSignal) => P
   }
 
 test.each(Object.entries(crowds))(
-  "%s does not trigger the listener leak warning of Node 20",
+  '%s does not trigger the listener leak warning of Node 20',
   async (_, wait) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client({ logger: warningsTo(() => undefined) })

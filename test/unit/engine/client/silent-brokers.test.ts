@@ -24,7 +24,7 @@ test('the list of groups is complete again as soon as a dead broker is fenced', 
   expect(await client.admin.transactions.list()).toEqual([])
 })
 
-test("with onSilentBroker, a listing returns the groups of the other brokers and reports the unreachable one", async () => {
+test('with onSilentBroker, a listing returns the groups of the other brokers and reports the unreachable one', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await makeGroups(client)
@@ -42,7 +42,7 @@ test("with onSilentBroker, a listing returns the groups of the other brokers and
   })
 })
 
-test("the JSON API lists the remaining transactions while a transaction state partition is leaderless", async () => {
+test('the JSON API lists the remaining transactions while a transaction state partition is leaderless', async () => {
   const settings = {
     'transaction.state.log.num.partitions': 3,
     'transaction.state.log.replication.factor': 1,

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { startCluster } from './start-cluster.ts'
 
-test("a consumer that is alone in its client switches from an unresponsive leader to the new one", async () => {
+test('a consumer that is alone in its client switches from an unresponsive leader to the new one', async () => {
   await using cluster = await startCluster(3)
   const writer = cluster.client()
   await writer.admin.createTopic('silent', { partitions: 1, replicationFactor: 3 })
@@ -26,7 +26,7 @@ test("a consumer that is alone in its client switches from an unresponsive leade
   await writer.close()
 })
 
-test("at startup, an unresponsive leader does not block the partitions of other brokers", async () => {
+test('at startup, an unresponsive leader does not block the partitions of other brokers', async () => {
   const settings = { 'broker.session.timeout.ms': 60_000 } // the paused broker stays leader
   await using cluster = await startCluster(3, { settings })
   await using client = cluster.client()
@@ -46,7 +46,7 @@ test("at startup, an unresponsive leader does not block the partitions of other 
   expect(cluster.nowMs() - startMs).toBeLessThan(10_000)
 })
 
-test("the start offset is requested from the new leader when the old one is unresponsive", async () => {
+test('the start offset is requested from the new leader when the old one is unresponsive', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await client.admin.createTopic('begun', { partitions: 1, replicationFactor: 3 })

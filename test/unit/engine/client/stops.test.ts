@@ -138,7 +138,7 @@ async function startWithRecords(partitions = 1): Promise<TestCluster> {
   return cluster
 }
 
-test.each(Object.keys(ways))("%s: no handler starts after a stop", async (way) => {
+test.each(Object.keys(ways))('%s: no handler starts after a stop', async (way) => {
   await using cluster = await startWithRecords()
   let groupCount = 0
   for (const [name, { stop, goesOn }] of Object.entries(stops))
@@ -169,7 +169,7 @@ test.each(Object.keys(ways))("%s: no handler starts after a stop", async (way) =
     }
 })
 
-test.each(Object.keys(ways))("%s: no handler starts after a stop during a lookup", async (way) => {
+test.each(Object.keys(ways))('%s: no handler starts after a stop during a lookup', async (way) => {
   await using cluster = await startWithRecords()
   // Each case has a separate group, so that all of them share one wait.
   const cases = Object.entries(stops).flatMap(([name, { stop, goesOn }]) =>
@@ -199,7 +199,7 @@ test.each(Object.keys(ways))("%s: no handler starts after a stop during a lookup
 })
 
 test.each(Object.entries(stops))(
-  "a batch that is still filling is not delivered after a stop: %s",
+  'a batch that is still filling is not delivered after a stop: %s',
   async (_, { stop }) => {
     await using cluster = await startWithRecords()
     await using client = cluster.client()
@@ -224,7 +224,7 @@ test.each(Object.entries(stops))(
 )
 
 test.each(Object.keys(ways))(
-  "%s: no handler starts on a partition that another member owns",
+  '%s: no handler starts on a partition that another member owns',
   async (way) => {
     await using cluster = await startWithRecords(2)
     await using client = cluster.client()
@@ -260,7 +260,7 @@ test.each<[string, QueueRunOptions]>([
     'a queue whose attempts fail',
     { retry: { attempts: 99, backoff: { initialMs: 20, maxMs: 20 } } },
   ],
-])("%s: no handler starts after a stop", async (way, options) => {
+])('%s: no handler starts after a stop', async (way, options) => {
   await using cluster = await startWithRecords()
   for (const name of ['signal', 'close', 'close-of-client'])
     for (const [moment, begunCount] of Object.entries(queueMoments)) {

@@ -39,7 +39,7 @@ function memberOf(client: Client, onEvent: (event: GroupEvent) => void) {
   return client.consumer({ ...options, onEvent })
 }
 
-test("a handler that never finishes is reported once, with its offset", async () => {
+test('a handler that never finishes is reported once, with its offset', async () => {
   await withMember(async ({ client, consumer, stuck, cluster }) => {
     await client.producer().sendMany(jobs, [{ value: 'a' }, { value: 'endless' }])
     const running = consumer.run(jobs, async ({ value }, { signal }) => {
@@ -58,7 +58,7 @@ test("a handler that never finishes is reported once, with its offset", async ()
   })
 })
 
-test("a paused partition is stuck only when it has unread records", async () => {
+test('a paused partition is stuck only when it has unread records', async () => {
   await withMember(async ({ client, consumer, stuck, cluster }) => {
     const stop = new AbortController()
     const running = consumer.run(jobs, () => undefined, { signal: stop.signal })
@@ -80,7 +80,7 @@ test("a paused partition is stuck only when it has unread records", async () => 
   })
 })
 
-test("an open transaction that blocks a group is named as the cause", async () => {
+test('an open transaction that blocks a group is named as the cause', async () => {
   await withMember(async ({ client, consumer, stuck, cluster }) => {
     await client.producer().send(jobs, { value: 'a' })
     const stop = new AbortController()
@@ -96,7 +96,7 @@ test("an open transaction that blocks a group is named as the cause", async () =
   })
 })
 
-test("a member whose instance ID is in use reports that promptly", async () => {
+test('a member whose instance ID is in use reports that promptly', async () => {
   await withMember(async ({ client, cluster }) => {
     const causes: string[] = []
     const pod = { ...options, instanceId: 'pod-1' }

@@ -65,7 +65,7 @@ function isPlainCommit(api: string, request: unknown): boolean {
 
 // Found by seed 179828510852265 of the `transactions` scenario: the responses to a commit were lost, and it was resent
 // after two transactions.
-test("a commit attempt that arrives after a transaction does not undo it", async () => {
+test('a commit attempt that arrives after a transaction does not undo it', async () => {
   const tries: Ask[] = []
   await using stage = await afterSeekBack(async (api, ask, request) => {
     if (!isPlainCommit(api, request)) return ask()
@@ -78,7 +78,7 @@ test("a commit attempt that arrives after a transaction does not undo it", async
   expect(await stage.committed()).toEqual([3, 3])
 })
 
-test("a transaction sends its offsets only after a retried commit has completed", async () => {
+test('a transaction sends its offsets only after a retried commit has completed', async () => {
   const order: string[] = []
   await using stage = await afterSeekBack(async (api, ask, request) => {
     if (api !== 'commit-offsets') return ask()
@@ -91,7 +91,7 @@ test("a transaction sends its offsets only after a retried commit has completed"
   expect(await stage.committed()).toEqual([3, 3])
 })
 
-test("a commit that starts while a transaction ends does not undo it", async () => {
+test('a commit that starts while a transaction ends does not undo it', async () => {
   let ending = async (): Promise<void> => Promise.resolve()
   await using stage = await afterSeekBack(async (api, ask) => {
     const outcome = await ask()

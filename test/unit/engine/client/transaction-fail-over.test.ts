@@ -35,7 +35,7 @@ function killing({ cluster }: Stage): (broker: ClusterNode, stepsLeft: number) =
   }
 }
 
-test("a transaction completes, at whichever step its coordinator dies", async () => {
+test('a transaction completes, at whichever step its coordinator dies', async () => {
   await onCluster(
     3,
     async (stage) => {

@@ -86,7 +86,7 @@ async function memberOfBoth(done: readonly string[]) {
   }
 }
 
-test("a transaction commits at once without a revoked partition from which it has no record", async () => {
+test('a transaction commits at once without a revoked partition from which it has no record', async () => {
   await using stage = await memberOfBoth(['given'])
   await stage.transact(async (ask) => {
     await stage.giveAway()
@@ -98,7 +98,7 @@ test("a transaction commits at once without a revoked partition from which it ha
 
 // Found by seed 179829117899847 of the `transactions` scenario: the offsets were retried until the partition came back,
 // and were then accepted.
-test("a transaction does not rewind a partition that was revoked and then assigned again", async () => {
+test('a transaction does not rewind a partition that was revoked and then assigned again', async () => {
   await using stage = await memberOfBoth(['given'])
   await stage.transact(async (ask) => {
     await stage.giveAway()
@@ -108,7 +108,7 @@ test("a transaction does not rewind a partition that was revoked and then assign
   expect(await stage.committed()).toEqual({ kept: 1, given: 2 })
 })
 
-test("a transaction aborts when a partition with its records was revoked, even if it was assigned again", async () => {
+test('a transaction aborts when a partition with its records was revoked, even if it was assigned again', async () => {
   await using stage = await memberOfBoth([])
   const ended = stage.transact(async (ask) => {
     await stage.giveAway()
@@ -119,7 +119,7 @@ test("a transaction aborts when a partition with its records was revoked, even i
   expect(await stage.committed()).toEqual({ kept: 0, given: 2 })
 })
 
-test("a closing consumer waits for the transaction that commits its records", async () => {
+test('a closing consumer waits for the transaction that commits its records', async () => {
   await using stage = await memberOfBoth(['given'])
   let closed: Promise<void> | undefined
   await stage.transact(async (ask) => {
@@ -135,7 +135,7 @@ test.for([
   ['was rejected', false],
   ['was accepted but its response lost', true],
 ] as const)(
-  "a transaction whose partitions were all revoked is still ended, when its first attempt %s",
+  'a transaction whose partitions were all revoked is still ended, when its first attempt %s',
   async ([, isTaken]) => {
     await using stage = await memberOfBoth(['kept', 'given'])
     const between = async (ask: Ask) => {

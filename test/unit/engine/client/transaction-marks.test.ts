@@ -19,7 +19,7 @@ const marks: Record<string, (record: Markable, batch: Markable) => unknown> = {
   'batch.commit()': async (_, batch) => batch.commit(),
 }
 
-test.each(Object.entries(marks))("%s is rolled back with its transaction", async (_, mark) => {
+test.each(Object.entries(marks))('%s is rolled back with its transaction', async (_, mark) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['in', 'out']) await client.admin.createTopic(name, { partitions: 1 })
@@ -51,7 +51,7 @@ test.each(Object.entries(marks))("%s is rolled back with its transaction", async
   expect(consumer.committed({ topic: 'in', partition: 0 })).toBe(3)
 })
 
-test("done() does not release a partition to another member before the transaction ends", async () => {
+test('done() does not release a partition to another member before the transaction ends', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   for (const name of ['in', 'out']) await client.admin.createTopic(name, { partitions: 1 })

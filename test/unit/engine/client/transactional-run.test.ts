@@ -6,7 +6,7 @@ import { valuesOf } from './values-of.ts'
 
 // Found by seeds 29 and 750033 of the `transactions` scenario.
 test.each(['closes', 'releases its partition'])(
-  "a member that %s during a transaction leaves its unstarted records to the next owner",
+  'a member that %s during a transaction leaves its unstarted records to the next owner',
   async (how) => {
     await onTestCluster(1, async ({ newClient, sleep, until }) => {
       const client = newClient()
@@ -48,7 +48,7 @@ test.each(['closes', 'releases its partition'])(
   },
 )
 
-test("after a seek inside a transactional handler, the next record comes from the new position", async () => {
+test('after a seek inside a transactional handler, the next record comes from the new position', async () => {
   await onTestCluster(1, async ({ newClient, until }) => {
     const client = newClient()
     await client.admin.createTopic('orders', { partitions: 1 })

@@ -46,7 +46,7 @@ test("a committed transaction's records are visible in all of its partitions", a
   })
 })
 
-test("a transaction that throws is aborted, and the next one succeeds", async () => {
+test('a transaction that throws is aborted, and the next one succeeds', async () => {
   await onTestCluster(3, async ({ newClient }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -65,7 +65,7 @@ test("a transaction that throws is aborted, and the next one succeeds", async ()
   })
 })
 
-test("a failed record of sendMany aborts the transaction, even if the callback ignores the error", async () => {
+test('a failed record of sendMany aborts the transaction, even if the callback ignores the error', async () => {
   await onTestCluster(1, async ({ newClient }) => {
     await using client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -78,7 +78,7 @@ test("a failed record of sendMany aborts the transaction, even if the callback i
   })
 })
 
-test("an empty transaction commits", async () => {
+test('an empty transaction commits', async () => {
   await onTestCluster(1, async ({ newClient }) => {
     await using client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -97,7 +97,7 @@ test("an empty transaction commits", async () => {
   })
 })
 
-test("a leader whose log is truncated during a read returns no aborted records", async () => {
+test('a leader whose log is truncated during a read returns no aborted records', async () => {
   await onTestCluster(1, async ({ cluster, newClient }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -125,7 +125,7 @@ test("a leader whose log is truncated during a read returns no aborted records",
   })
 })
 
-test("a coordinator failover right after a transaction does not affect the next one", async () => {
+test('a coordinator failover right after a transaction does not affect the next one', async () => {
   const settings = { 'transaction.state.log.num.partitions': '1' }
   const onThree = async (work: (stage: TestStage, client: ClusterClient) => Promise<void>) =>
     onTestCluster(
@@ -161,7 +161,7 @@ test("a coordinator failover right after a transaction does not affect the next 
   })
 })
 
-test("a send after the end of a transaction does not join the next one", async () => {
+test('a send after the end of a transaction does not join the next one', async () => {
   await onTestCluster(3, async ({ newClient }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -180,7 +180,7 @@ test("a send after the end of a transaction does not join the next one", async (
   })
 })
 
-test("a commit whose responses are all lost fails with an unknown outcome", async () => {
+test('a commit whose responses are all lost fails with an unknown outcome', async () => {
   await onTestCluster(3, async ({ cluster, newClient }) => {
     const deaf = onTheWayBack(cluster.clientPorts().transport, (api) => {
       if (api === 'end-transaction') throw new TransportFault('timeout', 'the response is lost')
@@ -201,7 +201,7 @@ test("a commit whose responses are all lost fails with an unknown outcome", asyn
   })
 })
 
-test("a producer learns why its transaction was aborted: a timeout, an operator or another producer", async () => {
+test('a producer learns why its transaction was aborted: a timeout, an operator or another producer', async () => {
   await onTestCluster(1, async ({ newClient, sleep }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -228,7 +228,7 @@ test("a producer learns why its transaction was aborted: a timeout, an operator 
   })
 })
 
-test("a new producer with the same transactional ID fences the old one", async () => {
+test('a new producer with the same transactional ID fences the old one', async () => {
   await onTestCluster(3, async ({ newClient }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -250,7 +250,7 @@ test("a new producer with the same transactional ID fences the old one", async (
   })
 })
 
-test("consume-transform-produce processes each record exactly once despite aborts", async () => {
+test('consume-transform-produce processes each record exactly once despite aborts', async () => {
   await onTestCluster(3, async ({ newClient }) => {
     const client = newClient()
     await client.admin.createTopic('orders', { partitions: 1 })
@@ -282,7 +282,7 @@ test("consume-transform-produce processes each record exactly once despite abort
   })
 })
 
-test("records of a transaction that could not start are redelivered", async () => {
+test('records of a transaction that could not start are redelivered', async () => {
   await onTestCluster(3, async ({ cluster, newClient }) => {
     const { transport } = cluster.clientPorts()
     let isAway = true
@@ -326,7 +326,7 @@ test("records of a transaction that could not start are redelivered", async () =
   })
 })
 
-test("a transaction fails after its partitions were lost, even if only a background commit saw the error", async () => {
+test('a transaction fails after its partitions were lost, even if only a background commit saw the error', async () => {
   await onTestCluster(1, async ({ cluster, newClient, until }) => {
     // A new member commits its start offset.
     let isTold = false
@@ -353,7 +353,7 @@ test("a transaction fails after its partitions were lost, even if only a backgro
   })
 })
 
-test("rebalances in the middle of transactions cause no duplicates", async () => {
+test('rebalances in the middle of transactions cause no duplicates', async () => {
   await onTestCluster(3, async ({ newClient, sleep, until }) => {
     const client = newClient()
     await client.admin.createTopic('orders', { partitions: 6 })
@@ -390,7 +390,7 @@ test("rebalances in the middle of transactions cause no duplicates", async () =>
   })
 })
 
-test("a record that exhausts its attempts in a transaction is dead-lettered, and its writes are discarded", async () => {
+test('a record that exhausts its attempts in a transaction is dead-lettered, and its writes are discarded', async () => {
   await onTestCluster(1, async ({ newClient, sleep }) => {
     const client = newClient()
     for (const name of ['orders', 'invoices', 'dead']) {
@@ -423,7 +423,7 @@ test("a record that exhausts its attempts in a transaction is dead-lettered, and
   })
 })
 
-test("a send outside a transaction, or a transaction without a transactional ID, is rejected", async () => {
+test('a send outside a transaction, or a transaction without a transactional ID, is rejected', async () => {
   await onTestCluster(1, async ({ newClient }) => {
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
@@ -436,7 +436,7 @@ test("a send outside a transaction, or a transaction without a transactional ID,
   })
 })
 
-test("a backlog of slow records is split into transactions that finish before their timeout", async () => {
+test('a backlog of slow records is split into transactions that finish before their timeout', async () => {
   await onTestCluster(3, async ({ newClient, sleep, until }) => {
     const client = newClient()
     await client.admin.createTopic('orders', { partitions: 1 })

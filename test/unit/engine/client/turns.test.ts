@@ -67,7 +67,7 @@ function timedClient(cluster: TestCluster) {
   return { client, compute, longestMs: () => longestMs }
 }
 
-test.each(Object.entries(ways))("%s lets timers run between records", async (_, read) => {
+test.each(Object.entries(ways))('%s lets timers run between records', async (_, read) => {
   await using cluster = await startCluster(1)
   const producer = cluster.client().producer()
   await cluster.client().admin.createTopic('t', { partitions: 1 })
@@ -92,7 +92,7 @@ test.each(Object.entries(ways))("%s lets timers run between records", async (_, 
 test.each<[string, string, { put: Rows['put'] }]>([
   ['memory', '', MemoryRows.prototype],
   ['a directory', '/state', DiskRows.prototype],
-])("restoring a store to %s lets timers run between rows", async (_, stateDir, rows) => {
+])('restoring a store to %s lets timers run between rows', async (_, stateDir, rows) => {
   await using cluster = await startCluster(1)
   await using first = cluster.client()
   await first.admin.createTopic('t', { partitions: 1 })
@@ -132,7 +132,7 @@ test.each<[string, string, { put: Rows['put'] }]>([
 })
 
 test.each(['run', 'subscribe', 'batches'] as const)(
-  "%s switches to another topic while records of the first are buffered, and back again",
+  '%s switches to another topic while records of the first are buffered, and back again',
   async (way) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client()

@@ -19,7 +19,7 @@ async function firstOf<K, V>(
   return value
 }
 
-test("records with different content are unequal for both assert and expect", async () => {
+test('records with different content are unequal for both assert and expect', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const timestampMs = 1_700_000_000_000
@@ -41,7 +41,7 @@ test("records with different content are unequal for both assert and expect", as
   expect(apple).toEqual(again)
 })
 
-test("inspecting a record shows all fields, prints text as text, and never throws", async () => {
+test('inspecting a record shows all fields, prints text as text, and never throws', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })
@@ -57,7 +57,7 @@ test("inspecting a record shows all fields, prints text as text, and never throw
   expect(shown).toContain('value: <t-0 at offset 0: the record is not JSON>')
 })
 
-test("arbitrary bytes in keys, values and headers round-trip", async () => {
+test('arbitrary bytes in keys, values and headers round-trip', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('t', { partitions: 1 })

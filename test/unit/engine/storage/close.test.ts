@@ -40,7 +40,7 @@ for (const code of ['no-space', 'io'] as const)
     expect(writeCount).toBeGreaterThan(3)
   })
 
-test("the wait for free space continues if a directory has space to open but not to close", async () => {
+test('the wait for free space continues if a directory has space to open but not to close', async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     await world.format()

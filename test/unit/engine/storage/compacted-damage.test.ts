@@ -7,7 +7,7 @@ import { inWorld } from '../../../sim/storage-matrix.ts'
 
 const kib = 1024
 
-test("bit rot in a file that compaction replaces loses nothing", async () => {
+test('bit rot in a file that compaction replaces loses nothing', async () => {
   await inWorld(
     'rot',
     async (world) => {

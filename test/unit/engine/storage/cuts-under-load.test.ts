@@ -50,7 +50,7 @@ async function fill(log: PartitionLog, bytes: number): Promise<void> {
   for (let written = 0; written < bytes; written += length) await appendTo(log, 'a', { bytes: 300 })
 }
 
-test("the log end offset advances immediately for appends during a flush mode change", async () => {
+test('the log end offset advances immediately for appends during a flush mode change', async () => {
   await inWorld(1, async (world) => {
     const directory = await world.open()
     const log = await makeLog(directory, 1)
@@ -82,7 +82,7 @@ test("the log end offset advances immediately for appends during a flush mode ch
   })
 })
 
-test("appends during a flush mode change stay ordered before a later truncation", async () => {
+test('appends during a flush mode change stay ordered before a later truncation', async () => {
   await inWorld(2, async (world) => {
     const directory = await world.open()
     const log = await makeLog(directory, 1)
@@ -103,7 +103,10 @@ test("appends during a flush mode change stay ordered before a later truncation"
 
 for (const [name, act] of [
   ['truncation', async (log: PartitionLog) => log.truncateTo(offset(3))],
-  ['flush mode change', async (log: PartitionLog) => log.configure(plainPolicy('interval', 65_536))],
+  [
+    'flush mode change',
+    async (log: PartitionLog) => log.configure(plainPolicy('interval', 65_536)),
+  ],
 ] as const)
   test(`a ${name} of a log under backpressure does not block the directory`, async () => {
     await inWorld(
@@ -123,7 +126,7 @@ for (const [name, act] of [
     )
   })
 
-test("an append too large for the journal does not block a second truncation", async () => {
+test('an append too large for the journal does not block a second truncation', async () => {
   await inWorld(
     4,
     async (world) => {
@@ -146,7 +149,7 @@ test("an append too large for the journal does not block a second truncation", a
   )
 })
 
-test("advancing the log start to an offset that is truncated meanwhile is rejected, with no other effect", async () => {
+test('advancing the log start to an offset that is truncated meanwhile is rejected, with no other effect', async () => {
   await inWorld(5, async (world) => {
     const log = await makeLog(await world.open(), 1)
     for (let count = 0; count < 20; count++) await appendTo(log, 'a', { bytes: 200 })

@@ -46,7 +46,7 @@ function damage(machine: SimMachine, text: string): void {
   }
 }
 
-test("records appended after a corrupt journal was truncated survive the next open", async () => {
+test('records appended after a corrupt journal was truncated survive the next open', async () => {
   const sim = new SimScheduler({ seed: 1, host: openSimHost() })
   const machine = new SimMachine(sim, 'one')
   const open = async (): Promise<LogDirectory> => {
@@ -79,7 +79,7 @@ test("records appended after a corrupt journal was truncated survive the next op
   })
 })
 
-test("externally truncated journal files are not reused, and appends continue", async () => {
+test('externally truncated journal files are not reused, and appends continue', async () => {
   await inWorld('cut', async (world) => {
     const writer = new Writer(await makeLog(await world.open(), 0))
     await writer.append(30, 3000)

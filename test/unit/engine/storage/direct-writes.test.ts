@@ -15,7 +15,7 @@ const settings = {
   sharedFileBytes: 1024 * kib,
 }
 
-test("batches bypass the journal only when they are large enough to justify a separate sync", async () => {
+test('batches bypass the journal only when they are large enough to justify a separate sync', async () => {
   await inWorld(
     'direct',
     async (world) => {
@@ -40,7 +40,7 @@ test("batches bypass the journal only when they are large enough to justify a se
   )
 })
 
-test("appends to many logs during an in-flight write share one write", async () => {
+test('appends to many logs during an in-flight write share one write', async () => {
   await inWorld(
     'group',
     async (world) => {
@@ -60,7 +60,7 @@ test("appends to many logs during an in-flight write share one write", async () 
   )
 })
 
-test("with flush=interval, a busy log bypasses the journal", async () => {
+test('with flush=interval, a busy log bypasses the journal', async () => {
   await inWorld(
     'interval',
     async (world) => {
@@ -91,7 +91,7 @@ const nodeSettings = {
 }
 
 test.each([false, true])(
-  "an append too large for the journal is committed (a log start change follows it: %s)",
+  'an append too large for the journal is committed (a log start change follows it: %s)',
   async (moves) => {
     await inWorld(
       'stuck',

@@ -19,7 +19,7 @@ import {
 const host = openSimHost()
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
 
-test("format rejects a directory that is already formatted or not empty", async () => {
+test('format rejects a directory that is already formatted or not empty', async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports } = world.machine.start()
@@ -40,7 +40,7 @@ test("format rejects a directory that is already formatted or not empty", async 
   })
 })
 
-test("open rejects a directory that is unformatted, foreign or in another format, with the reason", async () => {
+test('open rejects a directory that is unformatted, foreign or in another format, with the reason', async () => {
   const world = new StorageWorld({ seed: 2, host })
   await world.scheduler.run(async () => {
     const { ports } = world.machine.start()
@@ -67,7 +67,7 @@ test("open rejects a directory that is unformatted, foreign or in another format
   })
 })
 
-test("creating a log that already exists returns the existing one", async () => {
+test('creating a log that already exists returns the existing one', async () => {
   const world = new StorageWorld({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -79,7 +79,7 @@ test("creating a log that already exists returns the existing one", async () => 
   })
 })
 
-test("a dropped log is removed with its files, and its successor starts empty", async () => {
+test('a dropped log is removed with its files, and its successor starts empty', async () => {
   const world = new StorageWorld({ seed: 4, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -100,7 +100,7 @@ test("a dropped log is removed with its files, and its successor starts empty", 
   })
 })
 
-test("segments roll by size, and all are found after a restart", async () => {
+test('segments roll by size, and all are found after a restart', async () => {
   const world = new StorageWorld({ seed: 5, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -117,7 +117,7 @@ test("segments roll by size, and all are found after a restart", async () => {
   })
 })
 
-test("appends beyond the limit on uncheckpointed bytes wait for a checkpoint instead of growing memory", async () => {
+test('appends beyond the limit on uncheckpointed bytes wait for a checkpoint instead of growing memory', async () => {
   const settings = { unsettledBytesMax: 16 * 1024, settleBytes: 1e9, directBytesMin: 1e9 }
   const world = new StorageWorld({ seed: 6, host, settings })
   await world.scheduler.run(async () => {
@@ -133,7 +133,7 @@ test("appends beyond the limit on uncheckpointed bytes wait for a checkpoint ins
   })
 })
 
-test("a directory below its reserve reports low even when idle, and far below it rejects appends until space returns", async () => {
+test('a directory below its reserve reports low even when idle, and far below it rejects appends until space returns', async () => {
   const settings = { reserveBytes: 40 * 1024 * 1024 }
   const world = new StorageWorld({ seed: 7, host, settings })
   await world.scheduler.run(async () => {
@@ -156,7 +156,7 @@ test("a directory below its reserve reports low even when idle, and far below it
   })
 })
 
-test("the default reserve is 1 GiB, or 5 % of a large disk", async () => {
+test('the default reserve is 1 GiB, or 5 % of a large disk', async () => {
   const gib = 1024 ** 3
   const reserveOf = async (diskBytes: number, reserveBytes: number): Promise<number> => {
     const world = new StorageWorld({ seed: 14, host, settings: { reserveBytes } })
@@ -175,7 +175,7 @@ test("the default reserve is 1 GiB, or 5 % of a large disk", async () => {
   expect(await reserveOf(100 * gib, 4096)).toBe(4096)
 })
 
-test("an unreferenced segment file is kept, and removed only on demand", async () => {
+test('an unreferenced segment file is kept, and removed only on demand', async () => {
   const world = new StorageWorld({ seed: 9, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -197,7 +197,7 @@ test("an unreferenced segment file is kept, and removed only on demand", async (
   })
 })
 
-test("a log keeps its records when its flush mode changes back and forth", async () => {
+test('a log keeps its records when its flush mode changes back and forth', async () => {
   const world = new StorageWorld({ seed: 8, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -214,7 +214,7 @@ test("a log keeps its records when its flush mode changes back and forth", async
   })
 })
 
-test("on a full disk, a directory releases its ballast file so that logs can be dropped", async () => {
+test('on a full disk, a directory releases its ballast file so that logs can be dropped', async () => {
   const settings = { ballastBytes: 4 * 1024 * 1024 }
   const world = new StorageWorld({ seed: 12, host, settings })
   await world.scheduler.run(async () => {
@@ -241,7 +241,7 @@ test("on a full disk, a directory releases its ballast file so that logs can be 
   })
 })
 
-test("a free space query that fails temporarily is retried", async () => {
+test('a free space query that fails temporarily is retried', async () => {
   const settings = { reserveBytes: 40 * 1024 * 1024 }
   const world = new StorageWorld({ seed: 13, host, settings })
   await world.scheduler.run(async () => {

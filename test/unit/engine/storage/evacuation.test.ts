@@ -50,7 +50,7 @@ function bytesOf(writers: readonly Writer[]): number {
   return writers.flatMap(({ batches }) => batches).reduce((sum, { length }) => sum + length, 0)
 }
 
-test("a log larger than one write is evacuated completely", async () => {
+test('a log larger than one write is evacuated completely', async () => {
   await inWorld(
     'large',
     async (world) => {
@@ -98,7 +98,7 @@ for (const isReopened of [false, true])
   })
 
 test.each([false, true])(
-  "dead space next to a log is reclaimed (during its compaction: %s)",
+  'dead space next to a log is reclaimed (during its compaction: %s)',
   async (isCompacted) => {
     await inWorld(
       'beside',

@@ -60,7 +60,7 @@ for (const [how, bytes] of [
     })
   })
 
-test("a truncation inside a gap ends the log at the end of the preceding batch", async () => {
+test('a truncation inside a gap ends the log at the end of the preceding batch', async () => {
   const world = new StorageWorld({ seed: 'cut', host, settings: { tailCacheBytes: 0 } })
   await world.scheduler.run(async () => {
     await world.format()
@@ -75,7 +75,7 @@ test("a truncation inside a gap ends the log at the end of the preceding batch",
   })
 })
 
-test("a leader append must not leave an offset gap", async () => {
+test('a leader append must not leave an offset gap', async () => {
   const world = new StorageWorld({ seed: 'leader', host })
   await world.scheduler.run(async () => {
     await world.format()

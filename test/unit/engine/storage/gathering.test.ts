@@ -9,7 +9,7 @@ import { openCounting } from './open-counting.ts'
 
 const host = openSimHost()
 
-test("rows of logs that checkpoint constantly are batched, even while a batch is being written", async () => {
+test('rows of logs that checkpoint constantly are batched, even while a batch is being written', async () => {
   const settings = {
     directBytesMin: 1e9,
     settleBytes: 1000,
@@ -39,7 +39,7 @@ test("rows of logs that checkpoint constantly are batched, even while a batch is
   })
 })
 
-test("when retention advances the start of many logs, they share table batches", async () => {
+test('when retention advances the start of many logs, they share table batches', async () => {
   const world = new StorageWorld({
     seed: 2,
     host,

@@ -31,7 +31,7 @@ async function openBoth(world: StorageWorld): Promise<LogDirectories> {
   return opened
 }
 
-test("a promotion of a future log succeeds after one failure, and later appends survive", async () => {
+test('a promotion of a future log succeeds after one failure, and later appends survive', async () => {
   for (const afterCount of [0, 1, 2, 3]) {
     const world = new StorageWorld({ seed: afterCount, host })
     await world.scheduler.run(async () => {
@@ -117,7 +117,7 @@ for (const isHandedOver of [true, false])
         await startsWithout(path, afterCount, isHandedOver)
     })
 
-test("an unclean log that one startup did not report is reported by the startup that serves it", async () => {
+test('an unclean log that one startup did not report is reported by the startup that serves it', async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports, process } = world.machine.start()
@@ -150,7 +150,7 @@ test("an unclean log that one startup did not report is reported by the startup 
   })
 })
 
-test("appends survive after both disks were full during a promotion", async () => {
+test('appends survive after both disks were full during a promotion', async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports, process } = world.machine.start()
@@ -176,7 +176,7 @@ test("appends survive after both disks were full during a promotion", async () =
   })
 })
 
-test("a log created in a directory that held a future log of the same partition is served and kept", async () => {
+test('a log created in a directory that held a future log of the same partition is served and kept', async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     const { ports, process } = world.machine.start()
@@ -242,18 +242,18 @@ async function comesBack(of: {
   })
 }
 
-test("the log of a returning replica wins over the stale one that a failed directory kept", async () => {
+test('the log of a returning replica wins over the stale one that a failed directory kept', async () => {
   const [countBefore, countAfter] = [3, 2]
   expect(await comesBack({ countBefore, countAfter, isKnown: true })).toEqual([['/b', 2]])
   const unsure = await comesBack({ countBefore, countAfter, isKnown: false })
   expect(unsure).toEqual([['/b', 2, 'interval']])
 })
 
-test("the log with the newest records wins, even if the stale one had moved more often", async () => {
+test('the log with the newest records wins, even if the stale one had moved more often', async () => {
   const found = await comesBack({ countBefore: 3, countAfter: 2, isKnown: false, moveCount: 2 })
   expect(found).toEqual([['/b', 2, 'interval']])
 })
 
-test("an empty duplicate does not make the other log of its partition unclean", async () => {
+test('an empty duplicate does not make the other log of its partition unclean', async () => {
   expect(await comesBack({ countBefore: 0, countAfter: 2, isKnown: false })).toEqual([['/b', 2]])
 })

@@ -12,7 +12,7 @@ import {
 const host = openSimHost()
 const mib = 1024 * 1024
 
-test("data written during a sync is durable after the next flush", async () => {
+test('data written during a sync is durable after the next flush', async () => {
   const settings = {
     journalBytes: 64 * mib,
     journalFirstBytes: 64 * mib,
@@ -39,7 +39,7 @@ test("data written during a sync is durable after the next flush", async () => {
   })
 })
 
-test("an append is not blocked indefinitely by the uncheckpointed bytes of logs in the other flush mode", async () => {
+test('an append is not blocked indefinitely by the uncheckpointed bytes of logs in the other flush mode', async () => {
   const settings = { unsettledBytesMax: 16 * 1024, directBytesMin: 1e9, settleBytes: 64 * 1024 }
   const world = new StorageWorld({ seed: 2, host, settings })
   await world.scheduler.run(async () => {
@@ -55,7 +55,7 @@ test("an append is not blocked indefinitely by the uncheckpointed bytes of logs 
   })
 })
 
-test("a dropped log stays deleted when the power fails right after the drop returns", async () => {
+test('a dropped log stays deleted when the power fails right after the drop returns', async () => {
   // The seed decides how much unsynced data survives.
   for (let seed = 1; seed <= 8; seed++) {
     const world = new StorageWorld({ seed, host })

@@ -81,7 +81,7 @@ async function readFrom(log: PartitionLog): Promise<Uint8Array> {
   return concatBytes((await log.read({ from: offset(0), bytesMax: 1e6 })).slices)
 }
 
-test("pending reads of adjacent logs are merged", async () => {
+test('pending reads of adjacent logs are merged', async () => {
   await withNeighbours(async (logs, reads) => {
     const found = await Promise.all(logs.map(readFrom))
     expect(found).toEqual(logs.map((_, index) => batchOf(index)))
@@ -89,7 +89,7 @@ test("pending reads of adjacent logs are merged", async () => {
   })
 })
 
-test("in a merged read, only the log with the unreadable bytes fails", async () => {
+test('in a merged read, only the log with the unreadable bytes fails', async () => {
   await withNeighbours(async (logs, reads) => {
     reads.bad = 64 + 1.5 * batchOf(0).length
     const found = await Promise.allSettled(logs.map(readFrom))
@@ -101,7 +101,7 @@ test("in a merged read, only the log with the unreadable bytes fails", async () 
   })
 })
 
-test("a reader that releases its buffers does not affect other readers", async () => {
+test('a reader that releases its buffers does not affect other readers', async () => {
   await withNeighbours(async (logs) => {
     const read = async (log: PartitionLog): Promise<LogRead> =>
       log.read({ from: offset(0), bytesMax: 1e6 })

@@ -16,7 +16,7 @@ import {
 
 const host = openSimHost()
 
-test("appended records are read back before and after a clean restart", async () => {
+test('appended records are read back before and after a clean restart', async () => {
   const world = new StorageWorld({ seed: 1, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -74,7 +74,7 @@ test('small and large appends to many logs survive a kill, in order and without 
   })
 })
 
-test("a truncation drops the whole batch that contains the offset, and appends continue there", async () => {
+test('a truncation drops the whole batch that contains the offset, and appends continue there', async () => {
   const world = new StorageWorld({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -98,7 +98,7 @@ test("a truncation drops the whole batch that contains the offset, and appends c
   })
 })
 
-test("a directory with a corrupt file names the file and how to recover", async () => {
+test('a directory with a corrupt file names the file and how to recover', async () => {
   const world = new StorageWorld({ seed: 4, host })
   await world.scheduler.run(async () => {
     await world.format()

@@ -50,7 +50,7 @@ async function openUpTo(world: StorageWorld, batchCount: number): Promise<void> 
 }
 
 test.each([0, 1, 2, 3, 4, 5])(
-  "logs with journal corruption are reported, even after a recovery that crashed at batch %i",
+  'logs with journal corruption are reported, even after a recovery that crashed at batch %i',
   async (batchCount) => {
     const work = async (world: StorageWorld): Promise<void> => {
       const directory = await world.open()
@@ -70,7 +70,7 @@ test.each([0, 1, 2, 3, 4, 5])(
 )
 
 test.each(['ack', 'interval'] as const)(
-  "a loss found after a full disk keeps the directory offline, whether or not the log was clean before: %s",
+  'a loss found after a full disk keeps the directory offline, whether or not the log was clean before: %s',
   async (flush) => {
     const work = async (world: StorageWorld): Promise<void> => {
       await makeLog(await world.open(), 0, flush)
@@ -92,7 +92,7 @@ test.each(['ack', 'interval'] as const)(
   },
 )
 
-test("a full disk while old unclean markers are cleared is not a loss", async () => {
+test('a full disk while old unclean markers are cleared is not a loss', async () => {
   await inWorld('marks', async (world) => {
     await makeLog(await world.open(), 0, 'interval')
     world.powerOff()
@@ -107,7 +107,7 @@ test("a full disk while old unclean markers are cleared is not a loss", async ()
 })
 
 test.each([0, 2])(
-  "a replayed truncation beyond a missing row does not extend the log, with %i appends after it",
+  'a replayed truncation beyond a missing row does not extend the log, with %i appends after it',
   async (appendCount) => {
     const work = async (world: StorageWorld): Promise<void> => {
       const open = async () => {
@@ -139,7 +139,7 @@ test.each([0, 2])(
   },
 )
 
-test("two truncations inside one append that is older than segment.ms are not a loss", async () => {
+test('two truncations inside one append that is older than segment.ms are not a loss', async () => {
   const work = async (world: StorageWorld): Promise<void> => {
     const directory = await world.open()
     const [log, other] = [await makeLog(directory, 0), await makeLog(directory, 1)]
@@ -160,7 +160,7 @@ test("two truncations inside one append that is older than segment.ms are not a 
   await inWorld('two cuts', work, inJournal)
 })
 
-test("a journal hole that recovery already reported is not a new loss after a full disk", async () => {
+test('a journal hole that recovery already reported is not a new loss after a full disk', async () => {
   const work = async (world: StorageWorld): Promise<void> => {
     const first = await world.open()
     const log = await makeLog(first, 0)

@@ -46,7 +46,7 @@ async function afterLoss(
   return wasLost
 }
 
-test("whichever batch LevelDB loses, every log is unclean until the report is acknowledged", async () => {
+test('whichever batch LevelDB loses, every log is unclean until the report is acknowledged', async () => {
   let missingCount = 0
   for (let index = 0; ; index++) {
     const wasLost = await afterLoss(
@@ -111,7 +111,7 @@ async function stateAfterDrops(lostBatch: number): Promise<string | undefined> {
   return state
 }
 
-test("whichever batch is lost, the directory stays online, even when its logs are dropped after a restart", async () => {
+test('whichever batch is lost, the directory stays online, even when its logs are dropped after a restart', async () => {
   const states: string[] = []
   for (let state = await stateAfterDrops(0); state !== undefined;) {
     states.push(state)
@@ -121,7 +121,7 @@ test("whichever batch is lost, the directory stays online, even when its logs ar
   expect(new Set(states)).toEqual(new Set(['online']))
 })
 
-test("the loss of a single log row is detected", async () => {
+test('the loss of a single log row is detected', async () => {
   await afterLoss(
     () => true,
     async (world, directory) => {

@@ -30,7 +30,7 @@ async function withLog(
   })
 }
 
-test("an unreadable segment is corruption, and the next open reports it", async () => {
+test('an unreadable segment is corruption, and the next open reports it', async () => {
   await withLog(async (world, directory, log) => {
     const { faults } = world.machine.disk
     const pathPrefix = `${world.path}/segments`
@@ -45,7 +45,7 @@ test("an unreadable segment is corruption, and the next open reports it", async 
   })
 })
 
-test("a read that fails once is not corruption", async () => {
+test('a read that fails once is not corruption', async () => {
   await withLog(async (world, directory, log) => {
     const { faults } = world.machine.disk
     const pathPrefix = `${world.path}/segments`

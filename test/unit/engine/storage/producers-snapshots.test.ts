@@ -39,7 +39,7 @@ test('a snapshot is written when the table reaches its offset, not before', () =
   expect(snapshots.reached(logTo(13), oneSegment)).toEqual([])
 })
 
-test("while the table lags, only the oldest and the newest pending snapshot are kept", () => {
+test('while the table lags, only the oldest and the newest pending snapshot are kept', () => {
   const snapshots = new ProducersSnapshots(1)
   for (const end of [10, 20, 30, 40]) snapshots.offer(snapshotAt(end))
   expect(kindsOf(snapshots.reached(logTo(15), oneSegment))).toEqual(['put'])
@@ -48,14 +48,14 @@ test("while the table lags, only the oldest and the newest pending snapshot are 
   expect(snapshots.newest(logTo(40))).toEqual(snapshotAt(40))
 })
 
-test("a snapshot of records that were truncated and replaced is not written", () => {
+test('a snapshot of records that were truncated and replaced is not written', () => {
   const snapshots = new ProducersSnapshots(1)
   snapshots.offer(snapshotAt(10))
   expect(snapshots.reached(logTo(12, 8), oneSegment)).toEqual([])
   expect(snapshots.newest(logTo(12, 8))).toBeUndefined()
 })
 
-test("a snapshot at the log start is valid, and is deleted by a truncation below it", () => {
+test('a snapshot at the log start is valid, and is deleted by a truncation below it', () => {
   const snapshots = new ProducersSnapshots(1)
   snapshots.offer(snapshotAt(10))
   expect(snapshots.isAwaitedAt(offset(10))).toBe(true)
@@ -71,7 +71,7 @@ test("a snapshot at the log start is valid, and is deleted by a truncation below
   expect(kindsOf(snapshots.reached(emptied, oneSegment))).toEqual(['delete'])
 })
 
-test("the newest two snapshots are kept, plus the last one of a few earlier segments", () => {
+test('the newest two snapshots are kept, plus the last one of a few earlier segments', () => {
   const snapshots = new ProducersSnapshots(1)
   const segmentOver = (end: Offset): Offset => offset(Math.floor((end - 1) / 100) * 100)
   const rows = new Set<number>()
@@ -86,7 +86,7 @@ test("the newest two snapshots are kept, plus the last one of a few earlier segm
   expect([...rows]).toEqual([700, 800, 900, 990, 1000])
 })
 
-test("after a crash a log has the snapshot that matches its table, whatever the journal holds beyond it", async () => {
+test('after a crash a log has the snapshot that matches its table, whatever the journal holds beyond it', async () => {
   const world = new StorageWorld({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()

@@ -46,7 +46,7 @@ function textOf(bytes: Uint8Array = new Uint8Array(0)): string {
   return Buffer.from(bytes).toString('latin1')
 }
 
-test("a sequential reader does not wait for the disk", async () => {
+test('a sequential reader does not wait for the disk', async () => {
   await afterFirstRead(async (log, world) => {
     for (const at of [1, 2]) {
       const askedAtMs = world.clock.nowMs()
@@ -57,7 +57,7 @@ test("a sequential reader does not wait for the disk", async () => {
   })
 })
 
-test("prefetched records that were since truncated are not returned", async () => {
+test('prefetched records that were since truncated are not returned', async () => {
   await afterFirstRead(async (log, world) => {
     await log.truncateTo(offset(1))
     const other = makeBatch({ base: 1, tag: 'other', bytes: 600_000 })

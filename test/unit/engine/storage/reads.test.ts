@@ -96,7 +96,7 @@ for (const where of ['memory', 'disk'] as const) {
   })
 }
 
-test("a timestamp lookup in a log of many segments scans only one of them", async () => {
+test('a timestamp lookup in a log of many segments scans only one of them', async () => {
   const settings = { tailCacheBytes: 0, settleBytes: 1 }
   const world = new StorageWorld({ seed: 'many', host, settings })
   await world.scheduler.run(async () => {
@@ -123,7 +123,7 @@ test("a timestamp lookup in a log of many segments scans only one of them", asyn
   })
 })
 
-test("sequential small reads scan the table only once", async () => {
+test('sequential small reads scan the table only once', async () => {
   const settings = { tailCacheBytes: 0 }
   const world = new StorageWorld({ seed: 'on', host, settings })
   await world.scheduler.run(async () => {
@@ -149,7 +149,7 @@ test("sequential small reads scan the table only once", async () => {
   })
 })
 
-test("of many small reads, only the most recent stay cached", async () => {
+test('of many small reads, only the most recent stay cached', async () => {
   const settings = { tailCacheBytes: 0, settleBytes: 1 }
   const world = new StorageWorld({ seed: 'small', host, settings })
   await world.scheduler.run(async () => {
@@ -168,7 +168,7 @@ test("of many small reads, only the most recent stay cached", async () => {
   })
 })
 
-test("a read before a truncation reaches the table caches none of the truncated records", async () => {
+test('a read before a truncation reaches the table caches none of the truncated records', async () => {
   const world = new StorageWorld({ seed: 'cut', host, settings: { tailCacheBytes: 0 } })
   await world.scheduler.run(async () => {
     await world.format()
@@ -190,7 +190,7 @@ test("a read before a truncation reaches the table caches none of the truncated 
   })
 })
 
-test("an append is readable from memory at once, even before it is durable", async () => {
+test('an append is readable from memory at once, even before it is durable', async () => {
   const world = new StorageWorld({ seed: 'now', host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -206,7 +206,7 @@ test("an append is readable from memory at once, even before it is durable", asy
   })
 })
 
-test("an append that does not start at the log end offset fails an assertion", async () => {
+test('an append that does not start at the log end offset fails an assertion', async () => {
   const world = new StorageWorld({ seed: 'gap', host })
   await world.scheduler.run(async () => {
     await world.format()

@@ -52,7 +52,7 @@ for (const writeCount of [0, 1, 2, 3, 4])
 
 // This code tells a leader that its log still has everything that it acknowledged. Found by seed 179828146186907 of the
 // `cluster` scenario.
-test("an append that waits behind another change of its log fails with no-space when the disk is full", async () => {
+test('an append that waits behind another change of its log fails with no-space when the disk is full', async () => {
   const codes = new Set<unknown>()
   for (const afterCount of [0, 1, 2, 3]) {
     const world = new StorageWorld({ seed: afterCount, host })
@@ -70,7 +70,7 @@ test("an append that waits behind another change of its log fails with no-space 
   expect([...codes]).toEqual(['no-space'])
 })
 
-test("reads do not wait indefinitely for a directory that stays full", async () => {
+test('reads do not wait indefinitely for a directory that stays full', async () => {
   const world = new StorageWorld({ seed: 9, host, settings: { tailCacheBytes: 0 } })
   await world.scheduler.run(async () => {
     await world.format()
@@ -92,7 +92,7 @@ test("reads do not wait indefinitely for a directory that stays full", async () 
   })
 })
 
-test("a directory without a reserve that reopens with little space does not stay full permanently", async () => {
+test('a directory without a reserve that reopens with little space does not stay full permanently', async () => {
   const world = new StorageWorld({ seed: 11, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -112,7 +112,7 @@ test("a directory without a reserve that reopens with little space does not stay
   })
 })
 
-test("a log keeps its policy when its directory is reopened", async () => {
+test('a log keeps its policy when its directory is reopened', async () => {
   const world = new StorageWorld({ seed: 10, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -141,7 +141,7 @@ test("a log keeps its policy when its directory is reopened", async () => {
   })
 })
 
-test("an open reports a log as unclean if its sync failed during the previous open", async () => {
+test('an open reports a log as unclean if its sync failed during the previous open', async () => {
   const world = new StorageWorld({ seed: 3, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -164,7 +164,7 @@ test("an open reports a log as unclean if its sync failed during the previous op
   })
 })
 
-test("a full directory serves reads while it lacks space for the journal files of a reopen", async () => {
+test('a full directory serves reads while it lacks space for the journal files of a reopen', async () => {
   const journalFirstBytes = 128 * 1024
   const journal = { journalFirstBytes, journalBytes: 2 * journalFirstBytes }
   const settings = { ...journal, tailCacheBytes: 0, directBytesMin: 1e9 }
@@ -190,7 +190,7 @@ test("a full directory serves reads while it lacks space for the journal files o
   })
 })
 
-test("a directory that lost acknowledged records does not come back online after a full disk", async () => {
+test('a directory that lost acknowledged records does not come back online after a full disk', async () => {
   const world = new StorageWorld({ seed: 14, host })
   await world.scheduler.run(async () => {
     await world.format()
@@ -214,7 +214,7 @@ test("a directory that lost acknowledged records does not come back online after
 })
 
 // Found by seed 3305460177 of the `groups` scenario.
-test("a log whose creation failed on a full disk does not exist once space returns", async () => {
+test('a log whose creation failed on a full disk does not exist once space returns', async () => {
   for (let afterCount = 0; afterCount < 4; afterCount++) {
     const world = new StorageWorld({ seed: afterCount, host })
     await world.scheduler.run(async () => {
@@ -238,7 +238,7 @@ test("a log whose creation failed on a full disk does not exist once space retur
 
 // Found by seed 179830719844999 of the `cluster` scenario: only the older records were checkpointed, and replay started
 // in the middle.
-test("truncated records are not corruption at the next startup, however far apart they were appended", async () => {
+test('truncated records are not corruption at the next startup, however far apart they were appended', async () => {
   const world = new StorageWorld({ seed: 11, host })
   await world.scheduler.run(async () => {
     await world.format()

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { bodiesAreSound, describeRun } from '../../../../src/engine/storage/log/run.ts'
 import { makeBatch } from '../../../../src/sim/storage/storage-world.ts'
 
-test("any flipped bit in a run fails the header or body check, and never throws", () => {
+test('any flipped bit in a run fails the header or body check, and never throws', () => {
   const bytes = new Uint8Array([
     ...makeBatch({ base: 7, tag: 'one ', bytes: 40, epoch: 3 }),
     ...makeBatch({ base: 8, tag: 'two ', bytes: 40, epoch: 3 }),

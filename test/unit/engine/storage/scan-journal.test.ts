@@ -69,7 +69,7 @@ function fileOf(bytes: Uint8Array): {
 
 const small = { entryCount: 1, bodiesBytes: 100 }
 
-test("groups are found after corruption, after empty space, and with tables of any size", async () => {
+test('groups are found after corruption, after empty space, and with tables of any size', async () => {
   const bytes = journal(8 * mib, [
     { at: 0, number: 1, ...small },
     { at: 4096, number: 2, entryCount: 20_000, bodiesBytes: 4096 },
@@ -86,7 +86,7 @@ test("groups are found after corruption, after empty space, and with tables of a
   expect(groups[2]?.bodiesPosition).toBe(2 * mib + 8192 + tableBytes(3))
 })
 
-test("a group whose table or bodies extend past the end of the file is ignored", async () => {
+test('a group whose table or bodies extend past the end of the file is ignored', async () => {
   const from = mib - 8192
   const cutBody = journal(mib, [{ at: from, number: 1, entryCount: 1, bodiesBytes: 8192 }])
   expect(await scanGroups(fileOf(cutBody), 0, seed)).toEqual([])
@@ -94,7 +94,7 @@ test("a group whose table or bodies extend past the end of the file is ignored",
   expect(await scanGroups(fileOf(cutTable), 0, seed)).toEqual([])
 })
 
-test("the header scan skips bodies, and the bodies of small groups are read together", async () => {
+test('the header scan skips bodies, and the bodies of small groups are read together', async () => {
   const large = Array.from({ length: 7 }, (_, index) => ({
     at: index * mib,
     number: index + 1,

@@ -57,7 +57,7 @@ function loseFirstRow(world: StorageWorld): void {
   table.database.flipBit(key ?? new Uint8Array(0), 77)
 }
 
-test("the scrubber finds a flipped bit in a body within its period, and the batch is no longer served", async () => {
+test('the scrubber finds a flipped bit in a body within its period, and the batch is no longer served', async () => {
   await withLogs(async (world, directory, [log]) => {
     flipBody(world, 7)
     await world.pass(intervalMs)
@@ -76,7 +76,7 @@ test("the scrubber finds a flipped bit in a body within its period, and the batc
   })
 })
 
-test("without corruption, a pass reads everything once, spread over the period", async () => {
+test('without corruption, a pass reads everything once, spread over the period', async () => {
   await withLogs(async (world, directory, logs) => {
     const before = world.machine.disk.faults.count('read')
     await world.pass(intervalMs / 2)
@@ -93,7 +93,7 @@ test("without corruption, a pass reads everything once, spread over the period",
   })
 })
 
-test("a pass takes one period even if the clock was an hour ahead at its start, with or without a restart", async () => {
+test('a pass takes one period even if the clock was an hour ahead at its start, with or without a restart', async () => {
   await withLogs(async (world, directory) => {
     world.machine.wallSkewMs = 3_600_000
     await world.pass(intervalMs)
@@ -113,7 +113,7 @@ test("a pass takes one period even if the clock was an hour ahead at its start, 
   })
 })
 
-test("the scrubber resumes from its cursor after a restart", async () => {
+test('the scrubber resumes from its cursor after a restart', async () => {
   await withLogs(async (world, directory) => {
     await world.pass(intervalMs * 0.6)
     const before = directory.scrubbed()
@@ -126,7 +126,7 @@ test("the scrubber resumes from its cursor after a restart", async () => {
   })
 })
 
-test("a missing row is detected, and the log is reported unclean at the next startup", async () => {
+test('a missing row is detected, and the log is reported unclean at the next startup', async () => {
   await withLogs(async (world, _, [log]) => {
     loseFirstRow(world)
     await world.pass(intervalMs)
@@ -138,7 +138,7 @@ test("a missing row is detected, and the log is reported unclean at the next sta
   })
 })
 
-test("a log is clean again once its missing row is truncated away", async () => {
+test('a log is clean again once its missing row is truncated away', async () => {
   await withLogs(async (world, directory) => {
     const log = await makeLog(directory, 0)
     loseFirstRow(world)
@@ -152,7 +152,7 @@ test("a log is clean again once its missing row is truncated away", async () => 
 })
 
 // Found by seed 179831077988877 of the `cluster` scenario: a replica stayed in the ELR without its last records.
-test("a log that recovery finds unclean stays unclean, even if replay truncates its corruption", async () => {
+test('a log that recovery finds unclean stays unclean, even if replay truncates its corruption', async () => {
   await withLogs(async (world, directory) => {
     const log = await makeLog(directory, 0)
     await log.configure(plainPolicy('interval', 1024 * 1024))

@@ -35,7 +35,7 @@ async function dropped(
   return { lastMs, greatestBytes }
 }
 
-test("space is freed at 20 MB per second, in small steps", async () => {
+test('space is freed at 20 MB per second, in small steps', async () => {
   await inWorld('paced', async (world) => {
     const { lastMs, greatestBytes } = await dropped(world, false)
     expect(greatestBytes).toBeLessThan(17 * mib)
@@ -44,7 +44,7 @@ test("space is freed at 20 MB per second, in small steps", async () => {
   })
 })
 
-test("space is freed at once while producers wait for it", async () => {
+test('space is freed at once while producers wait for it', async () => {
   await inWorld('awaited', async (world) => {
     expect((await dropped(world, true)).lastMs).toBeLessThan(100)
   })

@@ -21,7 +21,7 @@ function segmentFileCount(world: StorageWorld): number {
   return world.machine.disk.filePaths().filter((path) => path.endsWith('.segment')).length
 }
 
-test("a hundred small logs share a few files", async () => {
+test('a hundred small logs share a few files', async () => {
   await inWorld(
     'shared',
     async (world) => {
@@ -38,7 +38,7 @@ test("a hundred small logs share a few files", async () => {
   )
 })
 
-test("a single mostly dead file is not evacuated yet, unless the disk is full", () => {
+test('a single mostly dead file is not evacuated yet, unless the disk is full', () => {
   const space = new SharedSpace(new Map([[7, { live: 10, written: 100 }]]), 1000)
   expect(space.wasteful(true)).toEqual(new Set()) // the journal may still refer to more of the file
   space.replayIsOver()
@@ -48,7 +48,7 @@ test("a single mostly dead file is not evacuated yet, unless the disk is full", 
 
 // Found by seeds 179831010248222 and 179831010128099 of the `cluster` scenario: the node retried the evacuation
 // endlessly, and did nothing else.
-test("even on a full disk, an evacuated file is selected again only after a change", () => {
+test('even on a full disk, an evacuated file is selected again only after a change', () => {
   const space = new SharedSpace(new Map([[7, { live: 10, written: 100 }]]), 1000)
   space.replayIsOver()
   const evacuate = (): readonly number[] => {
@@ -64,14 +64,14 @@ test("even on a full disk, an evacuated file is selected again only after a chan
   expect([evacuate(), evacuate()]).toEqual([[7], []])
 })
 
-test("a restarted process continues in the last shared file, unless that is mostly dead", () => {
+test('a restarted process continues in the last shared file, unless that is mostly dead', () => {
   const spaceOf = (live: number): SharedSpace =>
     new SharedSpace(new Map([[7, { live, written: 100 }]]), 1000)
   expect(spaceOf(90).lastFound()).toBe(7)
   expect(spaceOf(10).lastFound()).toBeUndefined() // its live data would be moved into the same file
 })
 
-test("live data in mostly dead files is moved, and their space is reclaimed", async () => {
+test('live data in mostly dead files is moved, and their space is reclaimed', async () => {
   await inWorld(
     'evacuated',
     async (world) => {
@@ -96,7 +96,7 @@ test("live data in mostly dead files is moved, and their space is reclaimed", as
   )
 })
 
-test("a segment does not roll before its configured size, even while files are being prepared", async () => {
+test('a segment does not roll before its configured size, even while files are being prepared', async () => {
   const large = { directBytesMin: 4 * kib, ownFileBytesMin: 256 * kib, settleBytes: 64 * kib }
   const journal = { journalBytes: 1024 * kib, journalFirstBytes: 1024 * kib }
   await inWorld(

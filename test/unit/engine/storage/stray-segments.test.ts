@@ -60,7 +60,7 @@ class TornGroup {
   }
 }
 
-test("a segment file that only the journal refers to is not a stray", async () => {
+test('a segment file that only the journal refers to is not a stray', async () => {
   await inWorld(
     'stray',
     async (world) => {

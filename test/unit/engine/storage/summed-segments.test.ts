@@ -11,7 +11,7 @@ import { expectWhole, inWorld, prefixOf, Writer } from '../../../sim/storage-mat
 const oneSegment = { settings: { directBytesMin: 500, ownFileBytesMin: 500 } }
 const segmentBytes = 2 ** 30
 
-test("a segment with many extents is recovered after each crash, whether or not it was truncated below its summary", async () => {
+test('a segment with many extents is recovered after each crash, whether or not it was truncated below its summary', async () => {
   await inWorld(
     'summed',
     async (world) => {
@@ -36,7 +36,7 @@ test("a segment with many extents is recovered after each crash, whether or not 
   )
 })
 
-test("an open reads only the rows after the summary, so a corrupt earlier row fails when it is read", async () => {
+test('an open reads only the rows after the summary, so a corrupt earlier row fails when it is read', async () => {
   await inWorld(
     'summed and damaged',
     async (world) => {

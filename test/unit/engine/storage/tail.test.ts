@@ -15,7 +15,7 @@ function batchAt(at: number): Uint8Array {
   })
 }
 
-test("batches evicted from the cache retain no memory", () => {
+test('batches evicted from the cache retain no memory', () => {
   const tail = new LogTail(new ChunkPool())
   const cache = new TailCache(3 * batchBytes)
   const entries = Array.from({ length: 10 }, (_, index) => {

@@ -1,4 +1,4 @@
-/** The REST protocol, request by request, on a cluster of the testkit. */
+/** Tests the schema registry's REST API, request by request, on a testkit cluster. */
 import { expect, test } from 'vitest'
 import { registry, type RegistryReach } from '../../../../../src/app/web/registry/routes.ts'
 import { present } from '../../../../../src/base/assert.ts'
@@ -7,12 +7,15 @@ import { HttpRefusal } from '../../../../../src/edge/http/routes.ts'
 import { startCluster } from '../../../engine/client/start-cluster.ts'
 import { recordOf } from '../../../engine/schemas/stage.ts'
 
-/** A request, its body, and its answer: the JSON, or the status and the code of its error. */
+/** A request, its body, and the expected response: the JSON, or the status and code of the error. */
 type Step = readonly [request: string, body: unknown, answer: unknown]
 
 const { routes } = registry
 
-/** From the step at `frozenIndex` on, the node has `http.changes.enable=false`. */
+/**
+ * Sends each request and checks its response. From the step at `frozenIndex` on, the node has
+ * `http.changes.enable=false`.
+ */
 async function talk(
   steps: readonly Step[],
   { isOn = true, frozenIndex = Infinity } = {},
@@ -60,11 +63,11 @@ const [first, second] = [schemaOf('a'), schemaOf('a', 'b')]
 const asText = { schema: first.schema.replace('"int","default":0', '"string","default":""') }
 const none = undefined
 
-test('before the takeover every answer says how to turn it on', async () => {
+test('before the takeover, a response says how to enable the registry', async () => {
   await talk([['GET /subjects', none, /^422 42299 .*sluice schema takeover$/]], { isOn: false })
 })
 
-test('a node that forbids changes gives the ids of known schemas, and changes nothing', async () => {
+test('a node with changes disabled returns the IDs of known schemas, and changes nothing', async () => {
   const forbidden = /^422 42205 .*http\.changes\.enable is false/
   await talk(
     [
@@ -85,7 +88,7 @@ test('a node that forbids changes gives the ids of known schemas, and changes no
   )
 })
 
-test('subjects, versions and ids', async () => {
+test('subjects, versions and IDs', async () => {
   await talk([
     ['GET /schemas/types', none, ['JSON', 'AVRO', 'PROTOBUF']],
     ['POST /subjects/s/versions', first, { id: 1 }],
@@ -196,7 +199,7 @@ test.each([
   ['FORWARD_TRANSITIVE', false, true, false],
   ['FULL', false, false, true],
   ['FULL_TRANSITIVE', false, false, false],
-])('the level %s', async (compatibility, takesWider, takesNarrower, forgetsFirst) => {
+])('compatibility level %s', async (compatibility, takesWider, takesNarrower, forgetsFirst) => {
   const of = (type: string): object => ({ schema: `"${type}"` })
   const verdict = (isCompatible: boolean): unknown =>
     expect.objectContaining({ is_compatible: isCompatible })
@@ -246,7 +249,7 @@ test('configuration, normalize and modes', async () => {
   ])
 })
 
-test('contexts, rules, encryption and exporters are refused by name', async () => {
+test('contexts, rules, encryption and exporters are rejected by name', async () => {
   await talk([
     ['GET /contexts', none, /^422 42205 .*contexts/],
     ['GET /contexts/.team/subjects', none, /^422 42205 .*contexts/],

@@ -25,7 +25,7 @@ const quietly = { logger: warningsTo(() => undefined) }
 test.each([
   ['a tracer adds a header to its retry', undefined, { traceparent: 'of the retry' }],
   ['its timestamp is in microseconds', 1_700_000_000_000_000, {}],
-])("a record returns from the retry topic unchanged when %s", async (_, timestampMs, added) => {
+])('a record returns from the retry topic unchanged when %s', async (_, timestampMs, added) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client(quietly)
   const config = { 'message.timestamp.after.max.ms': String(Number.MAX_SAFE_INTEGER) }
@@ -52,7 +52,7 @@ test.each([
   expect(tries[1]).toEqual({ record: tries[0]?.record, attempt: 2 })
 })
 
-test("a worker that started at the end misses nothing when its topic is recreated", async () => {
+test('a worker that started at the end misses nothing when its topic is recreated', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client(quietly)
   await fill(client, ['old'])
@@ -80,7 +80,7 @@ test("a worker that started at the end misses nothing when its topic is recreate
   expect(seen).toEqual(['new'])
 })
 
-test("a record in flight to a stopping worker goes to another worker at once, without using an attempt", async () => {
+test('a record in flight to a stopping worker goes to another worker at once, without using an attempt', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['slow'])
@@ -117,7 +117,7 @@ test("a record in flight to a stopping worker goes to another worker at once, wi
   expect(found).toEqual({ value: 'late', attempt: 1, isSoon: true })
 })
 
-test("a worker that waits for the schema registry holds no records, so they lose no attempt and are not redelivered once done", async () => {
+test('a worker that waits for the schema registry holds no records, so they lose no attempt and are not redelivered once done', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.schemas.takeOver()
@@ -155,7 +155,7 @@ test("a worker that waits for the schema registry holds no records, so they lose
 })
 
 test.each(['onFailure', 'catch'])(
-  "a record that refers to an unknown topic ends the run, and the error names the record and the fix: %s",
+  'a record that refers to an unknown topic ends the run, and the error names the record and the fix: %s',
   async (way) => {
     await using cluster = await startCluster(1)
     await using client = cluster.client(quietly)
@@ -191,7 +191,7 @@ test.each(['onFailure', 'catch'])(
   },
 )
 
-test("a worker decompresses a limited part of a response and retains only its record of a large batch, without using attempts", async () => {
+test('a worker decompresses a limited part of a response and retains only its record of a large batch, without using attempts', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await client.admin.createTopic('jobs', { partitions: 2 })

@@ -46,7 +46,7 @@ function mortal(cluster: TestCluster): { readonly client: Client; readonly die: 
   return { client, die: () => (isDead = true) }
 }
 
-test("more workers than partitions share the records, and each record is processed once", async () => {
+test('more workers than partitions share the records, and each record is processed once', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await fill(client, numbers(90), 2)
@@ -75,7 +75,7 @@ test("more workers than partitions share the records, and each record is process
   expect(await client.admin.groups.list()).toMatchObject([{ type: 'share', state: 'Empty' }])
 })
 
-test("a failing record is overtaken by thousands, keeps its ID, and is finally dead-lettered", async () => {
+test('a failing record is overtaken by thousands, keeps its ID, and is finally dead-lettered', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['bad', ...numbers(3000)])
@@ -146,7 +146,7 @@ test("a backoff of over a minute frees the record's in-flight slot, and the reco
   expect((tries[1]?.atMs ?? 0) - (tries[0]?.atMs ?? 0)).toBeGreaterThan(60_000)
 })
 
-test("without a dead-letter topic, a record is discarded with a warning after five attempts", async () => {
+test('without a dead-letter topic, a record is discarded with a warning after five attempts', async () => {
   await using cluster = await startCluster(1)
   const warnings: string[] = []
   const logger = warningsTo((...line) => warnings.push(JSON.stringify(line)))
@@ -165,7 +165,7 @@ test("without a dead-letter topic, a record is discarded with a warning after fi
   expect(warnings).toEqual([expect.stringContaining('discarded jobs-0 at offset 0: try 5')])
 })
 
-test("a long-running handler keeps its record, even across a leader failover", async () => {
+test('a long-running handler keeps its record, even across a leader failover', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['long'])
@@ -190,7 +190,7 @@ test("a long-running handler keeps its record, even across a leader failover", a
   expect(await countsOf(client)).toMatchObject({ lag: 0 })
 })
 
-test("records that a worker releases unstarted use no attempt, however often it is redeployed", async () => {
+test('records that a worker releases unstarted use no attempt, however often it is redeployed', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, numbers(200))
@@ -205,7 +205,7 @@ test("records that a worker releases unstarted use no attempt, however often it 
   expect(new Set(attempts)).toEqual(new Set([1]))
 })
 
-test("the records of a disconnected worker are released within seconds, and that uses an attempt", async () => {
+test('the records of a disconnected worker are released within seconds, and that uses an attempt', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['one'])
@@ -234,7 +234,7 @@ test("the records of a disconnected worker are released within seconds, and that
   await ended
 })
 
-test("a poison record that kills its workers is dead-lettered, and its neighbours are processed", async () => {
+test('a poison record that kills its workers is dead-lettered, and its neighbours are processed', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['a', 'poison', 'b'])
@@ -271,7 +271,7 @@ test("a poison record that kills its workers is dead-lettered, and its neighbour
   expect(await countsOf(client)).toMatchObject({ lag: 0, dead: 1 })
 })
 
-test("records prefetched by a busy worker go to an idle one", async () => {
+test('records prefetched by a busy worker go to an idle one', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, [...numbers(50), 'slow', ...numbers(20)])
@@ -291,7 +291,7 @@ test("records prefetched by a busy worker go to an idle one", async () => {
   await Promise.all([first, second])
 })
 
-test("a fast handler on a high-latency connection gets more records per response", async () => {
+test('a fast handler on a high-latency connection gets more records per response', async () => {
   await using cluster = await startCluster(1)
   await using near = cluster.client()
   await fill(near, numbers(500))
@@ -309,7 +309,7 @@ test("a fast handler on a high-latency connection gets more records per response
   expect(fetchCount).toBeLessThan(30)
 })
 
-test("a handler keeps its lock during shutdown, and one that is aborted uses no attempt", async () => {
+test('a handler keeps its lock during shutdown, and one that is aborted uses no attempt', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['slow', 'endless'])
@@ -333,7 +333,7 @@ test("a handler keeps its lock during shutdown, and one that is aborted uses no 
   expect(seen).toEqual(['slow', 'endless', 'endless/1'])
 })
 
-test("a worker that was silent past its lock is notified, and a record that it still finishes counts as done", async () => {
+test('a worker that was silent past its lock is notified, and a record that it still finishes counts as done', async () => {
   await using cluster = await startCluster(1)
   const warnings: string[] = []
   let isCutOff = false
@@ -356,7 +356,7 @@ test("a worker that was silent past its lock is notified, and a record that it s
   expect(await countsOf(client)).toMatchObject({ lag: 0 })
 })
 
-test("a run ends within seconds while its cluster is down, and warns that records will be redelivered", async () => {
+test('a run ends within seconds while its cluster is down, and warns that records will be redelivered', async () => {
   await using cluster = await startCluster(1)
   const warnings: string[] = []
   await using client = cluster.client({
@@ -374,7 +374,7 @@ test("a run ends within seconds while its cluster is down, and warns that record
   expect(warnings.join()).toContain('will be redelivered')
 })
 
-test("a worker continues with a recreated topic, whose records have new IDs", async () => {
+test('a worker continues with a recreated topic, whose records have new IDs', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['old'])
@@ -391,7 +391,7 @@ test("a worker continues with a recreated topic, whose records have new IDs", as
   await running
 })
 
-test("transient errors use no attempts, and a fatal error stops the run without counting against the record", async () => {
+test('transient errors use no attempts, and a fatal error stops the run without counting against the record', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client({ logger: warningsTo(() => undefined) })
   await fill(client, ['one'])
@@ -409,7 +409,7 @@ test("transient errors use no attempts, and a fatal error stops the run without 
   expect(attempts).toEqual([1, 1, 1, 1])
 })
 
-test("workers skip aborted records and transaction markers, and leave no lag", async () => {
+test('workers skip aborted records and transaction markers, and leave no lag', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, [])
@@ -443,7 +443,7 @@ test.each([
   [{ onFailure: 'skip' }, 'onFailure is "skip", it must be a function'],
   [{ retry: { when: true } }, 'retry.when is true, it must be a function'],
   [{ deadLetter: 'jobs' }, 'three different topics'],
-])("run rejects %j before it reads", async (options, message) => {
+])('run rejects %j before it reads', async (options, message) => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await expect(client.queue(jobs, group).run(() => 0, options as object)).rejects.toThrow(message)

@@ -22,7 +22,7 @@ test.each([
   ['never deletes', { ...bounded, 'cleanup.policy': '' }, { ...safe, ...forEver }],
   ['hides its settings', bounded, forEver],
 ])(
-  "the retry topic is as durable as a source topic that %s, whatever the cluster defaults",
+  'the retry topic is as durable as a source topic that %s, whatever the cluster defaults',
   async (how, config, expected) => {
     const settings = {
       'default.replication.factor': 1,

@@ -7,7 +7,7 @@ import { TransportFault } from '../../../../../src/engine/ports/fault.ts'
 import { type Between, clientBehind, startCluster } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 
-test("share group offsets can be reset and deleted only while the group is empty, with immediate effect", async () => {
+test('share group offsets can be reset and deleted only while the group is empty, with immediate effect', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, numbers(3))
@@ -40,7 +40,7 @@ test("share group offsets can be reset and deleted only while the group is empty
   expect(events.map(({ what }) => what)).toContain('offsets were set by sluice')
 })
 
-test("a group that started at the end reads a newly added partition from its beginning", async () => {
+test('a group that started at the end reads a newly added partition from its beginning', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['old'])
@@ -60,7 +60,7 @@ test("a group that started at the end reads a newly added partition from its beg
   expect(seen).toEqual(['new'])
 })
 
-test("a group ID belongs to either a share group or a consumer group, and the other kind is rejected", async () => {
+test('a group ID belongs to either a share group or a consumer group, and the other kind is rejected', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['one'])
@@ -73,7 +73,7 @@ test("a group ID belongs to either a share group or a consumer group, and the ot
   await expect(client.consumer(group).run(jobs, () => 0)).rejects.toThrow('is a share group')
 })
 
-test("share groups and their settings require metadata.version 4, which cannot be lowered once they are used", async () => {
+test('share groups and their settings require metadata.version 4, which cannot be lowered once they are used', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   await fill(client, ['one'])
@@ -130,7 +130,7 @@ test('an attempt to set or delete offsets that arrives after a later change has 
   expect(await groups.describe('g')).toMatchObject({ partitions: [] })
 })
 
-test("a reset is retried when another change happens between its read and its write", async () => {
+test('a reset is retried when another change happens between its read and its write', async () => {
   await using cluster = await startCluster(1)
   await using other = cluster.client()
   let attemptCount = 0

@@ -9,7 +9,7 @@ import { fill, group, jobs, numbers } from './jobs.ts'
 
 const quietly = { logger: warningsTo(() => undefined) }
 
-test("a slow worker serves all partitions in turn, whichever leader responds first", async () => {
+test('a slow worker serves all partitions in turn, whichever leader responds first', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await fill(client, numbers(200), 6)
@@ -26,7 +26,7 @@ test("a slow worker serves all partitions in turn, whichever leader responds fir
   expect(partitions.sort()).toEqual([0, 1, 2, 3, 4, 5])
 })
 
-test("a hanging handler causes one warning, and another when it blocks shutdown", async () => {
+test('a hanging handler causes one warning, and another when it blocks shutdown', async () => {
   await using cluster = await startCluster(1)
   const warnings: unknown[] = []
   await using client = cluster.client({ logger: warningsTo((...line) => warnings.push(line)) })
@@ -45,7 +45,7 @@ test("a hanging handler causes one warning, and another when it blocks shutdown"
   ])
 })
 
-test("a record with more deliveries than a lowered attempt limit is reported as such", async () => {
+test('a record with more deliveries than a lowered attempt limit is reported as such', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client(quietly)
   await fill(client, ['bad'])
@@ -62,7 +62,7 @@ test("a record with more deliveries than a lowered attempt limit is reported as 
   await expect(after).rejects.toThrow(/6 deliveries exceed .* attempts was lowered/)
 })
 
-test("many handlers that wait out an outage add few listeners to any signal, and end with their run", async () => {
+test('many handlers that wait out an outage add few listeners to any signal, and end with their run', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client(quietly)
   await fill(client, numbers(32))
@@ -91,24 +91,27 @@ const oops = (): never => {
 test.each([
   ['onFailure', { retry: { attempts: 1 }, onFailure: oops }],
   ['retry.when', { retry: { when: oops } }],
-])("when %s throws, the run ends with that error, and the record loses no attempt", async (_, options) => {
-  await using cluster = await startCluster(1)
-  await using client = cluster.client()
-  await fill(client, ['one'])
-  const queue = client.queue(jobs, group)
-  const failing = queue.run(() => {
-    throw new Error('no good')
-  }, options)
-  await expect(failing).rejects.toThrow('oops')
-  const attempts: number[] = []
-  await queue.run(async (_record, { attempt }) => {
-    attempts.push(attempt)
-    await queue.close()
-  })
-  expect(attempts).toEqual([1])
-})
+])(
+  'when %s throws, the run ends with that error, and the record loses no attempt',
+  async (_, options) => {
+    await using cluster = await startCluster(1)
+    await using client = cluster.client()
+    await fill(client, ['one'])
+    const queue = client.queue(jobs, group)
+    const failing = queue.run(() => {
+      throw new Error('no good')
+    }, options)
+    await expect(failing).rejects.toThrow('oops')
+    const attempts: number[] = []
+    await queue.run(async (_record, { attempt }) => {
+      attempts.push(attempt)
+      await queue.close()
+    })
+    expect(attempts).toEqual([1])
+  },
+)
 
-test("idle workers retry a failed record after its backoff, and write exactly one dead letter", async () => {
+test('idle workers retry a failed record after its backoff, and write exactly one dead letter', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client(quietly)
   await fill(client, ['bad'])
