@@ -20,6 +20,9 @@ export type ParsedPattern =
 const patternLengthMax = 1000
 const stateCountMax = 5000
 
+/** Limits the work of compiling. A repeated empty group adds no states, so the limit on states does not stop it. */
+const buildStepCountMax = 10 * stateCountMax
+
 type CharTest = (code: number) => boolean
 
 /** The position in a name at which an anchor matches. */
@@ -70,6 +73,7 @@ class Program {
   readonly #states: PatternState[] = []
   readonly #start: number
   readonly #end: number
+  #buildStepCount = 0
 
   constructor(node: PatternNode) {
     this.#end = this.#add({ next: [] })
@@ -130,6 +134,8 @@ class Program {
 
   /** Adds the states for a node, which continue at `next`, and returns the entry state. */
   #build(node: PatternNode, next: number): number {
+    if (++this.#buildStepCount > buildStepCountMax)
+      throw new PatternError('its repetition counts are too large')
     switch (node.type) {
       case 'char':
         return this.#add({ test: node.test, next: [next] })

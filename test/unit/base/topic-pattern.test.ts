@@ -73,6 +73,8 @@ test('an invalid pattern is rejected with the reason', () => {
     '\\bx': '\\b is not supported',
     'a{3,2}': 'a repetition has a minimum above its maximum',
     '(a{999}){999}': 'its repetition counts are too large',
+    '(){9999}{9999}': 'its repetition counts are too large',
+    '(a{0}){9999}{9999}{9999}': 'its repetition counts are too large',
   }
   for (const [pattern, reason] of Object.entries(faults)) {
     const parsed = parseTopicPattern(pattern)
