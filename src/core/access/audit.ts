@@ -1,6 +1,6 @@
 /**
- * Tells what an operator wants to know afterwards of a request: everything that it changed (`deeds.ts`), with the entry that allowed it, and
- * everything that was refused. Requests that only read or write records leave no trace when they are allowed.
+ * Derives the audit events of a completed request: every administrative change (`changes.ts`) with the ACL that allowed
+ * it, and every authorization failure. An allowed request that only produces or consumes records has no events.
  */
 import { type TopicId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../api/apis.ts'
@@ -8,21 +8,21 @@ import { type ErrorCode, type ItemError, type Outcome } from '../api/error-code.
 import { type Authorizer } from './authorizer.ts'
 import { type Deed, deedsOf, entryText, onTopic } from './deeds.ts'
 
-/** One change, or one refusal. */
+/** One administrative change or one denied access. */
 export interface AuditEvent {
   readonly isAllowed: boolean
-  /** The right that was used, or lacked. */
+  /** The ACL operation that was used or missing. */
   readonly operation?: string
-  /** The thing that was changed, or refused: `topic orders`. */
+  /** The resource that was changed or denied, such as `topic orders`. */
   readonly resource?: string
   readonly detail?: string
-  /** The entry that allowed it, in words. */
+  /** The ACL that allowed the change, as text, or the reason why none was needed. */
   readonly by?: string
-  /** Why it was refused. */
+  /** Why access was denied. */
   readonly reason?: string
 }
 
-/** A request that was answered. */
+/** A request with its outcome and its caller. */
 export interface AnsweredRequest<A extends ApiName = ApiName> {
   readonly api: A
   readonly request: Apis[A]['request']
@@ -41,7 +41,7 @@ const refusals: ReadonlySet<ErrorCode> = new Set([
 
 type Caller = Pick<AnsweredRequest, 'principal' | 'peer'>
 
-/** Without an authorizer, everybody may do everything. */
+/** Returns the audit events of a request. `authorizer` is undefined if authorization is disabled. */
 export function auditEvents<A extends ApiName>(
   answered: AnsweredRequest<A>,
   authorizer: Authorizer | undefined,
@@ -52,7 +52,9 @@ export function auditEvents<A extends ApiName>(
   return [...refusalsIn(outcome.value), ...deeds.map((deed) => allowed(deed, answered, authorizer))]
 }
 
-/** A topic was made because the caller used it, or named it in a topology. */
+/**
+ * The event for a topic that was created automatically because the caller used it or named it in a Streams topology.
+ */
 export function topicMade(
   name: string,
   caller: Caller,
@@ -61,7 +63,7 @@ export function topicMade(
   return allowed(onTopic('create', name, 'created automatically on first use'), caller, authorizer)
 }
 
-/** The refused items in all lists of an answer. */
+/** Returns an event for each item in the response's arrays that has an authorization error. */
 function refusalsIn(answer: object): readonly AuditEvent[] {
   const events: AuditEvent[] = []
   for (const list of Object.values(answer) as readonly unknown[]) {
@@ -87,11 +89,14 @@ function allowed(
   }
 }
 
-/** A controller of an older release says "right" and "This grants it" in its responses to forwarded requests. */
+/** A controller of an older release uses "right" and "This grants it" in its responses to forwarded requests. */
 const lackedRight =
   / lacks the (?:permission|right) (\S+) on the (cluster|(?:topic|group|transactional id) .*)$/s
 
-/** The sentence of `authorizer.ts` without its command, and the right that it names. */
+/**
+ * Turns an error message of `authorizer.ts` into an event: strips the suggested command and extracts the missing
+ * permission.
+ */
 export function refused({ message }: Pick<ItemError, 'message'>): AuditEvent {
   const reason = message.replace(/\. (?:To grant it, run|This grants it): .*$/s, '')
   const [, operation, what = ''] = lackedRight.exec(reason) ?? []

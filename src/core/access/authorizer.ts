@@ -1,7 +1,7 @@
 /**
- * Decides what a caller may do: super users everything, others what the access control lists of the newest
- * metadata allow them. What was decided about a caller and a topic is remembered until the lists change, so
- * that a partition that is written or read costs one look-up.
+ * Authorizes callers against the ACLs in the latest metadata image. Super users bypass all ACLs. Decisions are cached
+ * per caller and topic until the ACLs change, so authorizing a partition of a produce or fetch request costs one
+ * lookup.
  */
 import { type TopicId } from '../../base/id.ts'
 import { RecentMap } from '../../base/recent-map.ts'
@@ -22,28 +22,28 @@ import { plainAddress } from '../security/address.ts'
 export interface AuthorizerOptions {
   readonly image: () => Pick<MetadataImage, 'acls' | 'topics' | 'topicIds'>
   readonly superUsers: ReadonlySet<string>
-  /** Whether everybody may use what no entry is about. */
+  /** `allow.everyone.if.no.acl.found`: whether any user may access a resource that has no ACL. */
   readonly allowsUnlisted: boolean
 }
 
-/** The newest callers that are remembered. */
+/** Maximum number of callers in the cache. The most recent ones are kept. */
 const callerCountMax = 10_000
 
 export class Authorizer {
   readonly #options: AuthorizerOptions
   #acls: MetadataImage['acls'] | undefined
   #index = new AclIndex([])
-  /** True when an entry counts for one address only. */
+  /** True if any ACL is restricted to one host. */
   #dependsOnHost = false
   #known = new RecentMap<string, Access>(callerCountMax)
-  /** The caller of the last request, who often is that of the next one too. */
+  /** The caller of the previous request, which often also sends the next one. */
   #last: (Caller & { readonly access: Access | undefined }) | undefined
 
   constructor(options: AuthorizerOptions) {
     this.#options = options
   }
 
-  /** The rights of a caller; undefined for one who may do everything. `peer` is its address with the port. */
+  /** Returns the permissions of a caller, or undefined for a super user. `peer` is the caller's address and port. */
   accessOf(principal: string, peer: string): Access | undefined {
     const { acls } = this.#options.image()
     if (acls !== this.#acls) this.#learn(acls)
@@ -57,7 +57,9 @@ export class Authorizer {
     return access
   }
 
-  /** Why a caller may do something: the entry that allows it, or a reason without one. */
+  /**
+   * Explains an allowed operation for the audit log: returns the ACL that allows it, or the reason why none was needed.
+   */
   reasonFor({
     principal,
     peer,
@@ -71,7 +73,7 @@ export class Authorizer {
   }): Acl | 'super user' | 'no entry is about it' {
     if (this.#options.superUsers.has(principal)) return 'super user'
     const caller = { principal, host: hostOf(peer) }
-    // Topics may also be made by whoever may make them all.
+    // The Create permission on the cluster also allows creating any topic.
     const entry =
       this.#index.allowing(caller, operation, resource) ??
       this.#index.allowing(caller, operation, { type: 'cluster', name: clusterName })
@@ -95,13 +97,13 @@ export class Authorizer {
   }
 }
 
-/** Topics that are remembered for one caller; beyond that, all are decided anew. */
+/** Maximum number of topics cached for one caller. A full cache is cleared. */
 const topicCountMax = 100_000
 
-/** The decision about one topic: a refusal, or `undefined` under the operations that are allowed. */
+/** The cached decisions for one topic, by operation. A key with the value `undefined` means allowed. */
 type DecidedRights = { [O in AskedOperation]?: Refusal | undefined }
 
-/** The rights of one caller, while the lists stay as they are. */
+/** The permissions of one caller. An instance is valid until the ACLs change. */
 export class Access {
   readonly caller: Caller
   readonly #index: AclIndex
@@ -114,11 +116,12 @@ export class Access {
     this.#options = options
   }
 
-  /** Why the caller may not do something; undefined when it may. */
+  /** Returns the authorization error for an operation, or undefined if the caller may perform it. */
   refusal(operation: AskedOperation, resource: Resource): Refusal | undefined {
     if (resource.name === scheduledTopic && resource.type === 'topic') {
       if (this.#mayPassThrough(operation, resource)) return undefined
-      // It has the records of all topics: reading it takes the right with which one could grant oneself all others.
+      // `__scheduled` holds records of every topic, so reading it also requires Alter on the cluster. A caller with
+      // that permission could grant itself any other.
       const refusal = this.refusal('alter', { type: 'cluster', name: clusterName })
       if (operation === 'read' && refusal !== undefined) return refusal
     }
@@ -128,7 +131,7 @@ export class Access {
     return refusalOf(this.caller.principal, operation, resource)
   }
 
-  /** The same for a topic by its id. */
+  /** Like `denial`, for a topic ID. The decision is cached. */
   refusalAt(operation: AskedOperation, id: TopicId): Refusal | undefined {
     let decided = this.#topics.get(id)
     if (decided === undefined) {
@@ -138,24 +141,24 @@ export class Access {
     }
     if (!(operation in decided)) {
       const name = this.#options.image().topics.get(id)?.name
-      // The topic may be new, so this is not remembered.
+      // The topic may have just been created, so this result is not cached.
       if (name === undefined) return refuse('UNKNOWN_TOPIC_ID', `There is no topic with ID ${id}.`)
       decided[operation] = this.refusal(operation, { type: 'topic', name })
     }
     return decided[operation]
   }
 
-  /** Whether the caller may do something with any resource of a type at all. */
+  /** Whether the caller may perform the operation on at least one resource of this type. */
   maySome(operation: AskedOperation, type: ResourceType): boolean {
     return this.#options.allowsUnlisted || this.#index.allowsSome(this.caller, operation, type)
   }
 
-  /** Whether the topic is missing, and the caller may have it made by using it. */
+  /** Whether the topic does not exist and the caller may auto-create it. */
   mayCreate(name: string): boolean {
     return !this.#options.image().topicIds.has(name) && this.refusalToCreate(name) === undefined
   }
 
-  /** Why the caller may not have a topic made by using it; undefined when it may, or the topic is there. */
+  /** Returns the error if the caller may not auto-create the topic. Undefined if it may, or if the topic exists. */
   refusalToCreate(name: string): Refusal | undefined {
     if (this.#options.image().topicIds.has(name)) return undefined
     if (name === scheduledTopic) return this.refusal('write', { type: 'topic', name })
@@ -163,7 +166,10 @@ export class Access {
     return onCluster && this.refusal('create', { type: 'topic', name })
   }
 
-  /** Records for later need no right on `__scheduled`, only that on their own topic, which its leader checks. */
+  /**
+   * Scheduling a record needs no ACL on `__scheduled`. The leader of that partition authorizes the record's target
+   * topic instead.
+   */
   #mayPassThrough(operation: AskedOperation, resource: Resource): boolean {
     if (operation !== 'write' && operation !== 'describe') return false
     return (
@@ -179,7 +185,7 @@ const codes: Readonly<Record<ResourceType, ErrorCode>> = {
   'transactional-id': 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
 }
 
-/** Names the command that would allow it. */
+/** Builds an authorization error whose message includes the command that grants the missing permission. */
 function refusalOf(
   principal: string,
   operation: AskedOperation,
@@ -193,7 +199,7 @@ function refusalOf(
   )
 }
 
-/** The command that gives a principal one right. */
+/** The `sluice acl add` command that grants one permission to a principal. */
 export function grantCommand(
   principal: string,
   operation: AskedOperation,
@@ -203,12 +209,12 @@ export function grantCommand(
   return type === 'cluster' ? `${right} --cluster` : `${right} --${type} ${quoted(name)}`
 }
 
-/** A word as a shell takes it. */
+/** Quotes an argument for a POSIX shell, if necessary. */
 function quoted(text: string): string {
   return /^[\w.:@%+,/-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
 }
 
-/** `10.0.0.1` of `10.0.0.1:9092`, `::1` of `[::1]:9092` or `::1:9092`. */
+/** Strips the port: `10.0.0.1:9092` becomes `10.0.0.1`, and `[::1]:9092` or `::1:9092` becomes `::1`. */
 export function hostOf(peer: string): string {
   const host = peer.slice(0, peer.lastIndexOf(':')).replaceAll(/^\[|\]$|%.*$/g, '')
   return plainAddress(host) ?? host

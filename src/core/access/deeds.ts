@@ -1,6 +1,6 @@
 /**
- * Names the changes that an answered request has made, for `audit.ts`. Every operation that is no mere read has a row: the compiler asks
- * for it, so a new one cannot be forgotten.
+ * Lists the administrative changes that a completed request made, for `audit.ts`. The table's type requires a row for
+ * every API that is not read-only, so a new API cannot be left out of the audit log.
  */
 import { type TopicId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../api/apis.ts'
@@ -11,14 +11,14 @@ import { scheduleIdOf } from '../api/scheduled.ts'
 import { type Acl, type AskedOperation, clusterName, type Resource } from '../security/acl.ts'
 import { topicOfSubject } from './guards/schemas.ts'
 
-/** A change, and the right that it takes. */
+/** An administrative change and the permission that it requires. */
 export interface Deed {
   readonly operation: AskedOperation
   readonly resource: Resource
   readonly detail?: string
 }
 
-/** A request that was answered without a refusal of the whole. */
+/** A request whose response has no top-level error. */
 interface Answered<A extends ApiName> {
   readonly request: Apis[A]['request']
   readonly response: Apis[A]['response']
@@ -33,7 +33,6 @@ interface Item {
 
 const cluster: Resource = { type: 'cluster', name: clusterName }
 
-/** A change of a topic. */
 export function onTopic(operation: AskedOperation, name: string, detail?: string): Deed {
   return { operation, resource: { type: 'topic', name }, ...(detail !== undefined && { detail }) }
 }
@@ -51,7 +50,7 @@ function onGroup(operation: AskedOperation, name: string, detail?: string): Deed
   return { operation, resource: { type: 'group', name }, ...(detail !== undefined && { detail }) }
 }
 
-/** The items of a request whose answers, in the same order, have no error. */
+/** Returns the request items that succeeded. `results` is in the same order as the items. */
 function done<T>(asked: readonly T[], answers: readonly Item[]): readonly T[] {
   return asked.slice(0, answers.length).filter((_, index) => answers[index]?.error === undefined)
 }
@@ -62,7 +61,10 @@ interface MovedOffset {
   readonly offset?: number | undefined
 }
 
-/** One deed for all partitions, such as `offsets: orders-0 to 17, orders-1 removed`; none without a partition. */
+/**
+ * One change that covers all partitions, such as `offsets: orders-0 to 17, orders-1 removed`. Empty if there are no
+ * partitions.
+ */
 function onOffsets(
   operation: AskedOperation,
   moved: readonly MovedOffset[],
@@ -80,9 +82,9 @@ function onOffsets(
     : [onGroup(operation, request.groupId, `offsets: ${words.join(', ')}`)]
 }
 
-/** The daily work of programs leaves no line. */
+/** Routine client traffic is not audited. */
 const everyday = (): readonly Deed[] => []
-/** Only nodes may ask for it, to keep the cluster as it was told to be. */
+/** Requests that only nodes may send are not audited: they carry out changes that were already requested. */
 const amongNodes = everyday
 
 const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
@@ -92,7 +94,7 @@ const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
     done(request.partitions, response.partitions).map(({ topicId, partition, before }) =>
       onTopic('delete', nameOf(topicId) ?? topicId, `partition ${partition} before ${before}`),
     ),
-  // Once for each partition, at its end: the requests before are as many as those of a producer.
+  // Only the last request for each partition is audited. The earlier ones are as frequent as produce requests.
   'restore-records': ({ request: { topicId, partition, finalStart }, nameOf }) =>
     finalStart === undefined
       ? []
@@ -103,12 +105,13 @@ const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
   'join-group': everyday,
   'sync-group': everyday,
   heartbeat: everyday,
-  // An operator names a static member by its instance id alone.
+  // An operator removes a static member by its instance ID, without a member ID.
   'leave-group': ({ request, response }) =>
     done(request.members, response.members)
       .filter(({ memberId }) => memberId === '')
       .map(({ instanceId = '' }) => onGroup('read', request.groupId, `${instanceId} removed`)),
-  // A reset is a commit by somebody who is no member. Kafka's consumers that choose their partitions themselves send the same.
+  // An offset reset is a commit by a non-member. Kafka consumers with manually assigned partitions send the same
+  // request.
   'commit-offsets': (answered) => {
     const { member, transaction, partitions } = answered.request
     if (member !== undefined || transaction !== undefined) return []
@@ -138,7 +141,7 @@ const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
   'abort-transaction': ({ request: { transactionalId: name } }) => [
     { operation: 'write', resource: { type: 'transactional-id', name }, detail: 'abort' },
   ],
-  // The requests of coordinators do not come here: the audit leaves out all that nodes ask.
+  // Requests from transaction coordinators do not get here, because requests from nodes are never audited.
   'write-transaction-markers': ({ request, response }) => {
     const failed = new Set(
       response.failed.map(
@@ -256,13 +259,12 @@ const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
   'allocate-producer-ids': amongNodes,
 }
 
-/** The changes that a request has made. */
 export function deedsOf<A extends ApiName>(api: A, answered: Answered<A>): readonly Deed[] {
   const rows: { readonly [B in ApiName]?: DeedsOf<B> } = deeds
   return rows[api]?.(answered) ?? []
 }
 
-/** An entry of the access control lists in words: `User:ann allow read topic orders`. */
+/** Formats an ACL, such as `User:ann allow read topic orders`. */
 export function entryText({ principal, permission, operation, host, ...of }: Acl): string {
   const name = of.patternType === 'prefixed' ? `${of.name}*` : of.name
   const from = host === '*' ? '' : ` from ${host}`

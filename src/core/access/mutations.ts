@@ -1,6 +1,7 @@
 /**
- * Counts the partitions that a request makes or deletes, and lets through the part of it for which the caller's quota has room
- * (KIP-599). The answer then gets an error for each of the other topics.
+ * Supports the controller mutation quota (KIP-599). Counts the partitions that a request creates or deletes, and
+ * removes the topics that exceed the caller's quota from the request. The response gets an error for each removed
+ * topic.
  */
 import { type ApiName, type Apis } from '../api/apis.ts'
 import { type NewTopic } from '../api/cluster-admin.ts'
@@ -8,22 +9,21 @@ import { type Refusal } from '../api/error-code.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { type AllowedPart, sortOut } from './guards/guard.ts'
 
-/** The metadata and the setting on which the counts depend. */
+/** The metadata and the setting that the counts depend on. */
 export interface MutationView {
   readonly image: Pick<MetadataImage, 'topics' | 'topicIds'>
-  /** Partitions of a topic that is made without a number (`num.partitions`). */
+  /** The default partition count of a new topic (`num.partitions`). */
   readonly partitionCount: () => number
 }
 
-/** The operations that make or delete partitions. */
+/** The APIs that create or delete partitions. */
 export type MutationName = 'create-topics' | 'create-partitions' | 'delete-topics'
 
-/** Whether an operation makes or deletes partitions. */
 export function isMutation(api: ApiName): api is MutationName {
   return api === 'create-topics' || api === 'create-partitions' || api === 'delete-topics'
 }
 
-/** The partitions that a request makes or deletes, by the name of their topic; none when it only asks whether it may. */
+/** The number of partitions that a request creates or deletes, by topic name. Empty for a `validateOnly` request. */
 export function mutationsIn(
   view: MutationView,
   request: Apis[MutationName]['request'],
@@ -47,7 +47,7 @@ function presentCount({ image }: MutationView, name: string): number {
   return id === undefined ? 0 : (image.topics.get(id)?.partitions.length ?? 0)
 }
 
-/** The part of a request without the topics that are refused; undefined when none is. */
+/** Returns the request without the throttled topics, or undefined if no topic is throttled. */
 export function withoutRefused(
   request: Apis[MutationName]['request'],
   refusals: ReadonlyMap<string, Refusal>,

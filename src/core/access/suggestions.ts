@@ -1,6 +1,7 @@
 /**
- * Finds the rights that are missing, from the refusals in lines of the audit. A line is input like any other, since whoever may
- * write to the audit topic can make one up: commands are built here from its fields, and never taken from it.
+ * Finds missing ACLs from the denials in the audit log, for `sluice acl suggest`. Audit records are untrusted, because
+ * any user who may write to the audit topic can forge one. Commands are therefore built from validated fields and never
+ * copied from a record.
  */
 import {
   type Acl,
@@ -16,14 +17,14 @@ import {
 import { AclIndex, type Caller } from '../security/acl-index.ts'
 import { grantCommand, hostOf } from './authorizer.ts'
 
-/** A right that was refused and is still missing. */
+/** A permission that was denied and is still missing. */
 export interface Suggestion {
   readonly principal: string
   readonly operation: AskedOperation
   readonly resourceType: ResourceType
   readonly name: string
   readonly refusalCount: number
-  /** An entry denies it, so that the command would not help. */
+  /** A deny ACL matches, so running the command would not help. */
   readonly isDenied: boolean
   readonly command: string
 }
@@ -33,13 +34,13 @@ export class Suggestions {
   readonly #principal: string | undefined
   readonly #byCommand = new Map<string, Suggestion>()
 
-  /** `acls` are the entries of now. Without `principal`, the refusals of everybody count. */
+  /** `acls` are the current ACLs. If `principal` is undefined, the denials of all principals are collected. */
   constructor(acls: readonly Acl[], principal: string | undefined) {
     this.#entries = new AclIndex(acls)
     this.#principal = principal
   }
 
-  /** Takes one line; any but a refusal for the lack of a right adds nothing. */
+  /** Adds one audit record. Anything other than a denial for a missing permission is ignored. */
   add(line: string): void {
     const refusal = refusalIn(line)
     if (refusal === undefined) return
@@ -58,7 +59,7 @@ export class Suggestions {
     })
   }
 
-  /** Ordered by their commands. */
+  /** Returns the suggestions, sorted by command. */
   all(): readonly Suggestion[] {
     return [...this.#byCommand.values()].sort((left, right) =>
       left.command < right.command ? -1 : 1,
@@ -76,7 +77,7 @@ function refusalIn(line: string): RefusedRight | undefined {
   if (isAllowed !== false || typeof principal !== 'string' || principal === everybody)
     return undefined
   if (typeof host !== 'string' || typeof text !== 'string') return undefined
-  // A command has to stay on its line.
+  // Reject control characters, so that a command stays on one line.
   if (/\p{Cc}/u.test(principal + text)) return undefined
   const operation = askedOperations.find((name) => name === word)
   const resource = resourceOf(text)
@@ -84,7 +85,7 @@ function refusalIn(line: string): RefusedRight | undefined {
   return { principal, host: hostOf(host), operation, resource }
 }
 
-/** A group may be called `*`, which an entry would take for all groups. */
+/** Rejects the name `*`: a group can have that name, but an ACL for it would match every group. */
 function resourceOf(text: string): Resource | undefined {
   if (text === 'cluster') return { type: 'cluster', name: clusterName }
   const type = resourceTypes.find((each) => text.startsWith(`${each} `))

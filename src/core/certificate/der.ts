@@ -1,14 +1,17 @@
-/** Reads and writes DER, the encoding of certificates: each element has a tag, a length and a value, which may hold elements. */
+/**
+ * Reads and writes DER, the ASN.1 encoding of certificates. Each element has a tag, a length and a value, and a value
+ * can contain further elements.
+ */
 import { concatBytes, MalformedBytesError } from '../../base/bytes.ts'
 
 export interface DerElement {
   readonly tag: number
   readonly value: Uint8Array
-  /** The element as it is encoded, with tag and length. */
+  /** The encoded element, including its tag and length. */
   readonly whole: Uint8Array
 }
 
-/** The element at the start of these bytes. */
+/** Parses the element at the start of `bytes`. Throws `MalformedBytesError`. */
 export function firstElement(bytes: Uint8Array): DerElement {
   const [tag = 0] = bytes
   const value = valueRangeOf(bytes)
@@ -17,12 +20,12 @@ export function firstElement(bytes: Uint8Array): DerElement {
   return { tag, value: bytes.subarray(value.start, value.end), whole: bytes.subarray(0, value.end) }
 }
 
-/** Whether the bytes end before the element at their start does. */
+/** Whether `bytes` ends before its first element does. */
 export function isCutShort(bytes: Uint8Array): boolean {
   return (valueRangeOf(bytes)?.end ?? 0) > bytes.length
 }
 
-/** Where the first element says that its value lies; undefined when that is no length. */
+/** The byte range that the first element declares for its value, or undefined if its length field is invalid. */
 function valueRangeOf(
   bytes: Uint8Array,
 ): { readonly start: number; readonly end: number } | undefined {
@@ -35,7 +38,7 @@ function valueRangeOf(
   return { start, end: start + length }
 }
 
-/** The elements that a value consists of. */
+/** Parses the child elements of a constructed value. */
 export function elementsOf(value: Uint8Array): readonly DerElement[] {
   const elements: DerElement[] = []
   for (let at = 0; at < value.length;) {
@@ -46,7 +49,7 @@ export function elementsOf(value: Uint8Array): readonly DerElement[] {
   return elements
 }
 
-/** An object identifier as numbers with dots. */
+/** Decodes an object identifier (OID) to dotted notation. */
 export function objectIdOf(value: Uint8Array): string {
   const parts: number[] = []
   let part = 0
@@ -61,7 +64,7 @@ export function objectIdOf(value: Uint8Array): string {
   return [top, first - top * 40, ...rest].join('.')
 }
 
-/** An element whose value is these parts, one after the other. */
+/** Encodes an element whose value is the concatenation of `parts`. */
 export function element(tag: number, ...parts: readonly Uint8Array[]): Uint8Array {
   const value = concatBytes(parts)
   const length = value.length < 128 ? [value.length] : digitsOf(value.length, 256)
@@ -69,7 +72,7 @@ export function element(tag: number, ...parts: readonly Uint8Array[]): Uint8Arra
   return concatBytes([Uint8Array.of(tag, ...head), value])
 }
 
-/** The element of an object identifier, which is given as numbers with dots. */
+/** Encodes an object identifier, given in dotted notation, as an element. */
 export function objectId(text: string): Uint8Array {
   const [top = 0, second = 0, ...rest] = text.split('.').map(Number)
   const bytes = [top * 40 + second, ...rest].flatMap((part) =>

@@ -1,11 +1,11 @@
 /**
- * Writes the name that a certificate is about as Java's `X500Principal.getName()` does (RFC 2253), since access rules
- * of Kafka clusters name principals so: `CN=alice,OU=sales,O=Example`, the most specific part first.
+ * Formats a certificate's subject like Java's `X500Principal.getName()` (RFC 2253), because that is how Kafka ACLs name
+ * principals: `CN=alice,OU=sales,O=Example`, most specific attribute first.
  */
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { type DerElement, elementsOf, firstElement, objectIdOf } from './der.ts'
 
-/** Parts of a name that have a word in RFC 2253. The others are written as numbers. */
+/** The attribute types that have a keyword in RFC 2253. All others are written as OIDs. */
 const words: Readonly<Record<string, string>> = {
   '2.5.4.3': 'CN',
   '2.5.4.6': 'C',
@@ -18,26 +18,29 @@ const words: Readonly<Record<string, string>> = {
   '0.9.2342.19200300.100.1.1': 'UID',
 }
 
-/** Tags of the types of text: UTF8String, PrintableString, T61String, IA5String, GeneralString, UniversalString, BMPString. */
+/**
+ * Tags of the ASN.1 string types: UTF8String, PrintableString, T61String, IA5String, GeneralString, UniversalString,
+ * BMPString.
+ */
 const textTags = [0x0c, 0x13, 0x14, 0x16, 0x1b, 0x1c, 0x1e]
 const explicitVersionTag = 0xa0
 
-/** The subject of a certificate, which is given in DER. Throws `MalformedBytesError`. */
+/** Returns the subject name of a DER certificate. Throws `MalformedBytesError`. */
 export function subjectOf(certificate: Uint8Array): string {
   return distinguishedName(subjectElement(certificate).value)
 }
 
-/** The same as it is encoded. */
+/** Returns the subject of a DER certificate as an encoded element. */
 export function subjectElement(certificate: Uint8Array): DerElement {
   const [signed] = elementsOf(firstElement(certificate).value)
   const parts = elementsOf(signed?.value ?? certificate)
-  // The version is left out of certificates of the first one.
+  // An X.509 v1 certificate has no version field.
   const subject = parts[parts[0]?.tag === explicitVersionTag ? 5 : 4]
   if (subject === undefined) throw new MalformedBytesError('a certificate without a subject')
   return subject
 }
 
-/** A name: a sequence of sets, most of one attribute each. */
+/** Formats an X.501 name, which is a sequence of sets. Most sets have a single attribute. */
 export function distinguishedName(name: Uint8Array): string {
   return elementsOf(name)
     .toReversed()

@@ -1,21 +1,21 @@
-/** PEM texts: certificates and keys in base64 between lines that name them. */
+/** Reads and writes PEM: certificates and keys in base64 between BEGIN and END lines. */
 
-/** The certificates and the key in a text; either may be absent. */
+/** The certificates and private keys in a PEM string. Either array can be empty. */
 export interface PemParts {
-  /** All of them, in their order. */
+  /** In order of appearance. */
   readonly certificates: readonly string[]
   readonly keys: readonly string[]
 }
 
 /**
- * Takes the certificates and keys out of a text, whatever stands between them. Line ends may be blanks, as they are when
- * the text was one line of a properties file.
+ * Extracts the certificates and private keys and ignores any text between them. Spaces are accepted in place of line
+ * breaks, which happens when the PEM was one line of a properties file.
  */
 export function pemPartsOf(text: string): PemParts {
   const blocks = [...text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----(.*?)-----END \1-----/gs)].map(
     ([whole, name = '', body = '']) => ({
       name,
-      // A key in the old encrypted form has lines of the form `Name: value`, which must stay lines.
+      // A key in the legacy encrypted format has `Name: value` header lines, whose line breaks must be kept.
       text: body.includes(':') ? whole : pemOf(name, body),
     }),
   )
@@ -27,7 +27,7 @@ export function pemPartsOf(text: string): PemParts {
   }
 }
 
-/** A block of PEM around base64. */
+/** Wraps base64 in a PEM block. */
 export function pemOf(name: string, base64: string): string {
   const lines = base64.replaceAll(/[\s\\]+/g, '').match(/.{1,64}/g) ?? []
   return [`-----BEGIN ${name}-----`, ...lines, `-----END ${name}-----`, ''].join('\n')

@@ -1,15 +1,16 @@
 /**
- * Gives the owner of a certificate a short name, by the rules of Kafka's `ssl.principal.mapping.rules`:
- * `RULE:^CN=(.*?),.*$/$1/L, DEFAULT` makes `alice` of `CN=Alice,O=Example`, and leaves any other name as it is.
+ * Maps a certificate's subject to a principal name, following Kafka's `ssl.principal.mapping.rules`
+ * (`SslPrincipalMapper`). For example, `RULE:^CN=(.*?),.*$/$1/L, DEFAULT` maps `CN=Alice,O=Example` to `alice` and
+ * leaves any other name unchanged.
  */
 
-/** The principal's name for the subject of a certificate; undefined when no rule is about it. */
+/** Returns the principal name for a certificate's subject, or undefined if no rule matches. */
 export type PrincipalNames = (subject: string) => string | undefined
 
-/** `DEFAULT`, or `RULE:PATTERN/REPLACEMENT/` with `L` or `U` for small or capital letters. */
+/** `DEFAULT`, or `RULE:PATTERN/REPLACEMENT/` with an optional `L` for lower case or `U` for upper case. */
 const ruleText = /\s*(?:(DEFAULT)|RULE:((?:\\.|[^\\/])*)\/((?:\\.|[^\\/])*)\/([LU]?))?\s*(?:,|$)/y
 
-/** Reads the rules; the first that is about a name counts. Undefined when one is malformed. */
+/** Parses the rules. The first rule that matches a subject applies. Returns undefined if any rule is malformed. */
 export function readPrincipalRules(text: string): PrincipalNames | undefined {
   const rules: PrincipalNames[] = []
   let at = 0
@@ -52,7 +53,7 @@ function ruleOf(rule: {
   return (subject) => {
     if (!whole.test(subject)) return undefined
     const name = subject.replaceAll(parts, (...found: readonly unknown[]) => {
-      // Behind the groups come the position and the subject.
+      // The capture groups are followed by the match position and the input string.
       const groups = found.slice(
         0,
         found.findIndex((one) => typeof one === 'number'),
@@ -68,8 +69,8 @@ function ruleOf(rule: {
 }
 
 /**
- * A pattern of Java for JavaScript, with its flags. Java lets a backslash stand before any sign, JavaScript only before those
- * that mean something; patterns that it does not have at all, such as `\A`, are refused by `RegExp`.
+ * Translates a Java regular expression to JavaScript source and flags. Java allows a backslash before any punctuation,
+ * JavaScript only before metacharacters. `RegExp` rejects the constructs that JavaScript lacks, such as `\A`.
  */
 function translated(pattern: string): readonly [source: string, flags: string] {
   const source = pattern.replaceAll(/\\([^A-Za-z0-9])/gu, (escaped, sign: string) =>
@@ -78,11 +79,13 @@ function translated(pattern: string): readonly [source: string, flags: string] {
   return source.startsWith('(?i)') ? [source.slice(4), 'iu'] : [source, 'u']
 }
 
-/** Puts the groups of a match in place of `$1`; a number without a group stands for itself. */
+/**
+ * Substitutes capture groups for `$1`, `$2` and so on. A reference to a group that does not exist is kept literally.
+ */
 function expanded(replacement: string, groups: readonly string[]): string {
   return replacement.replaceAll(/\\(.)|\$(\d+)/gu, (text, sign?: string, digits?: string) => {
     if (sign !== undefined) return sign
-    // With 12 groups `$123` is group 12, and a 3 behind it.
+    // With 12 groups, `$123` is group 12 followed by the digit 3.
     for (let length = digits?.length ?? 0; length > 0; length -= 1) {
       const group = groups[Number(digits?.slice(0, length))]
       if (group !== undefined) return group + (digits?.slice(length) ?? '')

@@ -1,4 +1,4 @@
-/** Settings about who may log in and who may do what, with Kafka's keys. */
+/** SASL authentication and authorization settings, under Kafka's keys. */
 import { boolean, choice, int, list, secret, text } from './define.ts'
 
 export const accessSettings = {

@@ -1,7 +1,4 @@
-/**
- * Defaults and bounds of the SDK's options, in one place. The options' types in `engine/client` say what each
- * means.
- */
+/** The defaults and limits of the SDK's options. The option types in `engine/client` document what each one means. */
 
 const mib = 1_048_576
 
@@ -36,7 +33,7 @@ export const consumerDefaults = {
   requestTimeoutMs: 30_000,
 } as const
 
-/** Defaults of a consumer that is a member of a group. An empty text stands for an absent option. */
+/** Defaults of a consumer in a group. An empty string means that the option is not set. */
 export const groupConsumerDefaults = {
   ...consumerDefaults,
   group: '',
@@ -71,7 +68,7 @@ export const streamsDefaults = {
   onEvent: (): void => undefined,
 } as const
 
-/** The least and the greatest value of each option that is a number. */
+/** The minimum and maximum of each numeric option. */
 export const clientBounds = {
   batchBytesMax: { min: 512, max: mib },
   lingerMs: { min: 0, max: 60_000 },
@@ -95,7 +92,7 @@ export const clientBounds = {
   requestTimeoutMs: { min: 1, max: 1e9 },
 } as const
 
-/** The words that may be chosen. */
+/** The allowed values of each enumerated option. */
 export const clientChoices = {
   acks: [0, 1, 'all'],
   compression: ['none', 'gzip', 'snappy', 'lz4', 'zstd'],

@@ -1,31 +1,32 @@
 /**
- * Quotas: what each broker gives to a user, a client id, a user with one client id, or an address. They are configs of the resources
- * `user/NAME`, `client/ID`, `user/NAME/client/ID` and `ip/ADDRESS`, where an empty name stands for everybody. A caller has the quota of the
- * most specific resource that has one. Sources: Kafka's client quotas (KIP-13, KIP-55, KIP-124, KIP-599, KIP-612).
+ * Declares client quotas and resolves the quota that applies to a caller (KIP-13, KIP-55, KIP-124, KIP-599, KIP-612).
+ * Quotas are enforced per broker. They are stored as configs of the resources `user/NAME`, `client/ID`,
+ * `user/NAME/client/ID` and `ip/ADDRESS`, where an empty name is the default entity. The most specific resource that
+ * has a quota wins.
  */
 import { int, number, type Setting } from './define.ts'
 import { type EffectiveConfig } from './effective-config.ts'
 
-/** Somebody who may have quotas. An empty name stands for all who have none of their own. */
+/** An entity that can have quotas. An empty name is the default for all entities without a quota of their own. */
 export interface QuotaEntity {
   readonly type: 'client' | 'user' | 'ip'
   readonly name: string
-  /** Only with `user`: the quotas hold for this user together with this client id. */
+  /** Only for the type `user`: restricts the quotas to this client ID of the user. */
   readonly clientId?: string
 }
 
-/** A kind of quota that a request counts for. */
+/** The name of a quota that applies to the requests of a user or client ID. */
 export type ClientQuotaKey =
   | 'producer_byte_rate'
   | 'consumer_byte_rate'
   | 'request_percentage'
   | 'controller_mutation_rate'
 
-/** A kind of quota. */
+/** The name of a quota: a {@link ClientQuotaKey}, or the connection rate of an IP address. */
 export type QuotaKey = ClientQuotaKey | 'connection_creation_rate'
 
 const intMax = 0x7fffffff
-/** Least value of a quota that may have a fraction. */
+/** Minimum value of a fractional quota. */
 const least = 0.001
 
 function rate(doc: string): Setting {
@@ -39,7 +40,7 @@ function share(doc: string): Setting {
   })
 }
 
-/** The quotas of users and client ids, under Kafka's names. */
+/** The quotas of users and client IDs, under Kafka's names. */
 export const clientQuotas: Readonly<Record<ClientQuotaKey, Setting>> = {
   producer_byte_rate: rate('Maximum produce rate per broker, in bytes per second.'),
   consumer_byte_rate: rate('Maximum fetch rate per broker, in bytes per second.'),
@@ -51,7 +52,7 @@ export const clientQuotas: Readonly<Record<ClientQuotaKey, Setting>> = {
   ),
 }
 
-/** The quotas of addresses. */
+/** The quotas of IP addresses. */
 export const addressQuotas: Readonly<Record<string, Setting>> = {
   connection_creation_rate: int(
     'dynamic',
@@ -63,36 +64,39 @@ export const addressQuotas: Readonly<Record<string, Setting>> = {
 
 export const clientQuotaKeys = Object.keys(clientQuotas) as readonly ClientQuotaKey[]
 
-/** The quotas that this entity may have. */
+/** The quotas that an entity of this type can have. */
 export function quotasOf({ type }: Pick<QuotaEntity, 'type'>): Readonly<Record<string, Setting>> {
   return type === 'ip' ? addressQuotas : clientQuotas
 }
 
-/** Whether a resource that has configs is an entity with quotas. */
+/** Whether a config resource is a quota entity. */
 export function isQuotaEntity(resource: { readonly type: string }): resource is QuotaEntity {
   return resource.type === 'client' || resource.type === 'user' || resource.type === 'ip'
 }
 
-/** Whether nodes below level 4 of `metadata.version` pass over a quota: they know the byte rates of client ids, and no other. */
+/**
+ * Whether a quota requires `metadata.version` 4. Older nodes enforce only the byte rates of client IDs and ignore other
+ * quotas.
+ */
 export function isLaterQuota(resource: string, key: string): boolean {
   return !resource.startsWith('client/') || !key.endsWith('_byte_rate')
 }
 
-/** The metadata on which quotas depend: the values of each entity, by `quotaResource`. */
+/** The part of the metadata image that holds quotas, keyed by `quotaResource`. */
 export interface QuotaLayer {
   readonly quotas: {
     readonly get: (resource: string) => Readonly<Record<string, string>> | undefined
   }
 }
 
-/** The key of an entity's quotas. Names of users are escaped, so that `a/client/b` can be one. */
+/** The resource key of an entity's quotas. User names are escaped, so that `a/client/b` is a valid user name. */
 export function quotaResource({ type, name, clientId }: QuotaEntity): string {
   if (type !== 'user') return `${type}/${name}`
   const user = `user/${escaped(name)}`
   return clientId === undefined ? user : `${user}/client/${escaped(clientId)}`
 }
 
-/** The entity of a key; undefined for one that this version does not know. */
+/** The inverse of `quotaResource`. Returns undefined for a key format that this version does not know. */
 export function quotaEntityOf(resource: string): QuotaEntity | undefined {
   const [type = '', name = '', ...rest] = resource.split('/')
   if (type === 'client' || type === 'ip') return { type, name: [name, ...rest].join('/') }
@@ -111,21 +115,20 @@ function unescaped(name: string): string {
   return name.replaceAll('%2F', '/').replaceAll('%25', '%')
 }
 
-/** The user and the client id of a request. */
 export interface QuotaCaller {
-  /** Without `User:`. */
+  /** The user name, without the `User:` prefix. */
   readonly user: string
   readonly clientId: string
 }
 
-/** A quota in force. */
+/** The effective quota of a caller. */
 export interface Quota {
   readonly value: number
-  /** All callers with this text share the quota: with that of a user, all of the user's client ids. */
+  /** Callers with the same key share the quota. For example, all client IDs of a user share that user's quota. */
   readonly sharedBy: string
 }
 
-/** The quota of a caller: of all entities that it belongs to, the first one counts that has this key. */
+/** Returns the caller's quota from the most specific matching entity that defines `key`. */
 export function quotaInForce(
   { quotas }: QuotaLayer,
   { user, clientId }: QuotaCaller,
@@ -151,14 +154,14 @@ export function quotaInForce(
   return undefined
 }
 
-/** Connections a second that an address may open; undefined without a limit. */
+/** The maximum number of new connections per second from an address, or undefined if there is no limit. */
 export function connectionQuota({ quotas }: QuotaLayer, address: string): number | undefined {
   const key = 'connection_creation_rate'
   const text = quotas.get(`ip/${address}`)?.[key] ?? quotas.get('ip/')?.[key]
   return text === undefined ? undefined : Number(text)
 }
 
-/** The quotas of an entity, for people: of a client id also those that it has because all others have them. */
+/** Describes the quotas of an entity. For a client ID, this includes the quotas inherited from the default client. */
 export function describeQuotas(
   { quotas }: QuotaLayer,
   entity: QuotaEntity,

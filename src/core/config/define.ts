@@ -1,31 +1,32 @@
 /**
- * Declares settings: each once, with its key, type, default, bounds and a sentence for people. Everything
- * that reads, checks or documents settings works with these declarations.
+ * The types and constructors for declaring settings, comparable to Kafka's `ConfigDef`. Each setting is declared once,
+ * with its type, default, limits and description. Parsing, validation and the generated documentation all use these
+ * declarations.
  */
 
 /**
- * Where a setting may be given. `static`: in the node's file or flags; `dynamic`: also changed at run time,
- * for a broker or the cluster; `topic`: also for each topic.
+ * Where a setting can be set. `static`: only at node startup. `dynamic`: also at run time, for one broker or the
+ * cluster. `topic`: also per topic.
  */
 export type SettingScope = 'static' | 'dynamic' | 'topic'
 
 interface SettingFacts {
   readonly scope: SettingScope
-  /** One sentence, with the unit. */
+  /** The description shown to users, including the unit. */
   readonly doc: string
 }
 
-/** A whole number within bounds. */
+/** An integer in the range from `min` to `max`. */
 export interface IntSetting extends SettingFacts {
   readonly type: 'int'
   readonly default: number
   readonly min: number
   readonly max: number
-  /** A value outside of the bounds that has a meaning of its own. */
+  /** A special value outside the range that is also allowed, such as -1 for no limit. */
   readonly also?: number
 }
 
-/** A share or rate. */
+/** A decimal number, such as a ratio or a rate. */
 export interface NumberSetting extends SettingFacts {
   readonly type: 'number'
   readonly default: number
@@ -33,36 +34,34 @@ export interface NumberSetting extends SettingFacts {
   readonly max: number
 }
 
-/** `true` or `false`. */
 export interface BooleanSetting extends SettingFacts {
   readonly type: 'boolean'
   readonly default: boolean
 }
 
-/** Free text; '' when absent. */
+/** A string. The empty string means not set. */
 export interface TextSetting extends SettingFacts {
   readonly type: 'text'
   readonly default: string
-  /** A password or key, which is never shown. */
+  /** Marks a password or key, whose value is never shown. */
   readonly isSecret?: true
 }
 
-/** Comma-separated texts. */
+/** A comma-separated list of strings. */
 export interface ListSetting extends SettingFacts {
   readonly type: 'list'
   readonly default: readonly string[]
-  /** The form of its items, and the words that describe it; absent: any text. */
+  /** The pattern that each item must match, and its description for error messages. If absent, any item is allowed. */
   readonly items?: { readonly pattern: RegExp; readonly expected: string }
 }
 
-/** One of some words. */
+/** One of a fixed set of strings. */
 export interface ChoiceSetting<W extends string = string> extends SettingFacts {
   readonly type: 'choice'
   readonly default: W
   readonly words: readonly W[]
 }
 
-/** Any declaration. */
 export type Setting =
   | IntSetting
   | NumberSetting
@@ -71,7 +70,7 @@ export type Setting =
   | ListSetting
   | ChoiceSetting
 
-/** The value type of a declaration. */
+/** The TypeScript type of a setting's value. */
 export type ValueOf<S extends Setting> =
   S extends ChoiceSetting<infer W>
     ? W
@@ -83,12 +82,12 @@ export type ValueOf<S extends Setting> =
           ? readonly string[]
           : string
 
-/** Values of a table of declarations. */
+/** The typed values of a table of settings. */
 export type ValuesOf<T extends Readonly<Record<string, Setting>>> = {
   readonly [K in keyof T]: ValueOf<T[K]>
 }
 
-/** Declares a whole number; without bounds, zero or more. */
+/** Declares an integer setting. By default it must not be negative. */
 export function int(
   scope: SettingScope,
   value: number,
@@ -106,7 +105,6 @@ export function int(
   }
 }
 
-/** Declares a number. */
 export function number(
   scope: SettingScope,
   value: number,
@@ -116,27 +114,23 @@ export function number(
   return { type: 'number', scope, default: value, doc, ...bounds }
 }
 
-/** Declares a truth value. */
 export function boolean(scope: SettingScope, value: boolean, doc: string): BooleanSetting {
   return { type: 'boolean', scope, default: value, doc }
 }
 
-/** Declares a text. */
 export function text(scope: SettingScope, value: string, doc: string): TextSetting {
   return { type: 'text', scope, default: value, doc }
 }
 
-/** Declares a password or key. */
+/** Declares a password or key, whose value is never shown. */
 export function secret(scope: SettingScope, doc: string): TextSetting {
   return { type: 'text', scope, default: '', doc, isSecret: true }
 }
 
-/** Declares a list. */
 export function list(scope: SettingScope, value: readonly string[], doc: string): ListSetting {
   return { type: 'list', scope, default: value, doc }
 }
 
-/** Declares a choice of words. */
 export function choice<const W extends string>(
   scope: SettingScope,
   value: W,

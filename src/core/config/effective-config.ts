@@ -1,11 +1,11 @@
 /**
- * Finds the configs in force: a topic's own value, else the dynamic value of the broker or the cluster, else
- * the node's setting. The first three come from the metadata image, of which this folder knows one field
- * only.
+ * Resolves effective configs. The precedence is: topic override, dynamic broker config, dynamic cluster config, static
+ * node setting, default. The first three come from the metadata image, of which this directory uses only the `configs`
+ * field.
  *
- * `min.insync.replicas` is different: the controller decides by it which replicas may lead (KIP-966), and the
- * leader decides by it when a record is committed, so both must see one value. It comes from the image alone,
- * never from a node's own file; the first controller copies its file's value into it.
+ * `min.insync.replicas` is an exception. The controller uses it to decide which replicas may lead (KIP-966), and the
+ * leader uses it to decide when a record is committed, so both must see the same value. It therefore comes only from
+ * the image, never from a node's config file. The first controller copies the value in its file into the image.
  */
 import { present } from '../../base/assert.ts'
 import { type Setting } from './define.ts'
@@ -27,9 +27,9 @@ import {
   type SettingValue,
 } from './value.ts'
 
-/** The field of a metadata image on which the configs in force depend. */
+/** The part of the metadata image that effective configs depend on. */
 export interface ConfigLayers {
-  /** By resource: `topic/NAME`, `broker/ID`, `cluster/`. */
+  /** Keyed by resource: `topic/NAME`, `broker/ID` or `cluster/`. */
   readonly configs: {
     readonly get: (resource: string) => Readonly<Record<string, string>> | undefined
   }
@@ -37,26 +37,26 @@ export interface ConfigLayers {
 
 const minIsrKey = 'min.insync.replicas'
 
-/** Key of the configs that every broker has. */
+/** The resource key of the cluster-wide broker defaults. */
 export const clusterResource = 'cluster/'
 
-/** Key of a topic's configs. */
+/** The resource key of a topic's configs. */
 export function topicResource(name: string): string {
   return `topic/${name}`
 }
 
-/** Key of a broker's configs. */
+/** The resource key of a broker's configs. */
 export function brokerResource(id: number): string {
   return `broker/${id}`
 }
 
-/** The node for which a config is looked up, and the settings with which it started. */
+/** The node for which a config is resolved, with its static settings. */
 export interface ConfigViewer {
   readonly nodeId: number
   readonly settings: Settings
 }
 
-/** Where a value in force comes from. */
+/** Where a config value was set. */
 type ConfigSource =
   | 'client'
   | 'user'
@@ -68,46 +68,46 @@ type ConfigSource =
   | 'static'
   | 'default'
 
-/** A value that is given for a setting, and where. */
+/** A value of a setting from one source. Kafka calls this a config synonym. */
 export interface GivenValue {
-  /** The key under which it is given: a topic has `retention.ms`, and its broker `log.retention.ms`. */
+  /** The key in that source. For example, a topic has `retention.ms` where its broker has `log.retention.ms`. */
   readonly key: string
   readonly value: string
   readonly source: ConfigSource
 }
 
-/** One setting in force. */
+/** The effective value of one setting. */
 export interface EffectiveConfig extends GivenValue {
-  /** Whether only a restart with another file or flag can change it. */
+  /** True for a static setting, which only a restart can change. */
   readonly isReadOnly: boolean
   readonly doc: string
-  /** Every value that is given for it: the first is in force, the last is the default. */
+  /** The values from all sources, in order of precedence: the first is effective and the last is the default. */
   readonly synonyms: readonly GivenValue[]
 }
 
-/** The settings of a topic as its leader on this node applies them. */
+/** The effective config of a topic on this node. */
 export function topicConfig(layers: ConfigLayers, viewer: ConfigViewer, name: string): TopicConfig {
   const values = topicSettingKeys.map((key) => [
     key,
     topicValues(layers, viewer, { name, key })[0]?.value,
   ])
-  // The table gives each key its type, which Object.fromEntries cannot carry.
+  // The settings table gives each key its type, which `Object.fromEntries` cannot express.
   return Object.fromEntries(values) as TopicConfig
 }
 
-/** The value that a setting has on this node now; for settings that may change at run time. */
+/** The current value of a dynamic setting on this node. */
 export function dynamicSetting<K extends SettingKey>(
   layers: ConfigLayers,
   viewer: ConfigViewer,
   key: K,
 ): Settings[K] {
-  // The value was checked by this key's declaration when it was set.
+  // The value was validated against this key's declaration when it was set.
   return nodeValues(layers, viewer, key)[0]?.value as Settings[K]
 }
 
 /**
- * How many in-sync replicas a partition needs before records are committed; never more than it has replicas.
- * Without a value of the topic or the cluster it is 2 from three replicas on, else 1.
+ * The effective `min.insync.replicas`: the ISR size required to commit records, capped at the replica count. If neither
+ * the topic nor the cluster sets it, it is 2 with three or more replicas, and otherwise 1.
  */
 export function minInsyncReplicas(
   layers: ConfigLayers,
@@ -122,8 +122,8 @@ export function minInsyncReplicas(
 }
 
 /**
- * Whether a broker gets no new replicas, since an operator drains it. The controller has to see it whichever node it
- * is on, so a value in the broker's own file does not count.
+ * Whether a broker is being drained and must get no new replicas. A value in the broker's own config file is ignored,
+ * because the controller must see the same value on whichever node it runs.
  */
 export function isCordoned(layers: ConfigLayers, brokerId: number): boolean {
   const key = 'cordoned.log.dirs'
@@ -132,8 +132,8 @@ export function isCordoned(layers: ConfigLayers, brokerId: number): boolean {
 }
 
 /**
- * Every setting of a topic with its source, for people and tools. Of Kafka's settings that change nothing here, only
- * those that the topic was given. `min.insync.replicas` is the number that its partitions need.
+ * Describes every config of a topic with its source. Configs in `ignoredTopicSettings` are included only if the topic
+ * sets them. `min.insync.replicas` is reported as the resolved number, never as -1.
  */
 export function describeTopicConfig(
   layers: ConfigLayers,
@@ -163,8 +163,8 @@ export function describeTopicConfig(
 }
 
 /**
- * Every setting of a node with its source, for people and tools. Of Kafka's settings that change nothing here, only
- * those that were set while it ran.
+ * Describes every setting of a node with its source. Kafka settings that have no effect are included only if they were
+ * set dynamically.
  */
 export function describeNodeConfig(
   layers: ConfigLayers,
@@ -207,7 +207,7 @@ interface Sourced {
   readonly source: ConfigSource
 }
 
-/** The values that a topic's setting is given: the first is in force, the last is the default. */
+/** The values of a topic setting in order of precedence, ending with the default. */
 function topicValues(
   layers: ConfigLayers,
   viewer: ConfigViewer,
@@ -220,7 +220,7 @@ function topicValues(
   return [{ key, value: parsed(settings[setting], own), source: 'topic' }, ...ofNode]
 }
 
-/** The values that a node's setting is given: the first is in force, the last is the default. */
+/** The values of a node setting in order of precedence, ending with the default. */
 function nodeValues(
   layers: ConfigLayers,
   { nodeId, settings: ofNode }: ConfigViewer,
@@ -240,13 +240,13 @@ function nodeValues(
   return values
 }
 
-// A value that this build no longer accepts, written by an older one, counts as not set.
+// Falls back to the default if an older release stored a value that this release no longer accepts.
 function parsed(setting: Setting, text: string): SettingValue {
   const result = parseSettingValue(setting, text)
   return result.ok ? result.value : setting.default
 }
 
-/** Whether the metadata says that brokers may have deleted local records that only the object store still has. */
+/** Whether brokers may have deleted local records that now exist only in the object store. */
 export function isStoreRequired(layers: ConfigLayers): boolean {
   return layers.configs.get(clusterResource)?.['remote.log.storage.required'] === 'true'
 }

@@ -1,6 +1,6 @@
 /**
- * The settings that a group may have of its own, under Kafka's names. They are config records of the resource
- * `group/NAME`, and may be set before the group exists. Some take their default from a setting of the node.
+ * Per-group configs, under Kafka's names. They are stored as config records of the resource `group/NAME` and can be set
+ * before the group exists. Some take their default from a node setting.
  */
 import { boolean, choice, int, type Setting, text, type ValuesOf } from './define.ts'
 import {
@@ -13,13 +13,13 @@ import {
 import { shareSettings } from './share-settings.ts'
 import { parseSettingValue, printSettingValue, type SettingValue } from './value.ts'
 
-/** The settings of Kafka 4.3. */
+/** The group configs of Kafka 4.3. */
 const ofKafka = {
   'consumer.session.timeout.ms': int(
     'dynamic',
     45_000,
     'Time without a heartbeat after which a member is removed from this consumer group or Streams group, in ms. Members of the classic protocol set their own.',
-    { min: 10_000 }, // two heartbeats of the default interval
+    { min: 10_000 }, // two heartbeats at the default interval
   ),
   'share.assignment.interval.ms': int(
     'dynamic',
@@ -51,7 +51,7 @@ const ofKafka = {
 
 const waitBounds = { max: 60_000 }
 
-/** The settings of later releases of Kafka. They are described only for a group that has them. */
+/** Group configs from later Kafka releases. They are described only if the group sets them. */
 const ofLaterKafka = {
   'share.release.backoff.mode': choice(
     'dynamic',
@@ -87,18 +87,17 @@ const declared = { ...ofKafka, ...ofLaterKafka }
 
 export const groupSettings: Readonly<Record<string, Setting>> = declared
 
-/** The settings in force for a group, typed. */
+/** The typed effective config of a group. */
 export type GroupConfig = ValuesOf<typeof declared>
 
-/** Begins the key of each group's configs. */
 export const groupResourcePrefix = 'group/'
 
-/** Key of a group's configs. */
+/** The resource key of a group's configs. */
 export function groupResource(groupId: string): string {
   return `${groupResourcePrefix}${groupId}`
 }
 
-/** The settings in force for a group on this node. */
+/** The effective config of a group on this node. */
 export function groupConfig(
   layers: ConfigLayers,
   viewer: ConfigViewer,
@@ -109,11 +108,11 @@ export function groupConfig(
     const parsed = own?.[key] === undefined ? undefined : parseSettingValue(setting, own[key])
     return [key, parsed?.ok === true ? parsed.value : defaultOf(layers, viewer, [key, setting])]
   })
-  // The table gives each key its type, which Object.fromEntries cannot carry.
+  // The settings table gives each key its type, which `Object.fromEntries` cannot express.
   return Object.fromEntries(values) as GroupConfig
 }
 
-/** The settings of a group with their sources, for people and tools. */
+/** Describes the configs of a group with their sources. */
 export function describeGroupConfig(
   layers: ConfigLayers,
   viewer: ConfigViewer,
@@ -145,13 +144,13 @@ function isShareSetting(key: string): key is keyof typeof shareSettings {
   return Object.hasOwn(shareSettings, key)
 }
 
-/** Where a group begins: at one end of the log, or so many ms ago. */
+/** Where a share group starts in a new partition: at either end of the log, or at the records of `agoMs` ago. */
 export type ShareStartRule = 'earliest' | 'latest' | { readonly agoMs: number }
 
 const duration =
   /^by_duration:P(?=.)(?:(\d+)D)?(?:T(?=.)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/i
 
-/** Reads `share.auto.offset.reset`; undefined for a text that is none of its values. */
+/** Parses `share.auto.offset.reset`. Returns undefined if the value is invalid. */
 export function startRuleOf(value: string): ShareStartRule | undefined {
   if (value === 'earliest' || value === 'latest') return value
   const match = duration.exec(value)
@@ -161,7 +160,10 @@ export function startRuleOf(value: string): ShareStartRule | undefined {
   return { agoMs: Math.round((allMinutes * 60 + Number(seconds)) * 1000) }
 }
 
-/** How long a record waits that a share consumer of Kafka released at this delivery. */
+/**
+ * The backoff before a record is redelivered, after a Kafka share consumer released it on delivery number
+ * `deliveryCount`.
+ */
 export function releaseWaitMs(config: GroupConfig, deliveryCount: number): number {
   const mode = config['share.release.backoff.mode']
   if (mode === 'none') return 0
@@ -172,10 +174,13 @@ export function releaseWaitMs(config: GroupConfig, deliveryCount: number): numbe
   )
 }
 
-/** Why a topic cannot take the dead letters that brokers write for a group; undefined when it can. */
+/**
+ * Returns an error message if brokers may not write a share group's dead-letter records to `topic`, otherwise
+ * undefined.
+ */
 export function whyNoDeadLetters(layers: ConfigLayers, topic: string): string | undefined {
   const key = 'errors.deadletterqueue.group.enable'
-  // The brokers write there, whatever the rights of the group's members: so the topic's owner has to agree.
+  // Brokers write these records regardless of the group members' ACLs, so the topic's owner must opt in.
   if (layers.configs.get(topicResource(topic))?.[key] === 'true') return undefined
   return `There is no topic ${topic} that has ${key}=true.`
 }

@@ -1,4 +1,4 @@
-/** Settings of the HTTP port: where it is, who gets the console and the JSON API there, and what these may do. */
+/** Settings of the HTTP port: its address, who may use the console and the JSON API, and what they may do there. */
 import { boolean, list, text } from './define.ts'
 
 export const httpSettings = {

@@ -1,18 +1,18 @@
 /**
- * Keys of a Kafka broker that Sluice does not have: some are another key in another unit, the others change
- * nothing here. Thanks to them a node starts with a pasted server.properties.
+ * Lists the Kafka broker keys that are not Sluice settings, so that a node can start with an unmodified
+ * server.properties. Some are aliases of a setting, possibly in another unit. The others are accepted but ignored.
  */
 import { isKafkaSecurityKey, kafkaSecurityKeys, plainKey } from './kafka-security-keys.ts'
 import { listenerSettingOf } from './listener-settings.ts'
 import { type SettingKey } from './settings.ts'
 import { isSettingKey } from './topic-settings.ts'
 
-/** The setting that one of Kafka's keys stands for. */
+/** The Sluice setting that a Kafka key is an alias of. */
 export interface KafkaMeaning {
   readonly key: SettingKey
   /**
-   * Turns Kafka's value into the setting's. A text that is not a number stays as it is, to be refused under
-   * its own name.
+   * Converts Kafka's value to the setting's unit. A non-numeric value is returned unchanged, so that the parser rejects
+   * it under the key that the user wrote.
    */
   readonly convert: (value: string) => string
 }
@@ -26,8 +26,8 @@ const times =
 const hour = 3_600_000
 
 /**
- * Where several keys stand for one setting, the first that is given counts, as in Kafka: ms before minutes
- * before hours.
+ * If several keys are aliases of one setting, the first one that is set wins. As in Kafka, ms takes precedence over
+ * minutes, and minutes over hours.
  */
 export const kafkaMeanings: Readonly<Record<string, KafkaMeaning>> = {
   'broker.id': { key: 'node.id', convert: same },
@@ -40,9 +40,9 @@ export const kafkaMeanings: Readonly<Record<string, KafkaMeaning>> = {
     key: 'leader.imbalance.check.interval.ms',
     convert: times(1000),
   },
-  /** The listener that is named like the protocol, as in Kafka. */
+  /** As in Kafka, this selects the listener that is named after the protocol. */
   'security.inter.broker.protocol': { key: 'inter.broker.listener.name', convert: same },
-  /** `1@host:9093`: the ids are in the metadata log and are dropped here. */
+  /** Drops the ID from `1@host:9093`, because the voter IDs are in the metadata log. */
   'controller.quorum.voters': {
     key: 'controller.quorum.bootstrap.servers',
     convert: (value) => value.replaceAll(/(^|,)\s*\d+@/g, '$1'),
@@ -50,8 +50,8 @@ export const kafkaMeanings: Readonly<Record<string, KafkaMeaning>> = {
 }
 
 /**
- * Keys that change nothing here: threads, buffers, indexes, ZooKeeper, formats of older releases. A key that
- * becomes a setting leaves this list.
+ * Keys that are accepted but ignored: thread pools, buffers, indexes, ZooKeeper and the formats of older releases.
+ * Remove a key from this list when it becomes a setting.
  */
 const idle = `
   add.partitions.to.txn.retry.backoff.max.ms add.partitions.to.txn.retry.backoff.ms advertised.host.name
@@ -134,10 +134,10 @@ const idle = `
 
 const idleKeys: ReadonlySet<string> = new Set(idle.split(/\s+/).filter((key) => key !== ''))
 
-/** Beginnings of keys that change nothing here. */
+/** Prefixes of keys that are accepted but ignored. */
 const idlePrefixes = ['remote.log.', 'zookeeper.ssl.']
 
-/** All keys of Kafka that this file knows, to find the one that a typo stands for. */
+/** All Kafka keys known here, used to suggest a correction for a misspelled key. */
 export const kafkaKeys: readonly string[] = [
   ...Object.keys(kafkaMeanings),
   ...idleKeys,
@@ -145,8 +145,10 @@ export const kafkaKeys: readonly string[] = [
 ]
 
 /**
- * Whether this is one of Kafka's keys that are no settings here: `security` when it is about who gets in, `needless` for the
- * type of a file with certificates, which is seen from the file.
+ * Classifies a Kafka key that is not a Sluice setting, and returns undefined for any other key.
+ * - `security`: the key concerns authentication or authorization.
+ * - `needless`: the type of a keystore or truststore, which Sluice detects from the file.
+ * - `idle`: the key is accepted but ignored.
  */
 export function idleKafkaKey(text: string): 'idle' | 'security' | 'needless' | undefined {
   if (isOfNode(text) || listenerSettingOf(text) !== undefined) return undefined
@@ -154,13 +156,13 @@ export function idleKafkaKey(text: string): 'idle' | 'security' | 'needless' | u
   if (/^ssl\.(key|trust)store\.type$/.test(key)) return 'needless'
   if (isKafkaSecurityKey(text)) return 'security'
   const isIdle = idleKeys.has(key) || idlePrefixes.some((prefix) => key.startsWith(prefix))
-  // Kafka takes any setting for a listener, and heeds few of them there.
+  // Kafka accepts any setting with a listener prefix, but applies only a few of them per listener.
   return isIdle || (isOfListener && isOfNode(key)) ? 'idle' : undefined
 }
 
 /**
- * Whether a key that steers nothing is kept when it is set while a node runs. Everybody who may see settings sees its value,
- * so it is neither a secret nor one that seems to keep somebody out.
+ * Whether an ignored key may be stored as a dynamic config. Any user who may describe configs can read the value, so
+ * this excludes secrets and keys that appear to restrict access.
  */
 export function isIdleAtRunTime(text: string): boolean {
   const { key } = plainKey(text)

@@ -1,18 +1,19 @@
 /**
- * Turns Kafka's settings into ours where name or value differ: `flush.messages=1` is `flush=ack`. Kafka's port does
- * so for all configs, and the controller for those of topics. A config that is ours already stays as it is.
+ * Translates Kafka configs whose name or value differs in Sluice: for example, `flush.messages=1` becomes `flush=ack`.
+ * The Kafka protocol server translates all configs, and the controller translates topic configs. A config that is
+ * already in Sluice's form is unchanged.
  */
 import { settings } from './settings.ts'
 import { topicSettings } from './topic-settings.ts'
 
-/** Kafka's name of a setting that has another one here: of topics, and of nodes. */
+/** Maps Sluice's name to Kafka's name where the two differ, for topic configs and for node settings. */
 const namesOfTopics = new Map([['flush', 'flush.messages']])
 const namesOfNodes = new Map([
   ['log.flush', 'log.flush.interval.messages'],
   ['file.delete.delay.ms', 'log.segment.delete.delay.ms'],
 ])
 
-/** Kafka's names by ours. */
+/** Maps Sluice's names to Kafka's names for a resource type. */
 export function namesOf(type: string): ReadonlyMap<string, string> {
   return type === 'topic' ? namesOfTopics : namesOfNodes
 }
@@ -22,13 +23,16 @@ interface NamedConfig {
   readonly value: string | null
 }
 
-/** Gives a config of a Kafka client our name and value. */
+/** Translates a config from a Kafka client to Sluice's name and value. */
 export function fromKafka<C extends NamedConfig>(type: string, config: C): C {
   const name = [...namesOf(type)].find(([, kafkas]) => kafkas === config.name)?.[0] ?? config.name
   return { ...config, name, value: config.value === null ? null : valueFrom(name, config.value) }
 }
 
-/** A topic's config as the controller stores it, whoever brings it. Our own `flush` takes no number, and Kafka no segment below 14 bytes. */
+/**
+ * Normalizes a topic config from any client to the form that the controller stores. Values that are invalid in both
+ * systems are left for validation to reject: a number for `flush`, or a segment size below Kafka's minimum of 14 bytes.
+ */
 export function topicConfigOf<V extends string | undefined>(
   key: string,
   value: V,
@@ -41,7 +45,8 @@ export function topicConfigOf<V extends string | undefined>(
 function valueFrom(name: string, value: string): string {
   const isFlush = name === 'flush' || name === 'log.flush'
   if (isFlush && /^\s*-?\d+\s*$/.test(value)) return Number(value) === 1 ? 'ack' : 'interval'
-  // Kafka has wider bounds for these two. The nearest size that there is here is taken, and shown from then on.
+  // Kafka allows a wider range for these two sizes. The value is clamped to Sluice's range, and the clamped value is
+  // reported from then on.
   if (name !== 'segment.bytes' && name !== 'max.message.bytes') return value
   const { min, max } = settings[topicSettings[name]]
   return /^\d{1,10}$/.test(value) ? String(Math.min(max, Math.max(min, Number(value)))) : value

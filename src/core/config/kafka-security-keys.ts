@@ -1,20 +1,21 @@
 /**
- * Kafka's keys about security that are no settings here. Those that decide who gets in, or as whom, stop a node where they
- * would count: its operator believes that they hold. The others choose among parts of Java, or belong to ways to log in that
- * `sasl.enabled.mechanisms` does not take, and change nothing.
+ * Handles the Kafka security keys that are not Sluice settings. A key that restricts access or determines a principal
+ * prevents the node from starting if it would apply, because the operator would otherwise rely on protection that does
+ * not exist. The other keys select Java components or configure unsupported SASL mechanisms, and are accepted but
+ * ignored.
  */
 import { accessSettings } from './access-settings.ts'
 import { hasLogin, isEncrypted, protocolOf } from './security-protocol.ts'
 import { securitySettings } from './security-settings.ts'
 import { type Settings } from './settings.ts'
 
-/** Protection that a key of Kafka asks for, and that does not exist here. */
+/** A Kafka security feature that Sluice does not support. */
 interface Missing {
-  /** The values with which it asks for nothing. */
+  /** The values that leave the feature off or at Kafka's default. */
   readonly idleValues: readonly string[]
-  /** Whether the other settings make it count. */
+  /** Whether the feature would apply, given the node's other settings. */
   readonly counts: (settings: Settings) => boolean
-  /** The end of the error: it says which protection the node has instead, and which setting to change. */
+  /** The end of the error message: what Sluice offers instead, and which setting to change. */
   readonly instead: string
 }
 
@@ -68,7 +69,7 @@ const missing: Readonly<Record<string, Missing>> = {
   },
 }
 
-/** Settings of security: those that a listener cannot have of its own hold for all of them. */
+/** The security settings. Those that cannot be set per listener apply to all listeners. */
 const ofAllListeners = { ...securitySettings, ...accessSettings }
 
 const idleKeys: ReadonlySet<string> = new Set(
@@ -84,26 +85,29 @@ const idlePrefixes = [
   'config.providers.',
   ...['delegation.token.', 'password.encoder.'],
   ...['sasl.kerberos.', 'sasl.login.'],
-  // These are about getting a token. Any other key of OAUTHBEARER may be a misspelt check, and is refused.
+  // These configure how a client obtains a token. Any other OAUTHBEARER key is rejected, because it could be a
+  // misspelled token check.
   ...['assertion.', 'client.credentials.', 'jwks.endpoint.retry.'].map(
     (rest) => `sasl.oauthbearer.${rest}`,
   ),
 ]
 
-/** All of them that have a name of their own, to find the one that a variable or a typo stands for. */
+/** The keys that are listed by full name, used to resolve environment variables and to suggest corrections. */
 export const kafkaSecurityKeys: readonly string[] = [...Object.keys(missing), ...idleKeys]
 
-/** The ways to log in, before whose settings Kafka puts their names: `listener.name.inside.plain.sasl.jaas.config`. */
+/**
+ * The SASL mechanism prefix that Kafka allows after a listener prefix: `listener.name.inside.plain.sasl.jaas.config`.
+ */
 const mechanism = /^(?:scram-sha-256|scram-sha-512|plain|gssapi|oauthbearer)\./
 
-/** The key without the name of a listener and of a way to log in. */
+/** Strips the listener prefix and the SASL mechanism prefix from a key. */
 export function plainKey(key: string): { readonly key: string; readonly isOfListener: boolean } {
   const [start = ''] = /^listener\.name\.[^.]+\./.exec(key) ?? []
   const rest = key.slice(start.length)
   return { key: start === '' ? rest : rest.replace(mechanism, ''), isOfListener: start !== '' }
 }
 
-/** Whether this is one of these keys, for all listeners or for one. */
+/** Whether a key, with or without a listener prefix, is one that this file handles. */
 export function isKafkaSecurityKey(text: string): boolean {
   const { key, isOfListener } = plainKey(text)
   return (
@@ -114,7 +118,7 @@ export function isKafkaSecurityKey(text: string): boolean {
   )
 }
 
-/** A phrase that says which protection a value asks for in vain; undefined when it asks for none. */
+/** Returns an error phrase if the value requests protection that Sluice does not provide, otherwise undefined. */
 export function missingProtection(
   text: string,
   value: string,

@@ -1,20 +1,23 @@
 /**
- * Settings that a listener may have of its own, as in Kafka: `listener.name.NAME.` and the key of an `ssl.` setting, or
- * `connections.max.reauth.ms`. Before the latter may stand a way to log in: `listener.name.NAME.plain.` Such a key counts
- * for every listener of that name, in whatever case.
+ * Per-listener overrides, as in Kafka: `listener.name.NAME.` followed by an `ssl.` key or by
+ * `connections.max.reauth.ms`. The latter can also have a SASL mechanism prefix, as in `listener.name.NAME.plain.`. An
+ * override applies to every listener with that name, ignoring case.
  */
 import { findListener } from '../../base/listener-name.ts'
 import { type ListenerSettingKey, type SettingKey, type Settings } from './settings.ts'
 import { isSettingKey } from './topic-settings.ts'
 
-/** The parts of such a key; the case of the listener's name does not matter. */
+/** A parsed per-listener key. The listener name is case-insensitive. */
 export interface ListenerSetting {
-  /** Its name, or `NAME.MECHANISM` for one way to log in there. */
+  /** The listener name, or `NAME.MECHANISM` for one SASL mechanism on that listener. */
   readonly listener: string
   readonly key: SettingKey
 }
 
-/** A listener's name as keys have it. A variable cannot have a hyphen, so an underscore stands for one. */
+/**
+ * Normalizes a listener name for use in keys. Hyphens become underscores, because an environment variable cannot
+ * contain a hyphen.
+ */
 export function listenerKeyName(listener: string): string {
   return listener.toLowerCase().replaceAll('-', '_')
 }
@@ -22,13 +25,16 @@ export function listenerKeyName(listener: string): string {
 const form =
   /^listener\.name\.([^.]+|[^.]+\.(?:plain|scram[-_]sha[-_](?:256|512))(?=\.con))\.(ssl\..+|connections\.max\.reauth\.ms)$/
 
-/** The parts of `listener.name.NAME.KEY`; undefined for any other key. */
+/** Parses `listener.name.NAME.KEY`. Returns undefined for any other key. */
 export function listenerSettingOf(text: string): ListenerSetting | undefined {
   const [, listener = '', key = ''] = form.exec(text) ?? []
   return isSettingKey(key) ? { listener, key } : undefined
 }
 
-/** The key under which `Settings` has the value. A node that knows both `A-B` and `A_B` keeps the hyphen, so that each has its own values. */
+/**
+ * The key of an override in `Settings`. If the node knows both `A-B` and `A_B`, the hyphen is kept so that each has
+ * separate values.
+ */
 export function listenerSettingKey(
   { listener, key }: ListenerSetting,
   settings: Settings,
@@ -41,7 +47,7 @@ export function listenerSettingKey(
   return `listener.name.${[own, ...mechanism.map(listenerKeyName)].join('.')}.${key}`
 }
 
-/** The names of all listeners in the settings. The map also names listeners that only other nodes have. */
+/** The names of all listeners in the settings. The protocol map can also name listeners that only other nodes have. */
 export function namedListeners(settings: Settings): readonly string[] {
   return [
     ...settings.listeners.map(nameOf),
@@ -50,18 +56,21 @@ export function namedListeners(settings: Settings): readonly string[] {
   ].map((name) => name.trim())
 }
 
-/** The value that a setting has for a listener: its own, else that of the node. */
+/** The value of a setting for a listener: its override, or else the node's value. */
 export function settingOfListener<K extends SettingKey>(
   settings: Settings,
   listener: string,
   key: K,
 ): Settings[K] {
-  // Its own value was checked by the declaration of the same key.
+  // The override was validated against the declaration of the same key.
   const own = settings[listenerSettingKey({ listener, key }, settings)] as Settings[K] | undefined
   return own ?? settings[key]
 }
 
-/** For how long a login counts: the value for this way to log in on the listener, else that of the listener, or the node. */
+/**
+ * The lifetime of a SASL session. The override for the mechanism takes precedence, then that for the listener, then the
+ * node's value.
+ */
 export function loginMsMaxOf(settings: Settings, listener: string, mechanism: string): number {
   const key = 'connections.max.reauth.ms'
   const own = settings[listenerSettingKey({ listener: `${listener}.${mechanism}`, key }, settings)]
@@ -69,8 +78,9 @@ export function loginMsMaxOf(settings: Settings, listener: string, mechanism: st
 }
 
 /**
- * The settings that refer to listeners, with each name spelt as `listeners` has it, so that a node compares its own names as they
- * stand. Kafka makes capitals of them instead, but nodes of older builds look for the spelling that a broker has registered before.
+ * Rewrites the settings that refer to listeners to use the spelling in `listeners`, so that a node can compare its
+ * listener names exactly. Kafka converts the names to upper case instead, but nodes of older releases look up the
+ * spelling that a broker registered earlier.
  */
 export function respelledListeners(settings: Settings): Partial<Settings> {
   const own = settings.listeners.map(nameOf)
@@ -79,7 +89,8 @@ export function respelledListeners(settings: Settings): Partial<Settings> {
   const spelledIfUntold = (name: string): string =>
     told.includes(spelled(name)) ? name : spelled(name)
   const controllers = settings['controller.listener.names']
-  // Another case takes a listener from the broker only for a controller that would have none.
+  // A name that differs in case turns a broker listener into a controller listener only if the controller would
+  // otherwise have none.
   const lacksListener =
     settings['process.roles'].includes('controller') &&
     !controllers.some((name) => own.includes(name))
@@ -92,7 +103,9 @@ export function respelledListeners(settings: Settings): Partial<Settings> {
   }
 }
 
-/** One sentence for each group of listeners whose names differ only in case: Kafka would take them for one. */
+/**
+ * Returns a warning for each set of listeners whose names differ only in case. Kafka would treat them as one listener.
+ */
 export function remarksOnListenerCase(settings: Settings): readonly string[] {
   const names = [
     ...new Set([...settings.listeners.map(nameOf), ...settings['controller.listener.names']]),

@@ -1,4 +1,7 @@
-/** Settings by which one machine runs several brokers, each in a process of its own. `app/server/further-brokers.ts` starts them. */
+/**
+ * Settings for running several broker processes on one host. `app/server/further-brokers.ts` starts the additional
+ * processes.
+ */
 import { int } from './define.ts'
 
 export const machineSettings = {

@@ -1,13 +1,13 @@
 /**
- * Sizes the buffers and caches of a broker process by the memory that it may use. This is the only place that does. The defaults of
- * the settings suit 2 GiB a process and more; with less, they shrink in proportion. A setting that was given is never changed.
+ * Sizes all buffers and caches of a broker process from the available memory. The settings' defaults suit 2 GiB or more
+ * per process, and are scaled down proportionally below that. An explicitly configured value is never changed.
  */
 import { requestItemCountMax } from '../api/request-limits.ts'
 import { type Settings, settings as table } from './settings.ts'
 
 const mib = 1024 * 1024
 
-/** From this much memory for each process on, the defaults apply unchanged. */
+/** With at least this much memory per process, the defaults apply unchanged. */
 const fullBytes = 2048 * mib
 
 /** The settings that size a buffer or cache outside the JavaScript heap. */
@@ -20,8 +20,9 @@ export const bufferSettings = [
 ] as const
 
 /**
- * Heap for each item of a request. The costliest items take 1 to 2 KiB while they are served, response included. A replica
- * takes three times as much memory, so a request can still name every partition that the process can host.
+ * Heap budget for each item of a request. The most expensive items use 1 to 2 KiB while they are handled, including the
+ * response. A replica uses three times as much memory, so a request can still name every partition that the process can
+ * host.
  */
 const heapBytesPerItem = 4096
 
@@ -34,13 +35,16 @@ export interface MemoryLimits {
 
 export interface MemoryPlan {
   readonly settings: Settings
-  /** The part of the memory for each of the node's broker processes. */
+  /** The memory available to each of the node's broker processes. */
   readonly processBytes: number
-  /** The heap limit for each additional broker process, in MiB. V8 would size each as if it were alone. */
+  /**
+   * The heap limit of each additional broker process, in MiB. Without it, V8 would size each heap as if it were the
+   * only process.
+   */
   readonly brokerHeapMib: number
 }
 
-/** `isGiven` says whether a flag, a variable or the file has set a key. */
+/** `isConfigured` returns whether a flag, an environment variable or the config file sets a key. */
 export function planMemory(
   given: Settings,
   isGiven: (key: (typeof bufferSettings)[number]) => boolean,
@@ -57,9 +61,12 @@ export function planMemory(
 }
 
 export interface ItemLimits {
-  /** Items of one request. */
+  /** Maximum number of items in one request. */
   readonly requestCountMax: number
-  /** Items in flight from which further large requests wait. The request that reaches it is still admitted whole. */
+  /**
+   * Number of items in flight at which further large requests wait. The request that reaches the limit is still
+   * admitted in full.
+   */
   readonly inFlightCountMax: number
 }
 

@@ -1,6 +1,9 @@
-/** Finds the known key that a misspelt one probably stands for. */
+/** Suggests the known key that a misspelled key was probably meant to be. */
 
-/** The candidate with the fewest edits from `word`; undefined when more than a third of the word would change. */
+/**
+ * Returns the candidate with the smallest edit distance to `word`, or undefined if more than a third of the word would
+ * change.
+ */
 export function nearestWord(word: string, candidates: readonly string[]): string | undefined {
   const editsMax = Math.ceil(word.length / 3)
   let best: { readonly candidate: string; readonly distance: number } | undefined
@@ -12,7 +15,7 @@ export function nearestWord(word: string, candidates: readonly string[]): string
   return best?.candidate
 }
 
-// Levenshtein distance, one row at a time. Long words are cut, since the time grows with their length.
+// Levenshtein distance, computed row by row. A long word is truncated, because the cost grows with its length.
 function editDistance(left: string, right: string): number {
   const word = left.slice(0, 100)
   let above = Array.from({ length: right.length + 1 }, (_, index) => index)

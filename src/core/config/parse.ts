@@ -1,7 +1,7 @@
 /**
- * Makes typed settings of raw text. Flags, environment and file are laid over the defaults, and every value
- * keeps its source. A problem is one sentence that names key, value and bound; for an unknown key it names
- * the nearest known one. This is called once at start; the rest of the code trusts `Settings`.
+ * Parses raw strings into typed settings at startup. Flags override the environment, which overrides the config file
+ * and the defaults, and every value records its source. An error message names the key, the value and the limit, or
+ * suggests the nearest known key. The rest of the code trusts `Settings`.
  */
 import { present } from '../../base/assert.ts'
 import { type Setting } from './define.ts'
@@ -25,17 +25,17 @@ type AnyKey = SettingKey | ListenerSettingKey
 
 export type SettingSource = 'flag' | 'environment' | 'file' | 'default'
 
-/** Raw values of one source. */
+/** The raw values from one source. */
 export interface SettingLayer {
   readonly source: SettingSource
-  /** Shown to people: the path of the file, or the way the values were given. */
+  /** Names the source in messages: the path of the file, or how the values were passed. */
   readonly where: string
   readonly values: Readonly<Record<string, string>>
-  /** The key as this source spells it; default: as it is. */
+  /** Returns a key as this source spells it. By default, keys are unchanged. */
   readonly nameOf?: (key: string) => string
 }
 
-/** One setting as it will be in force, with its source. */
+/** The effective value of one setting, with its source. */
 export interface SourcedSetting {
   readonly key: AnyKey
   readonly value: SettingValue
@@ -43,24 +43,27 @@ export interface SourcedSetting {
   readonly where: string
 }
 
-/** All settings, or one sentence that says what is wrong. */
+/** All settings, or an error message. */
 export type ParsedSettings =
   | {
       readonly ok: true
       readonly settings: Settings
       readonly sourced: readonly SourcedSetting[]
-      /** One sentence for each group of keys that were given and change nothing. */
+      /** Warnings to print at startup, such as a list of the keys that are ignored. */
       readonly remarks: readonly string[]
     }
   | { readonly ok: false; readonly message: string }
 
-/** A value of a layer, and the key under which it was given. */
+/** A raw value and the key under which the user set it. */
 interface Given {
   readonly raw: string
   readonly name: string
 }
 
-/** Matches `https://ann:secret@host`, and not a port before a path: `https://host:8443/a@b`. */
+/**
+ * Matches credentials in a URL (`https://ann:secret@host`), but not a port followed by a path
+ * (`https://host:8443/a@b`).
+ */
 const loginInAddress = /:\/\/[^\s/:@,]+:(?!\d+[/,])\S*@/
 
 function hintsAtKeys(key: string): string {
@@ -69,7 +72,7 @@ function hintsAtKeys(key: string): string {
     : ''
 }
 
-/** Lays the layers (strongest first) over the defaults. */
+/** Applies the layers, highest precedence first, over the defaults. */
 export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
   for (const layer of layers) {
     const stranger = Object.keys(layer.values).find((key) => !isKnown(key))
@@ -78,7 +81,7 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
   const given = layers.map((layer) => ({ layer, values: givenIn(layer) }))
   const ofNode = parseGiven(Object.keys(settings).filter(isSettingKey), given)
   if (!ofNode.ok) return ofNode
-  // The key of a listener's own setting depends on which listeners there are.
+  // Per-listener overrides are parsed second, because their keys depend on which listeners exist.
   const node = settingsOf(ofNode.sourced)
   const own = layers.map((layer) => ({ layer, values: givenForListeners(layer, node) }))
   const ofListeners = parseGiven([...new Set(own.flatMap(({ values }) => [...values.keys()]))], own)
@@ -93,7 +96,7 @@ export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
   return { ok: true, settings: values, sourced, remarks }
 }
 
-/** Each key with the value of the strongest layer that has it, else with its default. */
+/** Parses each key from the first layer that sets it, or uses its default. */
 function parseGiven(
   keys: readonly AnyKey[],
   given: readonly { readonly layer: SettingLayer; readonly values: ReadonlyMap<AnyKey, Given> }[],
@@ -127,23 +130,24 @@ function parseGiven(
 }
 
 function settingsOf(sourced: readonly SourcedSetting[]): Settings {
-  // Each value was parsed by the declaration of its key, which gives it its type.
+  // Each value was parsed with the declaration of its key, so it has that key's type.
   return Object.fromEntries(sourced.map(({ key, value }) => [key, value])) as Settings
 }
 
 function withListenersRespelled(sourced: readonly SourcedSetting[]): readonly SourcedSetting[] {
   const respelled = respelledListeners(settingsOf(sourced))
   return sourced.map((one) => {
-    // Brokers with `inside,client` and no such setting reach each other over the first, and must go on doing so.
+    // Keep the default as it is: brokers with the listeners `inside,client` and without this setting connect over the
+    // first listener, and must continue to do so.
     const isUnnamed = one.key === 'inter.broker.listener.name' && one.source === 'default'
     return isUnnamed ? one : { ...one, value: respelled[one.key] ?? one.value }
   })
 }
 
 /**
- * The settings among the variables of an environment: `SLUICE_LOG_SEGMENT_BYTES` is `log.segment.bytes`.
- * Variables that Kubernetes sets for a service named sluice are left out. A variable that resembles a setting
- * stays, to be refused; `strangers` names all others, which are none of Sluice's.
+ * Extracts settings from environment variables: `SLUICE_LOG_SEGMENT_BYTES` is `log.segment.bytes`. Variables that
+ * Kubernetes sets for a service named sluice are skipped. A variable that resembles a setting is kept, so that the
+ * parser rejects it. All other `SLUICE_` variables are returned in `unknownVariables`.
  */
 export function environmentLayer(
   environment: Readonly<Record<string, string | undefined>>,
@@ -173,9 +177,10 @@ export function environmentLayer(
 const prefix = 'SLUICE_'
 
 /**
- * The key for one listener in a variable: `listener_name_my_net_ssl_client_auth` is `listener.name.my_net.ssl.client.auth`.
- * Names of listeners have underscores, so the end is looked for among the known keys. Kafka also puts a way to log in between
- * the two: `listener.name.my_net.scram-sha-256.sasl.jaas.config`.
+ * Converts a variable to a per-listener key: `listener_name_my_net_ssl_client_auth` is
+ * `listener.name.my_net.ssl.client.auth`. Listener names can contain underscores, so the suffix is matched against the
+ * known keys. Kafka also allows a SASL mechanism between the two:
+ * `listener.name.my_net.scram-sha-256.sasl.jaas.config`.
  */
 function listenerKeyOf(word: string, keys: ReadonlyMap<string, string>): string | undefined {
   const [, rest] = /^listener_name_(.+)$/.exec(word) ?? []
@@ -196,8 +201,8 @@ function variableOf(key: string): string {
 }
 
 /**
- * `SLUICE_SERVICE_HOST`, `SLUICE_PORT=tcp://10.0.0.1:7092`, `SLUICE_PORT_7092_TCP_ADDR` and the like, also of
- * a service named sluice-headless.
+ * Matches `SLUICE_SERVICE_HOST`, `SLUICE_PORT=tcp://10.0.0.1:7092`, `SLUICE_PORT_7092_TCP_ADDR` and similar variables,
+ * also for a service such as sluice-headless.
  */
 function isOfKubernetes(name: string, value: string): boolean {
   return (
@@ -207,7 +212,7 @@ function isOfKubernetes(name: string, value: string): boolean {
   )
 }
 
-/** The declaration of a setting, also under the key that it has for one listener. */
+/** The declaration of a setting. The key can have a listener prefix. */
 export function declarationOf(key: AnyKey): Setting {
   return settings[isSettingKey(key) ? key : present(listenerSettingOf(key), key).key]
 }
@@ -218,8 +223,8 @@ function isKnown(key: string): boolean {
 }
 
 /**
- * The values of a layer by setting. A setting's own key beats Kafka's keys for it; among those the first in
- * the table counts.
+ * The raw values of a layer by setting. A setting's own key takes precedence over its Kafka aliases, and among those
+ * the first in the table wins.
  */
 function givenIn({ values, nameOf = same }: SettingLayer): ReadonlyMap<AnyKey, Given> {
   const given = new Map<AnyKey, Given>()
@@ -233,7 +238,7 @@ function givenIn({ values, nameOf = same }: SettingLayer): ReadonlyMap<AnyKey, G
   return given
 }
 
-/** The values that a layer has for single listeners. */
+/** The per-listener overrides of a layer. */
 function givenForListeners(
   { values, nameOf = same }: SettingLayer,
   node: Settings,
@@ -261,7 +266,7 @@ function remarksOn({ values, where, nameOf = same }: SettingLayer): readonly str
   ]
 }
 
-/** A sentence about a key that should keep somebody out, and would not. */
+/** Returns an error message if a security key in the layer would not provide the protection that it requests. */
 function unmetIn(
   { values, where, nameOf = same }: SettingLayer,
   settings: Settings,
@@ -278,7 +283,10 @@ function unmetIn(
   return undefined
 }
 
-/** A sentence when brokers would call each other by another protocol than the strongest layer asks for. */
+/**
+ * Returns an error message if the inter-broker listener does not satisfy the effective
+ * `security.inter.broker.protocol`.
+ */
 function unmetBetweenBrokers(
   layers: readonly SettingLayer[],
   settings: Settings,
@@ -291,14 +299,14 @@ function unmetBetweenBrokers(
   return wrong === undefined ? undefined : `Setting ${nameOf(key)} in ${where} ${wrong}.`
 }
 
-/** The end of a sentence about a key for a listener that no setting names. */
+/** Returns an error phrase if a key refers to a listener that no setting names. */
 function strayListener(key: string, settings: Settings): string | undefined {
   const [, named] = /^listener\.name\.([^.]+)\./.exec(key) ?? []
   if (named === undefined) return undefined
   const names = namedListeners(settings).map(listenerKeyName)
   if (names.includes(listenerKeyName(named))) return undefined
   const near = nearestWord(listenerKeyName(named), names)
-  // A listener that is named after its protocol needs no map, and may be another node's.
+  // A listener that is named after its protocol needs no entry in the protocol map, and may belong to another node.
   if (near === undefined && protocolNamed(named) !== undefined) return undefined
   const hint = near === undefined ? '.' : `: did you mean ${near}?`
   return `refers to an unknown listener${hint} Remove the setting, or add ${named} to listeners (or to listener.security.protocol.map if only other nodes have it).`
@@ -306,7 +314,7 @@ function strayListener(key: string, settings: Settings): string | undefined {
 
 function strange(key: string, { where, nameOf = same }: SettingLayer): string {
   const near = nearest(key)
-  // A line that is no setting may be a piece of a password or key, which nobody else may see.
+  // Do not echo a line that does not look like a key: it could be part of a password or private key.
   const isName = near !== undefined || (/^[\w-]+(\.[\w-]+)+$/.test(key) && key.length <= 100)
   if (!isName)
     return `A line in ${where} is not a valid setting: use the form key=value, and note that a trailing backslash continues on the next line`
@@ -314,7 +322,7 @@ function strange(key: string, { where, nameOf = same }: SettingLayer): string {
   return `Setting ${nameOf(key)} in ${where} is unknown${hint} To list all settings, run: sluice config show`
 }
 
-/** The nearest key of a setting, else the nearest key of Kafka's that changes nothing. */
+/** The nearest setting, or else the nearest Kafka key. */
 function nearest(key: string): string | undefined {
   return nearestWord(key, Object.keys(settings)) ?? nearestWord(key, kafkaKeys)
 }

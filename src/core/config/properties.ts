@@ -1,10 +1,10 @@
 /**
- * Reads and writes `.properties` text as `java.util.Properties` does, so that operators can paste a server.properties:
- * `key=value`, `key: value` or `key value`, `#` and `!` comments, a backslash continues a line or escapes. Later lines
- * win. Whatever text is written is the text that is read.
+ * Reads and writes the `.properties` format like `java.util.Properties`, so that operators can reuse a
+ * server.properties. Entries are `key=value`, `key: value` or `key value`, comments start with `#` or `!`, and a
+ * backslash escapes a character or continues a line. The last entry for a key wins. Any string survives a round trip.
  */
 
-/** The white space of the format. Any other, such as a no-break space, belongs to a key or value. */
+/** The format's whitespace characters. Any other, such as a no-break space, is part of a key or value. */
 const blanks = ' \\t\\f'
 const leadingBlanks = new RegExp(`^[${blanks}]+`)
 const entry = new RegExp(
@@ -16,12 +16,15 @@ export function readProperties(text: string): Readonly<Record<string, string>> {
   return Object.fromEntries(entriesIn(text).map(([key, value]) => [unescape(key), unescape(value)]))
 }
 
-/** Any other key may be the rest of a password whose line was broken. */
+/**
+ * Only keys of this form are shown in warnings. Any other could be the rest of a password that was split across lines.
+ */
 const shownKey = /^[a-z]+(\.[a-z0-9_-]+)+$/
 
 /**
- * A sentence for each key with a `\u` that four hex digits do not follow, as in `C:\users`. Java refuses such a file;
- * nodes of earlier versions start with it, so it is read. Values may be passwords, and are not shown.
+ * Returns a warning for each entry with a `\u` that is not followed by four hex digits, as in `C:\users`. Java rejects
+ * such a file, but earlier Sluice releases accept it, so it is still read. Values are not shown, because they can be
+ * passwords.
  */
 export function remarksOnEscapes(text: string, path: string): readonly string[] {
   const isMalformed = (part: string): boolean =>
@@ -34,7 +37,7 @@ export function remarksOnEscapes(text: string, path: string): readonly string[] 
     )
 }
 
-/** One `key=value` line each. */
+/** Writes one `key=value` line per entry. */
 export function writeProperties(values: Readonly<Record<string, string>>): string {
   return Object.entries(values)
     .map(([key, value]) => {
@@ -44,7 +47,7 @@ export function writeProperties(values: Readonly<Record<string, string>>): strin
     .join('')
 }
 
-/** Keys and values with their escapes. */
+/** Splits the text into keys and values, without unescaping them. */
 function entriesIn(text: string): readonly (readonly [string, string])[] {
   return logicalLines(text).flatMap((line) => {
     const [, key = '', value = ''] = entry.exec(line) ?? []

@@ -1,6 +1,6 @@
 /**
- * Settings of the object store that keeps old records, under Kafka's names where Kafka has them (KIP-405, KIP-950). `core/tiered/policy.ts`
- * says what they mean for one topic.
+ * Tiered storage settings, under Kafka's names where they exist (KIP-405, KIP-950). `core/tiered/policy.ts` interprets
+ * them for a topic.
  */
 import { boolean, int, type Setting, text } from './define.ts'
 
@@ -93,10 +93,12 @@ export const remoteSettings = {
   ),
 } as const
 
-/** A topic that has this setting takes only the records of a backup (`engine/backup/restore.ts`). */
+/**
+ * A topic with this config is being restored, and accepts records only from the backup (`engine/backup/restore.ts`).
+ */
 export const restoreKey = 'remote.restore.from'
 
-/** Settings that only a topic has: no node's setting is their default. */
+/** Topic configs that have no entry in `topicSettings`, the table that maps topic keys to node settings. */
 export const remoteTopicSettings = {
   'remote.storage.enable': boolean(
     'topic',
@@ -123,8 +125,9 @@ export const remoteTopicSettings = {
 } as const
 
 /**
- * The cluster has a config `remote.log.deleted.TOPIC-ID=NAME` for each deleted topic that may still have objects. The controller sets it
- * with the deletion, and the broker that has removed the objects takes it away. A topic that turns the store off has the line from then on.
+ * The cluster config `remote.log.deleted.TOPIC-ID=NAME` marks a deleted topic that may still have objects in the store.
+ * The controller sets it when it deletes the topic, and the broker that removes the objects unsets it. A topic also has
+ * this marker from the time it disables tiered storage.
  */
 export const deletedTopicPrefix = 'remote.log.deleted.'
 

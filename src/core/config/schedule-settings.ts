@@ -1,4 +1,7 @@
-/** Settings of records for later (`deliverAtMs`, `delayMs`), which wait in the topic `__scheduled`. */
+/**
+ * Settings of scheduled records (`deliverAtMs`, `delayMs`), which are stored in the topic `__scheduled` until they are
+ * due.
+ */
 import { int } from './define.ts'
 
 const dayMs = 86_400_000

@@ -1,4 +1,4 @@
-/** The settings by which a topic takes only records of its registered schemas. */
+/** Settings of broker-side schema validation, which makes a topic accept only records with a registered schema ID. */
 import { boolean } from './define.ts'
 
 export const schemaSettings = {
@@ -14,7 +14,7 @@ export const schemaSettings = {
   ),
 } as const
 
-/** The keys of these settings, for a topic as for a node. */
+/** The keys of these settings, which are the same for a topic and a node. */
 export const validationKeys = {
   value: 'sluice.schema.validation',
   key: 'sluice.schema.key.validation',

@@ -1,28 +1,28 @@
 /**
- * The security protocol of a listener: whether its connections are encrypted, and whether clients log in. It comes
- * from `listener.security.protocol.map`, with Kafka's words. A listener that is named like a protocol has that one.
+ * Resolves and validates the security protocol of a listener, which determines whether it uses TLS and SASL. The
+ * protocol comes from `listener.security.protocol.map`, as in Kafka. A listener that is named after a protocol defaults
+ * to that protocol.
  */
 import { findListener } from '../../base/listener-name.ts'
 import { type Settings } from './settings.ts'
 
 const securityProtocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'] as const
 
-/** How connections of a listener are protected. */
 export type SecurityProtocol = (typeof securityProtocols)[number]
 
-/** True when connections are encrypted with TLS. */
+/** Whether the protocol uses TLS. */
 export function isEncrypted(protocol: SecurityProtocol): boolean {
   return protocol === 'SSL' || protocol === 'SASL_SSL'
 }
 
-/** True when clients have to log in before anything else. */
+/** Whether clients must authenticate with SASL before they send other requests. */
 export function hasLogin(protocol: SecurityProtocol): boolean {
   return protocol === 'SASL_PLAINTEXT' || protocol === 'SASL_SSL'
 }
 
 type Mapped = Pick<Settings, 'listener.security.protocol.map'>
 
-/** The protocol of a listener. Without a map, a listener of any other name is plain. */
+/** The protocol of a listener: its entry in the map, or else the protocol that it is named after, or else PLAINTEXT. */
 export function protocolOf(settings: Mapped, listener: string): SecurityProtocol {
   const own = settings['listener.security.protocol.map']
     .map(pairOf)
@@ -31,8 +31,8 @@ export function protocolOf(settings: Mapped, listener: string): SecurityProtocol
 }
 
 /**
- * One sentence on what is wrong with the map, if anything is. It must tell of `listeners`, and of the controllers'
- * listeners, since every node connects to those.
+ * Returns an error message if the protocol map is invalid. A non-empty map must cover `listeners` and the controller
+ * listeners, because every node connects to those.
  */
 export function wrongProtocolMap(
   settings: Mapped & Pick<Settings, 'controller.listener.names'>,
@@ -46,7 +46,7 @@ export function wrongProtocolMap(
   const names = pairs.map(([name]) => name)
   const twice = names.find((name, index) => names.indexOf(name) !== index)
   if (twice !== undefined) return `${key} lists ${twice} twice`
-  // With a typo in the map, a listener that should be encrypted would otherwise be plain.
+  // Without this check, a typo in the map would silently turn a TLS listener into a plaintext one.
   const missing = [...listeners, ...settings['controller.listener.names']].find(
     (name) => !names.includes(name.toUpperCase()) && protocolNamed(name) === undefined,
   )
@@ -55,7 +55,10 @@ export function wrongProtocolMap(
     : `${key} has no protocol for the listener ${missing}: add ${missing}:PLAINTEXT or ${missing}:SSL`
 }
 
-/** A phrase that says why `security.inter.broker.protocol` does not hold with the value `asked`; undefined when the listener has that protection or more. */
+/**
+ * Returns an error phrase if the inter-broker listener does not satisfy `requested`, the value of
+ * `security.inter.broker.protocol`. A listener with stronger protection is accepted.
+ */
 export function wrongBrokerProtocol(
   settings: Mapped & Pick<Settings, 'inter.broker.listener.name'>,
   asked: string,
@@ -65,12 +68,12 @@ export function wrongBrokerProtocol(
   const wanted = protocolNamed(asked)
   if (asked === '' || wanted === 'PLAINTEXT' || wanted === protocol) return undefined
   if (wanted !== undefined && protocol === 'SASL_SSL') return undefined
-  // Alone, the key names the listener between brokers, also one whose name is no protocol.
+  // When set alone, the key names the inter-broker listener, even if that name is not a protocol.
   if (findListener([listener], asked) !== undefined && wanted === undefined) return undefined
   return `specifies ${asked}, but the inter-broker listener ${listener} uses ${protocol}: remove the setting, or change inter.broker.listener.name or listener.security.protocol.map`
 }
 
-/** As in Kafka, the case of a listener's name does not matter here. */
+/** As in Kafka, listener names in the map are case-insensitive. */
 function pairOf(entry: string): readonly [name: string, protocol: string] {
   const [name = '', ...rest] = entry.split(':').map((word) => word.trim().toUpperCase())
   return [name, rest.join(':')]

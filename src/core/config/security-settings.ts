@@ -1,7 +1,7 @@
 /**
- * Settings of encryption, under Kafka's names. `listener.name.NAME.` before one of them sets it for one listener alone.
- * A node uses those of a listener in both directions: for connections that it takes there, and for its own to the same
- * listener of other nodes.
+ * TLS settings, under Kafka's names. The prefix `listener.name.NAME.` overrides a setting for one listener. A node uses
+ * a listener's settings in both directions: for the connections that it accepts there, and for its connections to the
+ * same listener on other nodes.
  */
 import { choice, list, secret, text } from './define.ts'
 

@@ -1,6 +1,6 @@
 /**
- * All settings of nodes and topics, each declared once. Keys are Kafka's where Kafka has the setting. A topic
- * overrides a setting of scope `topic` under the key in `topic-settings.ts`.
+ * The table of all node settings, merged from the files in `settings/`. Keys are Kafka's where Kafka has the setting. A
+ * topic overrides a setting of scope `topic` under the key in `settings/topic-settings.ts`.
  */
 import { accessSettings } from './access-settings.ts'
 import { coordinatorSettings } from './coordinator-settings.ts'
@@ -40,10 +40,10 @@ export const settings = {
   ...schemaSettings,
 } as const
 
-/** A setting for one listener alone: `listener.name.client.ssl.client.auth`, with the listener's name in small letters. */
+/** The key of a per-listener override, with the listener name in lower case: `listener.name.client.ssl.client.auth`. */
 export type ListenerSettingKey = `listener.name.${string}`
 
-/** Values of every setting of a node, and those that some listeners have of their own. */
+/** The typed values of all node settings, including per-listener overrides. */
 export type Settings = ValuesOf<typeof settings> & {
   readonly [key: ListenerSettingKey]: SettingValue | undefined
 }

@@ -1,4 +1,4 @@
-/** The settings of a node for share groups, under Kafka's names. A group may have its own values (`group-settings.ts`). */
+/** Node settings for share groups, under Kafka's names. A group can override most of them (`group-settings.ts`). */
 import { int } from './define.ts'
 
 export const shareSettings = {

@@ -1,7 +1,7 @@
 /**
- * Settings that slow down copies between brokers, under Kafka's names (KIP-73). `kafka-reassign-partitions.sh --throttle` sets them for
- * its moves and removes them afterwards; `sluice reassign throttle` sets the rates for the cluster. `core/replica/copy-throttle.ts`
- * says which copies they hold for.
+ * Replication throttle settings, under Kafka's names (KIP-73). `kafka-reassign-partitions.sh --throttle` sets them for
+ * a reassignment and removes them afterwards, and `sluice reassign throttle` sets the cluster-wide rates.
+ * `core/replica/copy-throttle.ts` decides which replicas they apply to.
  */
 import { int, type ListSetting } from './define.ts'
 
@@ -28,5 +28,5 @@ export const throttleSettings = {
   'follower.replication.throttled.replicas': replicas('followers'),
 } as const
 
-/** The broker's end of a copy. */
+/** The side of replication that a throttle applies to. */
 export type CopyEnd = 'leader' | 'follower'

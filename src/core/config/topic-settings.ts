@@ -1,12 +1,12 @@
 /**
- * The settings that a topic may have of its own. The key is Kafka's topic key where Kafka has the setting;
- * type, bounds and doc are those of the node's setting.
+ * The configs that a topic can override. Each key is Kafka's topic key where Kafka has one. The type, limits and
+ * description come from the corresponding node setting.
  */
 import { boolean, int, type Setting, text, type ValueOf } from './define.ts'
 import { remoteTopicSettings } from './remote-settings.ts'
 import { settings, type SettingKey } from './settings.ts'
 
-/** The node's setting for each topic key. */
+/** Maps each topic key to the node setting that provides its default. */
 export const topicSettings = {
   'max.message.bytes': 'message.max.bytes',
   'segment.bytes': 'log.segment.bytes',
@@ -36,9 +36,10 @@ export const topicSettings = {
 export const idleDoc = 'Accepted for compatibility with Kafka tools, but has no effect.'
 
 /**
- * Kafka's other settings of a topic, those of older releases too, with Kafka's defaults. Tools copy topics with all
- * their settings, so these are taken and kept, though they steer nothing. Those of the object store do steer; they stand here because no
- * node's setting is behind them, and they are shown only where a topic has them.
+ * Kafka's other topic configs, including those of older releases, with Kafka's defaults. They have no effect, but are
+ * accepted and stored because tools copy topics with all their configs. The tiered storage and dead-letter configs do
+ * have an effect. They are listed here because they have no entry in `topicSettings`, and are described only if a topic
+ * sets them.
  */
 export const idleTopicSettings: Readonly<Record<string, Setting>> = {
   'compression.gzip.level': int('topic', -1, idleDoc, { min: 1, max: 9, also: -1 }),
@@ -60,31 +61,26 @@ export const idleTopicSettings: Readonly<Record<string, Setting>> = {
   ...remoteTopicSettings,
 }
 
-/** Any of Kafka's settings of a broker that change nothing here. */
+/** The declaration used for any Kafka broker setting that has no effect. */
 export const idleNodeSetting = text('dynamic', '', idleDoc)
 
-/** Key of a setting of a topic. */
 export type TopicSettingKey = keyof typeof topicSettings
 
-/** Every topic key, in the order of the table. */
 export const topicSettingKeys = Object.keys(topicSettings) as readonly TopicSettingKey[]
 
-/** The settings in force for a topic, typed. */
+/** The typed effective config of a topic. */
 export type TopicConfig = {
   readonly [K in TopicSettingKey]: ValueOf<(typeof settings)[(typeof topicSettings)[K]]>
 }
 
-/** True when compaction keeps only the newest record of each key of the topic. */
 export function isCompacted(config: Pick<TopicConfig, 'cleanup.policy'>): boolean {
   return config['cleanup.policy'].includes('compact')
 }
 
-/** True for the key of a topic setting. */
 export function isTopicSettingKey(key: string): key is TopicSettingKey {
   return Object.hasOwn(topicSettings, key)
 }
 
-/** True for the key of a node setting. */
 export function isSettingKey(key: string): key is SettingKey {
   return Object.hasOwn(settings, key)
 }

@@ -1,14 +1,14 @@
-/** Reads and writes values of settings as text, and checks them against the declaration. */
+/** Parses and prints the values of settings, and validates them against their declarations. */
 import { type Setting } from './define.ts'
 
 export type SettingValue = number | boolean | string | readonly string[]
 
-/** A value, or a phrase that says what was expected: "an integer from 1 to 5". */
+/** A parsed value, or a phrase that describes the valid values, such as "an integer from 1 to 5". */
 export type ParsedSettingValue =
   | { readonly ok: true; readonly value: SettingValue }
   | { readonly ok: false; readonly expected: string }
 
-/** The value in a text, within the bounds of its setting. */
+/** Parses a string and checks it against the setting's type and limits. */
 export function parseSettingValue(setting: Setting, text: string): ParsedSettingValue {
   const trimmed = text.trim()
   switch (setting.type) {
@@ -53,8 +53,8 @@ export function parseSettingValue(setting: Setting, text: string): ParsedSetting
 const quotes = ['""', "''", '“”', '‘’', '``']
 
 /**
- * The text without quotes around the whole of it. Docker's environment files and some editors keep them, and
- * a directory would get a name that begins with a quote.
+ * Removes a pair of quotes around the entire string. Docker environment files and some editors keep such quotes, and a
+ * directory name would then start with a quote.
  */
 export function unquoted(text: string): string {
   const trimmed = text.trim()
@@ -79,34 +79,32 @@ function wholeNumber(text: string): number | undefined {
 }
 
 /**
- * Whether this is Kafka's text for "no limit", the greatest of its numbers: 9223372036854775807, or
- * 1.7976931348623157E308.
+ * Whether the string is how Kafka writes "no limit": Java's largest long (9223372036854775807) or double
+ * (1.7976931348623157E308).
  */
 function isUnlimited(text: string): boolean {
   const isNumber = /^\d{16,19}$/.test(text) || /^\d(\.\d+)?E\d{2,3}$/i.test(text)
   return isNumber && Number(text) > Number.MAX_SAFE_INTEGER
 }
 
-/** The value that stands for "no limit" in a setting; absent where it has a bound. */
+/** The value that means "no limit" for a setting, or undefined if the setting has a maximum. */
 function unlimited({ min, max, also }: Bounds): number | undefined {
   if (also === -1 || min === -1) return -1
   return max === Number.MAX_SAFE_INTEGER ? max : undefined
 }
 
-/** A value as the text that `parseSettingValue` reads. */
+/** Prints a value in the form that `parseSettingValue` reads. */
 export function printSettingValue(value: SettingValue): string {
   return typeof value === 'object' ? value.join(',') : String(value)
 }
 
-/** A value as people may see it: `[hidden]` for a password or key. */
+/** Prints a value for display. A password or key is replaced with `[hidden]`. */
 export function shownSettingValue(setting: Setting, value: SettingValue): string {
   return isSecret(setting) && value !== '' ? hidden : printSettingValue(value)
 }
 
-/** Shown in place of a password or key. */
 export const hidden = '[hidden]'
 
-/** True for a password or key. */
 export function isSecret(setting: Setting): boolean {
   return setting.type === 'text' && setting.isSecret === true
 }

@@ -1,25 +1,25 @@
 /**
- * The bounds of a schema, and the error of one that is wrong. Everything in this folder that takes a text apart or walks a
- * schema counts its depth and its steps here, so no text makes it run for long or overflow the stack.
+ * The size and complexity limits of schemas, and the error for an invalid schema. All code in this directory that
+ * parses or traverses a schema checks these limits, so that no input can run for long or overflow the stack.
  */
 
-/** Bytes of the text of one schema. */
+/** Maximum size of one schema's text. */
 export const schemaBytesMax = 1_000_000
-/** Schemas that one schema refers to, those that they refer to included. */
+/** Maximum number of schemas that one schema references, directly or indirectly. */
 export const importCountMax = 200
-/** How deep the brackets of a text may be nested. */
+/** Maximum nesting depth of brackets in a schema's text. */
 export const depthMax = 128
-/** How deep a walk may go, which follows names too. */
+/** Maximum depth of a traversal, which also follows named types. */
 const walkDepthMax = 400
-/** Steps of all walks for one pair of schemas, or for one record. */
+/** Maximum number of steps to compare one pair of schemas or to decode one record. */
 const stepCountMax = 1_000_000
 
-/** A text is no schema, or a value does not fit its schema. `judge.ts` turns it into a refusal. */
+/** An invalid schema, or a value that does not match its schema. `checker.ts` turns it into a rejection. */
 export class SchemaError extends Error {
   override readonly name = 'SchemaError'
 }
 
-/** Counts the steps and the depth of the walks for one request. */
+/** Limits the number of steps and the recursion depth of the traversals for one request. */
 export class Effort {
   readonly #countMax: number
   #leftCount: number
@@ -30,14 +30,14 @@ export class Effort {
     this.#leftCount = countMax
   }
 
-  /** Throws `SchemaError` when there were too many. */
+  /** Throws `SchemaError` if the budget is exhausted. */
   spend(count = 1): void {
     this.#leftCount -= count
     if (this.#leftCount < 0)
       throw new SchemaError(`it takes more than ${this.#countMax} steps to check: simplify it`)
   }
 
-  /** Runs a step one level further down. */
+  /** Runs `step` one recursion level deeper. */
   descend<T>(step: () => T): T {
     this.spend()
     if (this.#depth >= walkDepthMax)
@@ -51,18 +51,18 @@ export class Effort {
   }
 }
 
-/** The extra steps for a name from the schema that a record's JSON repeats. */
+/** The extra steps to charge for a schema name that is repeated in a record's JSON. */
 export function stepsOfName(name: string): number {
   return Math.floor(name.length / 32)
 }
 
-/** `line 3, column 7` for a place in a text. */
+/** Formats a position in a text, such as `line 3, column 7`. */
 export function placeIn(text: string, at: number): string {
   const lines = text.slice(0, at).split('\n')
   return `line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`
 }
 
-/** A word of a schema in a message, cut when it is long. */
+/** Quotes a name for an error message, and truncates it if it is long. */
 export function quoted(word: string): string {
   return JSON.stringify(word.length > 100 ? `${word.slice(0, 100)}…` : word)
 }

@@ -1,34 +1,43 @@
-/** The functions that each format of schemas gives to the registry; `judge.ts` has the table of them. */
+/**
+ * The interface that each schema format (Avro, JSON Schema, Protobuf) implements for the registry. `checker.ts` has the
+ * table of formats.
+ */
 import { type SchemaImport } from '../api/schemas.ts'
 import { type Effort } from './bounds.ts'
 
-/** The text of a schema, with the texts that it refers to. Each of those comes after its own imports. */
+/** A schema's text and the texts that it references. Each import is listed after its own imports. */
 export interface SchemaSource {
   readonly text: string
   readonly imports: readonly SchemaImport[]
 }
 
-/** Two texts with the same `plain` form are the same schema; with `normalize`, the same `normal` form is enough. */
+/**
+ * The canonical forms of a schema. Two texts are the same schema if their `plain` forms are equal. With `normalize`,
+ * equal `normal` forms are sufficient.
+ */
 export interface SchemaForms {
   readonly plain: string
   readonly normal: string
 }
 
-/** One reason why a reader cannot read what a writer wrote. */
+/** One reason why a reader schema cannot read data written with a writer schema. */
 export interface Breakage {
-  /** The field, as `Order.items[].price`. */
+  /** The path of the field, such as `Order.items[].price`. */
   readonly path: string
   readonly why: string
-  /** True when no rule says whether it can. */
+  /** True if no rule covers the change, so compatibility cannot be determined. */
   readonly isUnsure?: boolean
 }
 
-/** All functions throw `SchemaError`. */
+/** All functions throw `SchemaError` for invalid input. */
 export interface Format<S> {
-  /** The text as it is stored. */
+  /** Returns the text to store in `_schemas`. */
   readonly stored: (text: string) => string
   readonly forms: (text: string) => SchemaForms
-  /** `isNew` is false for a stored schema: another registry may have taken what this one refuses. */
+  /**
+   * `isNew` is false for a stored schema, which is parsed leniently: another registry may have accepted a schema that
+   * this one rejects.
+   */
   readonly parse: (source: SchemaSource, how: { effort: Effort; isNew: boolean }) => S
   readonly breakages: (pair: { reader: S; writer: S }, effort: Effort) => readonly Breakage[]
 }

@@ -1,25 +1,28 @@
 /**
- * The head of a key or value that was written by a schema: a byte 0, then the schema's id in four bytes. Protobuf adds
- * which message of the file it is. Source: Confluent's wire format.
+ * Confluent's wire format for keys and values with a schema. The header is the magic byte 0 and a four-byte schema ID.
+ * For Protobuf, message indexes follow, which identify the message type within its file.
  */
 import { ByteReader, ByteWriter, MalformedBytesError } from '../../base/bytes.ts'
 import { int32At } from '../../base/fields.ts'
 
 export const headBytes = 5
 
-/** The id at the head of `length` bytes from `at` on; undefined when they have no such head. */
+/** Reads the schema ID of the `length` bytes at `at`. Returns undefined if they do not start with a valid header. */
 export function schemaIdAt(bytes: Uint8Array, at = 0, length = bytes.length): number | undefined {
   if (length < headBytes || bytes[at] !== 0) return undefined
   const id = int32At(bytes, at + 1)
   return id < 0 ? undefined : id
 }
 
-/** The subject of a topic's keys or values. */
+/** The subject for a topic's keys or values, as in Confluent's `TopicNameStrategy`. */
 export function subjectOf(topic: string, side: 'key' | 'value'): string {
   return `${topic}-${side}`
 }
 
-/** Writes where a message stands in its file: `[1, 0]` is the first message within the second. `[0]` is one byte 0. */
+/**
+ * Encodes Protobuf message indexes: `[1, 0]` is the first message nested in the second. `[0]` is shortened to a single
+ * 0 byte.
+ */
 export function messageIndexBytes(indexes: readonly number[]): Uint8Array {
   if (indexes.length === 1 && indexes[0] === 0) return Uint8Array.of(0)
   const writer = new ByteWriter(16).varint(indexes.length)
@@ -27,15 +30,16 @@ export function messageIndexBytes(indexes: readonly number[]): Uint8Array {
   return writer.finish()
 }
 
-/** A message of a file, with those within it. */
+/** The top-level messages of a file, and a function that returns the nested messages of one. */
 interface Nested<M> {
   readonly nested: (message: M) => readonly M[]
   readonly top: readonly M[]
 }
 
 /**
- * The message that the bytes after the head name, and where its fields begin. kafkajs's registry client names none: then
- * the bytes lead to no message, and they are the fields of the first one.
+ * Resolves the message indexes after the header, and returns the message type and the position of its fields. The
+ * KafkaJS registry client writes no indexes, so bytes that do not resolve to a message are treated as the fields of the
+ * first message.
  */
 export function messageAt<M>(
   bytes: Uint8Array,

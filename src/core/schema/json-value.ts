@@ -1,10 +1,10 @@
 /**
- * Reads and prints JSON without loss. `JSON.parse` rounds 9223372036854775807, which is a default of many Avro schemas, moves
- * keys that look like numbers to the front, and has no bound for depth.
+ * A lossless JSON parser and printer. `JSON.parse` is unsuitable for schemas: it rounds 9223372036854775807, a common
+ * default in Avro schemas, moves numeric keys to the front, and has no depth limit.
  */
 import { depthMax, type Effort, placeIn, quoted, SchemaError } from './bounds.ts'
 
-/** A number as it was written. */
+/** A number that keeps its source text. */
 export class JsonNumber {
   readonly text: string
 
@@ -28,22 +28,22 @@ export function isList(json: Json | undefined): json is readonly Json[] {
   return Array.isArray(json)
 }
 
-/** The items of a list; none for anything else. */
+/** The items of an array, or an empty array for any other value. */
 export function itemsOf(json: Json | undefined): readonly Json[] {
   return isList(json) ? json : []
 }
 
-/** The texts in a list. */
+/** The strings in an array. */
 export function textsOf(json: Json | undefined): readonly string[] {
   return itemsOf(json).filter((item) => typeof item === 'string')
 }
 
-/** Throws `SchemaError` with line and column. A byte-order mark is passed over; of two equal keys the last counts. */
+/** Throws `SchemaError` with a line and column. A byte-order mark is skipped, and the last of duplicate keys wins. */
 export function parseJson(text: string, effort?: Effort): Json {
   return new JsonParser(text, effort).whole()
 }
 
-/** Prints without spaces; with `isSorted` the keys of each object come in the order of their characters. */
+/** Prints JSON without whitespace. With `isSorted`, the keys of each object are sorted. */
 export function printJson(json: Json, isSorted = false): string {
   if (json instanceof JsonNumber) return json.text
   if (isList(json)) return `[${json.map((item) => printJson(item, isSorted)).join(',')}]`
@@ -53,7 +53,7 @@ export function printJson(json: Json, isSorted = false): string {
   return `{${parts.join(',')}}`
 }
 
-/** A value in a message, cut when it is long. */
+/** Formats a value for an error message, and truncates it if it is long. */
 export function shownJson(json: Json | undefined): string {
   const text = json === undefined ? 'nothing' : printJson(json)
   return text.length > 60 ? `${text.slice(0, 60)}…` : text

@@ -1,6 +1,7 @@
 /**
- * All work of the registry that takes texts apart, as one function from plain data to plain data. A node runs it in a thread
- * of its own (`engine/ports/schema-judge.ts`), so that no schema holds up records.
+ * The schema checker: parses, canonicalizes and compares schemas for the registry. It is one pure function from plain
+ * data to plain data, which a node runs in a worker thread (`engine/ports/schema-judge.ts`) so that a complex schema
+ * cannot block the event loop.
  */
 import { toBase64 } from '../../base/base64.ts'
 import { unreachable } from '../../base/assert.ts'
@@ -21,10 +22,10 @@ import { protoText } from './protobuf/read-descriptor.ts'
 import { descriptorOf } from './protobuf/write-descriptor.ts'
 import { type Earlier, type Question, type TypedSource, type Verdict } from './question.ts'
 
-/** Reasons that one answer names. */
+/** Maximum number of incompatibilities in one result. */
 const problemCountMax = 20
 
-/** Throws only for a defect: a text that is no schema is refused with INVALID_SCHEMA. */
+/** Rejects an invalid schema with INVALID_SCHEMA. Throws only if there is a bug. */
 export function judge(question: Question): Outcome<Verdict> {
   try {
     return { ok: true, value: { forms: [], texts: [], problems: [], ...answer(question) } }
@@ -60,7 +61,7 @@ function answer(question: Question): Partial<Verdict> {
   }
 }
 
-/** A stored text that cannot be parsed here is the same only as itself. */
+/** A stored schema that cannot be parsed is equal only to the identical text. */
 function storedForms({ type, text }: Omit<TypedSource, 'imports'>): Verdict['forms'][number] {
   try {
     return formats[type].forms(formats[type].stored(text))
@@ -87,7 +88,7 @@ const formats: Readonly<Record<SchemaType, Judged>> = {
   PROTOBUF: judged({
     stored: protoText,
     forms: protoForms,
-    // Another registry may have stored a descriptor.
+    // Another registry may have stored a descriptor instead of .proto text.
     parse: ({ text, imports }, how) => {
       const texts = imports.map((one) => ({ name: one.name, text: protoText(one.text) }))
       return linkProto({ text: protoText(text), imports: texts }, how)

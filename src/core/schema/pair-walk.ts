@@ -1,11 +1,14 @@
 /**
- * Walks a reader's and a writer's schema side by side, each pair of their types once. A pair that is met again while it is
- * being compared counts as compatible: so types that contain themselves come to an end.
+ * Traverses a reader schema and a writer schema in parallel, and compares each pair of types once. A pair that is
+ * reached again while it is being compared is assumed to be compatible, so that recursive types terminate.
  */
 import { type Effort } from './bounds.ts'
 import { type Breakage } from './format.ts'
 
-/** The reasons that are kept for one pair: a type that is used in many places would multiply them. */
+/**
+ * Maximum number of incompatibilities kept for one pair. A type that is used in many places would otherwise multiply
+ * them.
+ */
 const breakageCountMax = 20
 
 type Compare<T> = (reader: T, writer: T, walk: PairWalk<T>) => readonly Breakage[]
@@ -20,7 +23,7 @@ export class PairWalk<T> {
     this.effort = effort
   }
 
-  /** The paths of the reasons begin at this pair. */
+  /** The paths in the result are relative to this pair. */
   compare(reader: T, writer: T): readonly Breakage[] {
     const ofReader = this.#known.get(reader) ?? new Map<T, readonly Breakage[]>()
     this.#known.set(reader, ofReader)
@@ -35,17 +38,17 @@ export class PairWalk<T> {
   }
 }
 
-/** A reason at the pair itself. */
+/** An incompatibility at the current pair. */
 export function here(why: string): readonly Breakage[] {
   return [{ path: '', why }]
 }
 
-/** A change for which there is no rule. */
+/** A change that no compatibility rule covers. */
 export function unsure(why: string): readonly Breakage[] {
   return [{ path: '', why, isUnsure: true }]
 }
 
-/** The reasons of a part, as seen from what contains it. */
+/** Prefixes the paths of a child's incompatibilities with the step from its parent. */
 export function within(step: string, breakages: readonly Breakage[]): readonly Breakage[] {
   return breakages.map((breakage) => ({ ...breakage, path: `${step}${breakage.path}` }))
 }

@@ -1,4 +1,7 @@
-/** The registry's questions to `judge.ts`, and their answers. Both are plain data, which travels to a thread and back. */
+/**
+ * The requests and results of the schema checker (`checker.ts`). Both are plain data, so they can be sent to and from a
+ * worker thread.
+ */
 import { type SchemaType } from '../api/schemas.ts'
 import { type SchemaForms, type SchemaSource } from './format.ts'
 
@@ -6,27 +9,27 @@ export interface TypedSource extends SchemaSource {
   readonly type: SchemaType
 }
 
-/** A version that a new schema is held against. */
+/** An earlier version that a new schema is checked against. */
 export interface Earlier {
   readonly version: number
   readonly source: TypedSource
-  /** The new schema has to read this version's records. */
+  /** Backward compatibility: the new schema must be able to read this version's records. */
   readonly isRead: boolean
-  /** This version has to read the new schema's records. */
+  /** Forward compatibility: this version must be able to read the new schema's records. */
   readonly isReader: boolean
 }
 
 export type Question =
-  /** Gives the text to store, and its forms. */
+  /** Returns the text to store and its canonical forms. */
   | { readonly type: 'identify'; readonly schema: Omit<TypedSource, 'imports'> }
-  /** Gives the forms of each. */
+  /** Returns the canonical forms of each stored schema. */
   | { readonly type: 'forms'; readonly stored: readonly Omit<TypedSource, 'imports'>[] }
-  /** Checks the schema itself, and gives the problems with earlier versions. */
+  /** Validates the schema and returns its incompatibilities with earlier versions. */
   | { readonly type: 'compare'; readonly schema: TypedSource; readonly earlier: readonly Earlier[] }
-  /** Gives Protobuf's descriptors in base64: those of the imports, then the schema's under `name`. */
+  /** Returns Protobuf descriptors in base64: those of the imports, then that of the schema under `name`. */
   | { readonly type: 'descriptors'; readonly schema: TypedSource; readonly name: string }
 
-/** The lists that a question does not ask for are empty. */
+/** The arrays that a request does not produce are empty. */
 export interface Verdict {
   readonly texts: readonly string[]
   readonly forms: readonly SchemaForms[]

@@ -1,7 +1,6 @@
 /**
- * Decides by access control lists as Kafka's StandardAuthorizer does: an entry that denies wins over all that
- * allow. Entries are found by the name of the resource, so that a question costs one look-up for each length
- * of a prefix, however many entries there are.
+ * Evaluates ACLs like Kafka's `StandardAuthorizer`: a deny ACL overrides all allow ACLs. ACLs are indexed by resource
+ * name, so a decision costs one lookup per distinct prefix length, regardless of the number of ACLs.
  */
 import {
   type Acl,
@@ -14,24 +13,24 @@ import {
 } from './acl.ts'
 import { plainAddress } from './address.ts'
 
-/** The principal that asks, and from where. */
+/** The principal and host that a request comes from. */
 export interface Caller {
   readonly principal: string
-  /** The address without the port. */
+  /** The IP address, without the port. */
   readonly host: string
 }
 
-/** The answer of the entries; `none` when no entry is about the resource, not even one for somebody else. */
+/** The result of evaluating ACLs. `none` means that the resource has no ACL for any principal. */
 export type Verdict = 'allowed' | 'denied' | 'none'
 
-/** The entries about one type of resource, by their names. */
+/** The ACLs of one resource type, by resource name. */
 interface OfType {
   readonly literal: Map<string, Acl[]>
   readonly prefixed: Map<string, Acl[]>
   readonly prefixLengths: Set<number>
 }
 
-/** An operation, and those whose right includes the right to it. */
+/** Maps an operation to the operations whose permission implies it. */
 const implied: { readonly [O in AskedOperation]?: readonly AclOperation[] } = {
   describe: ['read', 'write', 'delete', 'alter'],
   'describe-configs': ['alter-configs'],
@@ -44,7 +43,7 @@ export class AclIndex {
     for (const acl of acls) this.#add(acl)
   }
 
-  /** Whether the caller may do one thing with one resource. */
+  /** Decides whether the caller may perform an operation on a resource. */
   decide(caller: Caller, operation: AskedOperation, { type, name }: Resource): Verdict {
     let hasEntries = false
     let isAllowed = false
@@ -58,28 +57,31 @@ export class AclIndex {
     return hasEntries ? 'denied' : 'none'
   }
 
-  /** Whether an entry forbids it: `decide` also denies what no entry allows. */
+  /** Whether a deny ACL matches. In contrast, `decide` also denies an operation that no ACL allows. */
   forbids(caller: Caller, operation: AskedOperation, { type, name }: Resource): boolean {
     return this.#about(type, name)
       .flat()
       .some((acl) => acl.permission === 'deny' && matches(acl, caller, operation))
   }
 
-  /** An entry that allows the caller to do something. */
+  /** Returns an allow ACL that matches, if there is one. */
   allowing(caller: Caller, operation: AskedOperation, { type, name }: Resource): Acl | undefined {
     return this.#about(type, name)
       .flat()
       .find((acl) => acl.permission === 'allow' && matches(acl, caller, operation))
   }
 
-  /** Whether an entry denies it, so that none can allow it. */
+  /** Whether a deny ACL matches, in which case no allow ACL can grant the operation. */
   isDenied(caller: Caller, operation: AskedOperation, { type, name }: Resource): boolean {
     return this.#about(type, name)
       .flat()
       .some((acl) => acl.permission === 'deny' && matches(acl, caller, operation))
   }
 
-  /** Whether entries allow the operation on any resource of a type at all: one that is there or may come. */
+  /**
+   * Whether the operation is allowed on at least one existing or future resource of a type, like Kafka's
+   * `authorizeByResourceType`.
+   */
   allowsSome(caller: Caller, operation: AskedOperation, type: ResourceType): boolean {
     const ofType = this.#types.get(type)
     if (ofType === undefined) return false
@@ -123,11 +125,11 @@ function matches(acl: Acl, { principal, host }: Caller, operation: AskedOperatio
   if (acl.principal !== principal && acl.principal !== everybody) return false
   if (acl.host !== host && acl.host !== wildcard) return false
   if (acl.operation === operation || acl.operation === 'all') return true
-  // Only what is allowed implies more: whoever may not read may still see the topic.
+  // Only allow ACLs imply other operations: denying Read does not deny Describe.
   return acl.permission === 'allow' && implied[operation]?.includes(acl.operation) === true
 }
 
-/** Whether a denial covers every resource that another entry allows. */
+/** Whether a deny ACL covers every resource that an allow ACL matches. */
 function isWithin(allowed: Acl, denial: Acl): boolean {
   if (denial.patternType === 'prefixed') return allowed.name.startsWith(denial.name)
   if (denial.name === wildcard) return true

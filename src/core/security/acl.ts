@@ -1,14 +1,17 @@
 /**
- * Access control lists, with Kafka's names and meanings: an entry allows or denies one principal one operation
- * on the resources that a pattern names.
+ * The ACL model, with Kafka's names and semantics. An ACL allows or denies one principal one operation on the resources
+ * that match a pattern.
  */
 
-/** The kinds of things that rights are about. The cluster is one resource, named `kafka-cluster`. */
+/** The types of resources that ACLs protect. The cluster is a single resource named `kafka-cluster`. */
 export const resourceTypes = ['topic', 'group', 'cluster', 'transactional-id'] as const
 
 export type ResourceType = (typeof resourceTypes)[number]
 
-/** `literal` names one resource, or all with the name `*`; `prefixed` names those that begin with it. */
+/**
+ * `literal` matches one name, or every name if it is `*`. `prefixed` matches the names that start with the pattern's
+ * name.
+ */
 export const patternTypes = ['literal', 'prefixed'] as const
 
 export type PatternType = (typeof patternTypes)[number]
@@ -26,51 +29,48 @@ export const askedOperations = [
   'idempotent-write',
 ] as const
 
-/** One operation that somebody asks for. */
+/** An operation that a request can require: any except `all`. */
 export type AskedOperation = (typeof askedOperations)[number]
 
 export const operationNames = ['all', ...askedOperations] as const
 
-/** The operation that a right allows; `all` stands for each of the others. */
+/** The operation that an ACL allows or denies. `all` matches every operation. */
 export type AclOperation = (typeof operationNames)[number]
 
 export const permissions = ['allow', 'deny'] as const
 
-/** A pattern of resources. */
+/** The resources that an ACL applies to. */
 export interface ResourcePattern {
   readonly resourceType: ResourceType
   readonly patternType: PatternType
   readonly name: string
 }
 
-/** An entry of the access control lists. */
+/** An access control list entry, which allows or denies one principal one operation on the matching resources. */
 export interface Acl extends ResourcePattern {
-  /** `User:NAME`, or `User:*` for everybody. */
+  /** The principal as `User:NAME`, or `User:*` for all users. */
   readonly principal: string
-  /** The address that the caller must have; `*` for any. */
+  /** The IP address that the client must connect from, or `*` for any. */
   readonly host: string
   readonly operation: AclOperation
   readonly permission: (typeof permissions)[number]
 }
 
-/** A thing that somebody wants to use. */
+/** A resource that a request accesses. */
 export interface Resource {
   readonly type: ResourceType
   readonly name: string
 }
 
-/** The name of the one resource of the type `cluster`. */
+/** The name of the only resource of type `cluster`. */
 export const clusterName = 'kafka-cluster'
 
 export const wildcard = '*'
 
-/** The principal that stands for everybody. */
+/** The principal that matches all users. */
 export const everybody = 'User:*'
 
-/**
- * Selects entries. An absent field selects every value. `match` selects the entries that have a say about the
- * resource `name`: those that name it, those with a prefix of it and those for all resources.
- */
+/** Selects ACLs. An ACL must match every field that is set, and an absent field matches any value. */
 export interface AclFilter {
   readonly resourceType?: ResourceType
   readonly name?: string
@@ -81,7 +81,7 @@ export interface AclFilter {
   readonly permission?: Acl['permission']
 }
 
-/** Whether a pattern is about the resource with this name. */
+/** Whether a pattern matches a resource name. */
 export function covers(
   { patternType, name }: Omit<ResourcePattern, 'resourceType'>,
   of: string,
@@ -89,7 +89,6 @@ export function covers(
   return patternType === 'prefixed' ? of.startsWith(name) : name === of || name === wildcard
 }
 
-/** Whether a filter selects an entry. */
 export function selects(filter: AclFilter, acl: Acl): boolean {
   const { patternType, name, ...others } = filter
   const isNamed =
@@ -107,7 +106,7 @@ export function selects(filter: AclFilter, acl: Acl): boolean {
   )
 }
 
-/** A text that is the same for equal entries and for no others. */
+/** A string that uniquely identifies an ACL. */
 export function aclKey(acl: Acl): string {
   const { resourceType, patternType, name, principal, host, operation, permission } = acl
   return JSON.stringify([resourceType, patternType, name, principal, host, operation, permission])

@@ -1,16 +1,21 @@
-/** Addresses in access control entries. An IPv6 address has many spellings, and Java's is not that of Node. */
+/**
+ * Normalizes the IP addresses in ACLs. An IPv6 address has many textual forms, and Java and Node.js use different ones.
+ */
 
-/** The address in the spelling that Node gives those of callers; undefined for what is none, such as a name or a network. */
+/**
+ * Returns an address in the form that Node.js reports for peers, or undefined if the string is not an address (a host
+ * name or subnet).
+ */
 export function plainAddress(text: string): string | undefined {
   if (isIpv4(text)) return text
   const groups = groupsOf(text)
   if (groups === undefined) return undefined
   const [first = 0, second = 0] = groups.slice(6)
-  // An IPv4 caller at a port for both: ::ffff:10.0.0.1.
+  // An IPv4-mapped address such as ::ffff:10.0.0.1, which an IPv4 client has on a dual-stack socket.
   if (groups.slice(0, 5).every((group) => group === 0) && groups[5] === 0xffff)
     return [first >> 8, first & 255, second >> 8, second & 255].join('.')
   const written = groups.map((group) => group.toString(16)).join(':')
-  // The longest run of two or more zeros is left out, of equal ones the first (RFC 5952).
+  // Compress the longest run of two or more zero groups, or the first such run in a tie (RFC 5952).
   const runs = [...written.matchAll(/(?<![^:])0(?::0)+(?![^:])/g)]
   const longest = runs.reduce<string>((best, [run]) => (run.length > best.length ? run : best), '')
   if (longest === '') return written
@@ -27,7 +32,7 @@ function isIpv4(text: string): boolean {
   )
 }
 
-/** The eight groups of an IPv6 address. */
+/** Parses an IPv6 address into its eight 16-bit groups. */
 function groupsOf(text: string): readonly number[] | undefined {
   const [, start = '', ipv4 = ''] = /^(.*:)(\d+\.\d+\.\d+\.\d+)$/.exec(text) ?? []
   if (ipv4 !== '' && !isIpv4(ipv4)) return undefined

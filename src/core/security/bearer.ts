@@ -1,25 +1,25 @@
-/** The one message of a login by OAUTHBEARER (RFC 7628), which has the access token. */
+/** Encodes and parses the client's message in SASL/OAUTHBEARER (RFC 7628), which carries the access token. */
 import { MalformedBytesError, textOf, utf8 } from '../../base/bytes.ts'
 
-/** Between the parts of the message. */
+/** The key-value separator (`kvsep`). */
 const end = '\u0001'
 
-/** The message of a client. */
+/** Builds the client's initial response. */
 export function bearerMessage(token: string): Uint8Array {
   return utf8(`n,,${end}auth=Bearer ${token}${end}${end}`)
 }
 
-/** The fields of a client's login message. */
+/** The fields of the client's initial response. */
 export interface BearerLogin {
   readonly token: string
-  /** As whom the client wants to act; absent: as whom the token names. */
+  /** The authorization identity (`authzid`). If absent, the client acts as the token's subject. */
   readonly actsAs?: string
 }
 
 const form =
   /^[ny],(?:a=([^,\u0001]*))?,\u0001(?:[^\u0001]+\u0001)*?auth=Bearer +([\w.~+/=-]+)\u0001(?:[^\u0001]+\u0001)*\u0001$/i
 
-/** Undefined when there is no token, or the client asks for a channel binding. */
+/** Returns undefined if the message has no token or requests channel binding. */
 export function readBearer(bytes: Uint8Array): BearerLogin | undefined {
   try {
     const [, actsAs = '', token] = form.exec(textOf(bytes)) ?? []

@@ -1,4 +1,4 @@
-/** The name and password by which nodes log in to each other, from the setting `sasl.jaas.config`. */
+/** Parses `sasl.jaas.config` for the user name and password with which a node authenticates to other nodes. */
 
 export interface NodeLogin {
   readonly username: string
@@ -6,13 +6,13 @@ export interface NodeLogin {
 }
 
 /**
- * A word, or `name=value` with a value in quotes of either sort or without any. Behind it comes a blank, the semicolon
- * or the end: Kafka refuses `password="a"b"`, of which one half would be taken for the whole.
+ * A word, or `name=value` with a single-quoted, double-quoted or unquoted value. Whitespace, a semicolon or the end
+ * must follow, so that `password="a"b"` is rejected, as in Kafka, instead of being read as half a password.
  */
 const part =
   /\s*(?:([^\s="';]+)\s*=\s*(?:"((?:[^"\\\r\n]|\\.)*)"|'((?:[^'\\\r\n]|\\.)*)'|([^\s;"'][^\s;"]*))|[^\s="';]+)(?=[\s;]|$)/y
 
-/** A comment, as the first group, or a text in quotes, within which none begins. */
+/** Matches a comment (group 1), or a quoted string, in which no comment can start. */
 const commentOrQuoted = new RegExp(
   [
     /(\/\*[^]*?\*\/|(?<=^|[\s;"'])(?:\/\/[^\r\n]*|\/\*[^]*)|(?<!:)\/\/[^\r\n]*(?=[\r\n][^]*;))/,
@@ -25,8 +25,9 @@ const commentOrQuoted = new RegExp(
 )
 
 /**
- * Reads Kafka's text: `org.apache.kafka.common.security.scram.ScramLoginModule required username="admin"
- * password="secret";`. Undefined when it is malformed, or names no user with a password.
+ * Parses a JAAS configuration such as
+ * `org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="secret";`. Returns
+ * undefined if it is malformed or lacks a user name or password.
  */
 export function readNodeLogin(text: string): NodeLogin | undefined {
   const options = readLoginOptions(text)
@@ -35,9 +36,10 @@ export function readNodeLogin(text: string): NodeLogin | undefined {
   return username === undefined || password === undefined ? undefined : { username, password }
 }
 
-/** All `name=value` of such a text; undefined when it is malformed. */
+/** Returns all `name=value` options of a JAAS configuration, or undefined if it is malformed. */
 export function readLoginOptions(whole: string): ReadonlyMap<string, string> | undefined {
-  // `password=ab//cd;` has no comment: one would take the semicolon along, so Kafka has no reading of that text.
+  // In `password=ab//cd;` the slashes do not start a comment. A comment would swallow the semicolon, so Kafka has no
+  // valid reading of it.
   const text = whole.replaceAll(commentOrQuoted, (found, comment: string | undefined) =>
     comment === undefined ? found : ' ',
   )
@@ -64,7 +66,7 @@ const escapes: Readonly<Record<string, string>> = {
   v: '\v',
 }
 
-/** A text from within quotes, by the rules of Java's `StreamTokenizer`. */
+/** Unescapes a quoted string like Java's `StreamTokenizer`. */
 function unescape(text: string | undefined): string | undefined {
   return text?.replaceAll(/\\([0-3]?[0-7]{1,2}|.)/gu, (_, code: string) =>
     /^[0-7]/.test(code) ? String.fromCharCode(Number.parseInt(code, 8)) : (escapes[code] ?? code),

@@ -1,4 +1,4 @@
-/** Kafka's numbers for the words of access control lists, on the wire and in the metadata log. */
+/** Kafka's numeric codes for ACL fields and SCRAM mechanisms, as used on the wire and in the metadata log. */
 import { type Acl, type AclOperation, type PatternType, type ResourceType } from './acl.ts'
 import { type ScramMechanism } from './scram.ts'
 
@@ -32,7 +32,7 @@ export const mechanismNumbers: Readonly<Record<ScramMechanism, number>> = {
   'SCRAM-SHA-512': 2,
 }
 
-/** The word with a number; undefined for a number that none has. */
+/** Returns the name that has a code, or undefined if the code is unknown. */
 export function wordOf<W extends string>(
   numbers: Readonly<Record<W, number>>,
   number: number,

@@ -1,8 +1,8 @@
-/** The one message of a login by PLAIN (RFC 4616), which has the password in clear. */
+/** Parses the client's message in SASL/PLAIN (RFC 4616), which carries the password in clear text. */
 import { MalformedBytesError, textOf } from '../../base/bytes.ts'
 import { type NodeLogin } from './node-login.ts'
 
-/** Undefined when the bytes are none, or ask to act as another user. */
+/** Returns undefined if the message is malformed or asks to act as another user. */
 export function readPlain(bytes: Uint8Array): NodeLogin | undefined {
   try {
     const [actsAs, username = '', password, ...rest] = textOf(bytes).split('\0')

@@ -1,6 +1,6 @@
 /**
- * SCRAM (RFC 5802, RFC 7677): a login in which neither side sends the password, and each proves to the other
- * that it knows it. Both sides are here, and what a server keeps of a password.
+ * The client and server sides of SCRAM authentication (RFC 5802, RFC 7677), and the credential that a server stores.
+ * The password is never sent: each side proves to the other that it knows the secret.
  *
  *     client                                              server
  *     n,,n=user,r=abc                          ──▶
@@ -15,29 +15,32 @@ export const scramMechanisms = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 
 export type ScramMechanism = (typeof scramMechanisms)[number]
 
-/** The hash functions of a mechanism. */
+/** The hash functions of each mechanism. They are injected, because `core` has no access to `node:crypto`. */
 export interface Digests {
   readonly hash: (mechanism: ScramMechanism, bytes: Uint8Array) => Uint8Array
   readonly hmac: (mechanism: ScramMechanism, key: Uint8Array, bytes: Uint8Array) => Uint8Array
 }
 
-/** How a password was salted. */
+/** The salt and the iteration count of a salted password. */
 export interface Salting {
   readonly salt: Uint8Array
   readonly iterations: number
 }
 
-/** The part of a password that a server keeps. Nobody can log in with it, nor find the password but by trying. */
+/**
+ * What a server stores instead of a password. It is not sufficient to authenticate, and reveals the password only by
+ * brute force.
+ */
 export interface ScramCredential extends Salting {
   readonly storedKey: Uint8Array
   readonly serverKey: Uint8Array
 }
 
-/** The bounds of Kafka. */
+/** The range of iteration counts that Kafka allows. */
 export const iterationsMin = 4096
 export const iterationsMax = 16_384
 
-/** The credential for a salted password: PBKDF2 of the password with the salt. */
+/** Derives the stored credential from `saltedPassword`, which is the PBKDF2 hash of the password. */
 export function credentialOf(
   digests: Digests,
   mechanism: ScramMechanism,
@@ -52,23 +55,23 @@ export function credentialOf(
   }
 }
 
-/** The first message of a client, read. */
+/** The parsed client-first-message. */
 export interface ClientFirst {
   readonly username: string
   readonly nonce: string
-  /** The header about channel bindings, which the last message repeats. */
+  /** The GS2 header, which the client-final-message repeats. */
   readonly header: string
-  /** The message without that header. */
+  /** The message without the GS2 header. */
   readonly bare: string
 }
 
 /**
- * Undefined when the bytes are no first message, ask for a channel binding, which does not exist here, or ask to act as
- * another user.
+ * Returns undefined if the message is malformed, requests channel binding (not supported), or asks to act as another
+ * user.
  */
 export function readClientFirst(bytes: Uint8Array): ClientFirst | undefined {
   const text = textIn(bytes)
-  // Kafka's extension `tokenauth=true` asks for a login by delegation token: it does not match.
+  // The pattern allows no extensions, so it rejects Kafka's `tokenauth=true` (delegation tokens).
   const found = /^([ny],(?:a=([^,]*))?,)(n=([^,]+),r=([\x21-\x2b\x2d-\x7e]+))$/.exec(text ?? '')
   const [, header = '', actsAs = '', bare = '', name = '', nonce = ''] = found ?? []
   if (found === null || /=(?!2C|3D)/.test(name)) return undefined
@@ -77,7 +80,7 @@ export function readClientFirst(bytes: Uint8Array): ClientFirst | undefined {
   return { username, nonce, header, bare }
 }
 
-/** The server's side of one login, from the client's first message on. */
+/** The server side of one SCRAM exchange, created after the client-first-message. */
 export class ScramServer {
   readonly #digests: Digests
   readonly #mechanism: ScramMechanism
@@ -85,7 +88,7 @@ export class ScramServer {
   readonly #salting: Salting
   readonly #nonce: string
 
-  /** `nonce`: fresh random letters without a comma. */
+  /** `nonce` must be a fresh random string without a comma. */
   constructor(
     digests: Digests,
     login: {
@@ -102,14 +105,15 @@ export class ScramServer {
     this.#nonce = login.first.nonce + login.nonce
   }
 
-  /** The answer to the first message. */
+  /** Returns the server-first-message. */
   challenge(): Uint8Array {
     return utf8(this.#challenge())
   }
 
   /**
-   * Checks the last message against credentials that were salted alike. Returns the answer, by which the client
-   * knows that it talks to somebody who knows its credential; undefined when the proof is wrong.
+   * Verifies the client-final-message against credentials that have this exchange's salt and iteration count. Returns
+   * the server-final-message, which proves that the server knows the credential, or undefined if the client's proof is
+   * invalid.
    */
   finish(bytes: Uint8Array, credentials: readonly ScramCredential[]): Uint8Array | undefined {
     const text = textIn(bytes) ?? ''
@@ -136,7 +140,7 @@ export class ScramServer {
   }
 }
 
-/** The client's side of one login. */
+/** The client side of one SCRAM exchange. */
 export class ScramClient {
   readonly #digests: Digests
   readonly #mechanism: ScramMechanism
@@ -163,18 +167,22 @@ export class ScramClient {
     return utf8(`n,,${this.#bare}`)
   }
 
-  /** How the server wants the password salted; undefined when its answer is none or asks for too little or too much work. */
+  /**
+   * Returns the salt and iteration count of the server-first-message, or undefined if it is invalid or the count is out
+   * of range.
+   */
   salting(challenge: Uint8Array): Salting | undefined {
     const [, nonce = '', saltText = '', count = ''] = readChallenge(challenge)
     const salt = fromBase64(saltText)
     const iterations = Number(count)
     const isFresh = nonce.startsWith(this.#nonce) && nonce.length > this.#nonce.length
     if (!isFresh || salt === undefined || salt.length === 0) return undefined
-    // Fewer would let a false server try passwords quickly, many more would keep this process busy.
+    // A lower count would let a rogue server brute-force the password quickly. A much higher one would tie up this
+    // process.
     return iterations < iterationsMin || iterations > 1_000_000 ? undefined : { salt, iterations }
   }
 
-  /** The last message, with the proof that this side knows the password. */
+  /** Returns the client-final-message, which proves that the client knows the password. */
   finish(challenge: Uint8Array, saltedPassword: Uint8Array): Uint8Array {
     const [whole = '', nonce = ''] = readChallenge(challenge)
     const { hash, hmac } = this.#digests
@@ -187,7 +195,7 @@ export class ScramClient {
     return utf8(`${bare},p=${toBase64(xor(clientKey, signature) ?? signature)}`)
   }
 
-  /** Whether the server's last answer proves that it knows the credential. */
+  /** Whether the server-final-message proves that the server knows the credential. */
   isGenuine(answer: Uint8Array): boolean {
     const signature = fromBase64(/^v=([^,]+)$/.exec(textIn(answer) ?? '')?.[1] ?? '')
     return (
@@ -202,7 +210,7 @@ function readChallenge(challenge: Uint8Array): readonly string[] {
   return /^r=([^,]+),s=([^,]+),i=(\d{1,9})$/.exec(textIn(challenge) ?? '') ?? []
 }
 
-/** The text; undefined when the bytes are no UTF-8. */
+/** Decodes UTF-8, or returns undefined if the bytes are invalid. */
 function textIn(bytes: Uint8Array): string | undefined {
   try {
     return textOf(bytes)
@@ -217,7 +225,7 @@ function xor(left: Uint8Array, right: Uint8Array): Uint8Array | undefined {
   return left.map((byte, index) => byte ^ (right[index] ?? 0))
 }
 
-/** Takes the same time however many bytes agree, so that the time tells nobody how many do. */
+/** Compares in constant time, so that timing does not reveal how many bytes match. */
 function equalInTime(left: Uint8Array, right: Uint8Array): boolean {
   return xor(left, right)?.reduce((sum, byte) => sum | byte, 0) === 0
 }

@@ -2,7 +2,7 @@
 
 export type SecretReference =
   | { readonly type: 'env'; readonly name: string }
-  /** With `key`, the value of that key in a properties file; otherwise the whole file. */
+  /** With `key`, the value of that key in a properties file. Otherwise the entire file. */
   | { readonly type: 'file'; readonly path: string; readonly key?: string }
 
 /** Reads `${env:NAME}`, `${file:PATH}`, `${file:PATH:KEY}` and `${directory:PATH:FILE}`. Undefined for a literal value. */

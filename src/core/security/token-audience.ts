@@ -1,6 +1,7 @@
 /**
- * Detects OAuth without an expected audience. Such a node accepts every token that its issuer has signed, also one that was issued for
- * another application (RFC 7519 §4.1.3). The node warns at start, and `sluice doctor` reports it.
+ * Detects an OAuth configuration without an expected audience. Such a node accepts every token that the issuer has
+ * signed, including tokens for other applications (RFC 7519 §4.1.3). The node logs a warning at startup, and
+ * `sluice doctor` reports it.
  */
 
 export const missingAudienceMessage =

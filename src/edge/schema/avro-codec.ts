@@ -1,6 +1,6 @@
 /**
- * Avro by the library `avsc`, which compiles a function for each schema. Here its records become plain objects, it takes any
- * `Uint8Array` for bytes, and its errors get the path of the field.
+ * The Avro codec, built on `avsc`, which compiles a function for each schema. This wrapper decodes records to plain
+ * objects, accepts any `Uint8Array` for bytes, and adds the field's path to errors.
  */
 import type * as Avsc from 'avsc'
 import { headBytes } from '../../core/schema/framing.ts'
@@ -17,7 +17,7 @@ import {
 } from './misfit.ts'
 import { RecordMemory } from './record-memory.ts'
 
-/** Throws when the text is no schema. With `isBig` every long is a `bigint`. */
+/** Throws if the schema is invalid. With `isBig`, every long is a `bigint`. */
 export function avroCodec<T>(text: string, { isBig }: { readonly isBig: boolean }): SchemaCodec<T> {
   const avsc = library('avsc') as typeof Avsc
   const longs = isBig ? bigLongs(avsc) : undefined
@@ -34,7 +34,7 @@ export function avroCodec<T>(text: string, { isBig }: { readonly isBig: boolean 
     memory.reserve(memory.block.length - end - memory.at)
     return encode(value, id)
   }
-  // In a union with a map or record, avsc takes a `Uint8Array` that is no `Buffer` for that branch, and throws nothing.
+  // In a union with a map or record, avsc silently picks that branch for a `Uint8Array` that is not a `Buffer`.
   let hasArrays = [...parts].some(({ types = [] }) => types.some(isBytes) && types.some(isObject))
   const write = (value: T, id: number): Uint8Array => {
     try {
@@ -49,7 +49,7 @@ export function avroCodec<T>(text: string, { isBig }: { readonly isBig: boolean 
     }
   }
   const writeChecked = (value: T, id: number): Uint8Array => {
-    const bytes = write(value, id) // first: it refuses a value that contains itself
+    const bytes = write(value, id) // write first: that rejects circular values
     const misfit = uncheckedPartOf(type, value)
     if (misfit !== undefined) throw new Error(sentenceOf(misfit))
     return bytes
@@ -83,7 +83,7 @@ function reader(
   }
 }
 
-/** A writer's defaults say nothing about its records, and avsc refuses some that other libraries take. */
+/** Strips the writer's defaults. They do not affect its records, and avsc rejects some that other libraries accept. */
 function writerType(avsc: typeof Avsc, { schema, imports }: WriterSchema): Avsc.Type {
   const registry = {}
   const parse = (text: string): Avsc.Type => {
@@ -96,7 +96,10 @@ function writerType(avsc: typeof Avsc, { schema, imports }: WriterSchema): Avsc.
   return parse(schema.text)
 }
 
-/** Avro compares names without their namespaces. They are tried first, so that a union can tell `a.Event` from `b.Event`. */
+/**
+ * Avro resolves names without their namespaces. Full names are tried first, so that a union can distinguish `a.Event`
+ * from `b.Event`.
+ */
 function resolverFor(type: Avsc.Type, writer: Avsc.Type): Avsc.Resolver | undefined {
   if (type.equals(writer)) return undefined
   try {
@@ -124,7 +127,7 @@ function bigLongs(avsc: typeof Avsc): (schema: Avsc.Schema | string) => Avsc.Typ
     schema === 'long' || (schema as { type?: unknown }).type === 'long' ? long : undefined
 }
 
-/** The parts of avsc's types that hold other types, and the constructors of their values. */
+/** The fields of avsc's type objects that hold child types and value constructors. */
 interface Composite {
   readonly typeName?: string
   readonly branchName?: string | undefined
@@ -140,7 +143,7 @@ interface Composite {
   readonly _branchConstructor?: { prototype: object } | null
 }
 
-/** Lets avsc's constructors make plain objects, which compare equal to literals and can be copied. */
+/** Makes avsc's constructors create plain objects, which compare equal to object literals and can be cloned. */
 function makePlain(given: object, seen: Set<object>): void {
   const type: Composite = given
   if (seen.has(type)) return
@@ -152,20 +155,20 @@ function makePlain(given: object, seen: Set<object>): void {
     if (inner !== undefined) makePlain(inner, seen)
 }
 
-/** Finds the values of the right type that avsc writes as others, by the name of that type. */
+/** Checks, by type name, for values that have the right JavaScript type but that avsc would silently alter. */
 const scalarChecks = new Map<unknown, (value: unknown) => Misfit | undefined>([
   ['string', textMisfit],
   ['float', floatMisfit],
 ])
 
-/** A float has 32 bits: 1e39 would be read back as Infinity. */
+/** A float has 32 bits, so 1e39 would be read back as Infinity. */
 function floatMisfit(value: unknown): Misfit | undefined {
   const isTooLarge =
     typeof value === 'number' && Number.isFinite(value) && !Number.isFinite(Math.fround(value))
   return isTooLarge ? misfitOf(value, '"float", which ends at 3.4e38') : undefined
 }
 
-/** A scalar type that checks each value as it writes it: that needs no second walk through the record. */
+/** Wraps a scalar type so that it checks each value while writing it, which avoids a second pass over the record. */
 function strictType(avsc: typeof Avsc, schema: Avsc.Schema | string): Avsc.Type | undefined {
   const name = typeof schema === 'string' ? schema : (schema as { type?: unknown }).type
   const check = scalarChecks.get(name)
@@ -183,7 +186,10 @@ interface ScalarWriter {
   readonly _write: (tap: unknown, value: unknown) => void
 }
 
-/** The value with a `Buffer` for each `Uint8Array`. One that contains itself is left to avsc below some depth. */
+/**
+ * Copies a value and replaces each `Uint8Array` with a `Buffer`. The depth limit leaves circular values for avsc to
+ * reject.
+ */
 function withBuffers(value: unknown, depth = 0): unknown {
   if (typeof value !== 'object' || value === null || depth > 100) return value
   if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.length)
@@ -194,7 +200,7 @@ function withBuffers(value: unknown, depth = 0): unknown {
   )
 }
 
-/** The first part of a value that avsc refuses, or a `strictType`. */
+/** Finds the first part of a value that avsc or a `strictType` rejects. */
 function invalidPartOf(type: Avsc.Type, value: unknown): Misfit | undefined {
   let first: Misfit | undefined
   const errorHook = (path: readonly string[], found: unknown, wanted: Avsc.Type): void => {
@@ -203,7 +209,7 @@ function invalidPartOf(type: Avsc.Type, value: unknown): Misfit | undefined {
   try {
     type.isValid(value, { errorHook })
   } catch (cause) {
-    // avsc's check of an int throws at a bigint, and names no field.
+    // avsc's int check throws on a bigint, without naming the field.
     if (!(cause instanceof TypeError)) throw cause
   }
   return first ?? uncheckedPartOf(type, value)
@@ -217,14 +223,20 @@ function isObject({ fields, valuesType }: Composite): boolean {
   return (fields ?? valuesType) !== undefined
 }
 
-/** True for a map, and for a record whose fields all have defaults. Any other record refuses a `Map` for the fields that it lacks. */
+/**
+ * True for a map, and for a record whose fields all have defaults. Any other record rejects a `Map` because its fields
+ * are missing.
+ */
 function takesAnyObject({ valuesType, fields }: Composite): boolean {
   return (
     valuesType !== undefined || fields?.every((one) => one.defaultValue() !== undefined) === true
   )
 }
 
-/** The first misfit that avsc does not name: it writes a `Map` as an empty map, or as the defaults of a record. */
+/**
+ * Finds the first mismatch that avsc does not report. For example, it writes a `Map` as an empty map or as a record of
+ * defaults.
+ */
 function uncheckedPartOf(type: Composite, value: unknown): Misfit | undefined {
   const { fields, types, itemsType, valuesType } = type
   if (type.typeName === 'int' && typeof value !== 'number') return misfitOf(value, '"int"')
@@ -245,7 +257,7 @@ function uncheckedPartOf(type: Composite, value: unknown): Misfit | undefined {
   return undefined
 }
 
-/** A union that is not wrapped has at most one branch each for texts, numbers, lists and other objects. */
+/** An unwrapped union has at most one branch each for strings, numbers, arrays and other objects. */
 function uncheckedBranchOf(
   { typeName, types = [] }: Composite,
   value: unknown,

@@ -1,4 +1,4 @@
-/** JSON behind the id of its schema, and the check of a value against a JSON Schema by the library `ajv`. */
+/** The JSON Schema codec, which writes JSON after the schema ID, and value validation with `ajv`. */
 import type { Ajv, ErrorObject } from 'ajv'
 import { type SchemaImport } from '../../core/api/schemas.ts'
 import { headBytes } from '../../core/schema/framing.ts'
@@ -10,7 +10,9 @@ interface Utf8Writer {
   utf8Write(text: string, at: number, bytesMax: number): number
 }
 
-/** `json` turns values into checked text, and bytes back. A writer's schema is not needed to read JSON. */
+/**
+ * `json` converts values to validated text and bytes back to values. Reading JSON does not need the writer's schema.
+ */
 export function jsonCodec<T>(
   text: string,
   json: { readonly write: (value: T) => string; readonly read: (bytes: Uint8Array) => T },
@@ -23,7 +25,7 @@ export function jsonCodec<T>(
       const written = json.write(value)
       const bytesMax = written.length < 4096 ? written.length * 3 : Buffer.byteLength(written)
       memory.reserve(bytesMax)
-      // `write` looks at its arguments first, which costs a sixth of a small record.
+      // `Buffer.write` validates its arguments first, which costs a sixth of the time for a small record.
       const block = memory.block as Buffer & Utf8Writer
       return memory.take(memory.at + block.utf8Write(written, memory.at, bytesMax), id)
     },
@@ -32,8 +34,9 @@ export function jsonCodec<T>(
 }
 
 /**
- * Makes the function that says where a value does not fit a schema. With `fillsDefaults` it gives missing properties their
- * defaults. Throws when the text is no schema; nothing is fetched for a `$ref`.
+ * Compiles a validator, which returns an error message for a value that does not match the schema. With
+ * `fillsDefaults`, it also fills in the defaults of missing properties. Throws if the schema is invalid. A `$ref` is
+ * never fetched.
  */
 export function jsonCheck(
   text: string,
@@ -46,7 +49,7 @@ export function jsonCheck(
   const loaded = library(draft === undefined ? 'ajv' : `ajv/dist/${draft}.js`) as {
     readonly default: typeof Ajv
   }
-  // The registry checks the schema itself. Formats are remarks, as the specification has it since 2019.
+  // The registry validates the schema itself. `format` is only an annotation, as specified since draft 2019-09.
   const ajv = new loaded.default({
     strict: false,
     validateSchema: false,

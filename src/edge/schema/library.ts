@@ -1,7 +1,10 @@
-/** Loads the library of a format when its first serde is made, so that programs without schemas start as fast as ever. */
+/**
+ * Loads a format's library when its first serde is created, so that programs without schemas do not pay for it at
+ * startup.
+ */
 import { createRequire } from 'node:module'
 
-/** The package's exports. Serdes are synchronous, so this is `require`. */
+/** Returns the package's exports. It uses `require`, because serdes are synchronous. */
 export function library(name: string): unknown {
   try {
     return createRequire(import.meta.url)(name)

@@ -1,16 +1,16 @@
 /**
- * Words for a value that its schema's library would write as something else. `avsc` and `@bufbuild/protobuf` take any object
- * for a map or a record, so a `Map` would be written as an empty one and a `Date` as the year 1970.
+ * Describes values that a schema library would silently write as something else. `avsc` and `@bufbuild/protobuf` accept
+ * any object as a map or record, so a `Map` would be written as an empty map and a `Date` as the year 1970.
  */
 import { halfCharacter, isWholeText } from '../../base/whole-text.ts'
 
-/** A part of a value that does not fit. For `items.2.at is a Date`, `path` is `.items.2.at`. */
+/** A part of a value that does not match its schema. For `items.2.at is a Date`, `path` is `.items.2.at`. */
 export interface Misfit {
   readonly path: string
   readonly what: string
 }
 
-/** True for a plain object and for one of a user's class; false for a `Map`, a `Set`, a `Date`, a list or bytes. */
+/** True for a plain object or an instance of a user's class. False for a `Map`, `Set`, `Date`, array or typed array. */
 export function holdsFields(value: unknown): value is Readonly<Record<string, unknown>> {
   if (typeof value !== 'object' || value === null) return false
   return (
@@ -19,24 +19,24 @@ export function holdsFields(value: unknown): value is Readonly<Record<string, un
   )
 }
 
-/** The misfit of a value that stands where its schema says `wanted`. */
+/** The mismatch for a value where the schema expects `expected`. */
 export function misfitOf(value: unknown, wanted: string): Misfit {
   return { path: '', what: `${describe(value)}, and its schema says ${wanted.slice(0, 100)}` }
 }
 
-/** The misfit of a text that UTF-8 cannot hold; undefined for any other value. */
+/** The mismatch for a string with a lone surrogate, which UTF-8 cannot encode. Undefined for any other value. */
 export function textMisfit(value: unknown): Misfit | undefined {
   return typeof value !== 'string' || isWholeText(value)
     ? undefined
     : { path: '', what: halfCharacter }
 }
 
-/** The misfit of a part, as seen from the value that holds the part under `name`. */
+/** Prefixes the path of a child's mismatch with its name in the parent. */
 export function below(name: string | number, misfit: Misfit | undefined): Misfit | undefined {
   return misfit && { ...misfit, path: `.${name}${misfit.path}` }
 }
 
-/** The first misfit among the items of a list, or the keys and values of an object. */
+/** Finds the first mismatch among the items of an array, or among the keys and values of an object. */
 export function misfitAmong(
   items: object,
   look: (item: unknown) => Misfit | undefined,

@@ -1,7 +1,7 @@
 /**
- * Measures a Protobuf record before it is decoded. Two bytes can become a message whose JSON lists every field of its type, so the
- * record's size is no limit. The walk must see the same fields as the decoder, which ignores the wire type of a known field, so a
- * field with the wrong wire type is rejected.
+ * Computes the cost of a Protobuf record before it is decoded. The record's size does not limit that cost, because two
+ * bytes can become a message whose JSON lists every field of its type. The traversal must see the same fields as the
+ * decoder, which ignores the wire type of a known field, so a field with the wrong wire type is rejected.
  */
 import type { DescExtension, DescField, DescMessage, Registry } from '@bufbuild/protobuf'
 import { ByteReader, MalformedBytesError, textOf } from '../../base/bytes.ts'
@@ -19,7 +19,7 @@ const wire = {
 
 type Field = DescField | DescExtension
 
-/** Spends a step for each value that the record's JSON would have. Throws `SchemaError` or `MalformedBytesError`. */
+/** Charges one step for each value in the record's JSON. Throws `SchemaError` or `MalformedBytesError`. */
 export function spendOnProtobuf(
   message: DescMessage,
   bytes: Uint8Array,
@@ -32,7 +32,7 @@ class RecordWalk {
   readonly #registry: Registry
   readonly #effort: Effort
   #hasAny = false
-  /** A message field occurs twice, so the decoder merges the two. */
+  /** True if a message field occurs twice, in which case the decoder merges the two values. */
   #hasMerge = false
 
   constructor(registry: Registry, effort: Effort) {
@@ -42,7 +42,7 @@ class RecordWalk {
 
   record(type: DescMessage, reader: ByteReader): void {
     this.#message(type, reader)
-    // A merge could give the value of one Any the type of another.
+    // A merge could combine the value of one `Any` with the type URL of another.
     if (this.#hasAny && this.#hasMerge)
       throw new MalformedBytesError('a record with an Any has a message field twice')
   }
@@ -91,7 +91,7 @@ class RecordWalk {
   }
 
   #entry(field: Extract<DescField, { fieldKind: 'map' }>, reader: ByteReader): void {
-    // An entry without a value has the default one.
+    // A map entry without a value gets the default message.
     if (field.message !== undefined) this.#message(field.message, new ByteReader(new Uint8Array(0)))
     this.#effort.spend()
     let hasValue = false
@@ -119,7 +119,7 @@ class RecordWalk {
     else delimited(reader, wireType)
   }
 
-  /** The JSON of an `Any` has its value decoded as the type that its URL names. */
+  /** The JSON of an `Any` contains its value, decoded as the type that its URL names. */
   #any(reader: ByteReader): void {
     this.#hasAny = true
     const parts: Uint8Array[] = []
@@ -143,7 +143,7 @@ function fieldsOf(type: DescMessage): ReadonlyMap<number, DescField> {
   return fields
 }
 
-/** An enum has no scalar type. */
+/** An enum field has no scalar type and is a varint. */
 function wireTypeOf(scalar: DescField['scalar']): number {
   const { STRING, BYTES, DOUBLE, FIXED64, SFIXED64, FLOAT, FIXED32, SFIXED32 } =
     protobufLibrary().ScalarType

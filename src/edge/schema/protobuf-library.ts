@@ -1,4 +1,7 @@
-/** Protobuf by the library `@bufbuild/protobuf`, which works from descriptors and compiles nothing. */
+/**
+ * Loads `@bufbuild/protobuf` and resolves descriptors with it. The library works from descriptors and generates no
+ * code.
+ */
 import type * as Protobuf from '@bufbuild/protobuf'
 import type * as WellKnown from '@bufbuild/protobuf/wkt'
 import { type WriterSchema } from '../../engine/ports/schema-codec.ts'
@@ -16,7 +19,10 @@ export function fileDescriptor(bytes: Uint8Array): WellKnown.FileDescriptorProto
   return protobufLibrary().fromBinary(wellKnown().FileDescriptorProtoSchema, bytes)
 }
 
-/** The file of a descriptor, with its imports among `others` and Google's well-known types. Throws when one is missing. */
+/**
+ * Links a file descriptor with its imports, which must be in `others` or among Google's well-known types. Throws if one
+ * is missing.
+ */
 export function linkedFile(
   main: Uint8Array,
   others: readonly Uint8Array[],
@@ -35,13 +41,13 @@ export function linkedFile(
   return { file, types }
 }
 
-/** The file of a schema that the registry gave. */
+/** Links the descriptors of a schema that was fetched from the registry. */
 export function writerFile({ schema, imports }: WriterSchema): ReturnType<typeof linkedFile> {
   const bytesOf = ({ text }: { readonly text: string }): Uint8Array => Buffer.from(text, 'base64')
   return linkedFile(bytesOf(schema), imports.map(bytesOf))
 }
 
-/** The message with a name, which may lack the file's package; without one, the file's first. */
+/** Finds a message by name, with or without the file's package. Without a name, returns the file's first message. */
 export function messageIn(
   { file, types }: ReturnType<typeof linkedFile>,
   name: string | undefined,
@@ -55,7 +61,7 @@ export function messageIn(
   throw new Error(`the schema has no message${name === undefined ? '' : ` ${name}, only ${names}`}`)
 }
 
-/** Where a message stands in its file, as records say it. Entries of maps do not count, as in the file's text. */
+/** The message indexes of a type, as written in records. Map entry types are not counted, as in the .proto text. */
 export function indexesOf(message: Protobuf.DescMessage): readonly number[] {
   const { parent, file } = message
   if (parent === undefined) return [file.messages.indexOf(message)]

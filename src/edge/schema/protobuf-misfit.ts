@@ -1,11 +1,11 @@
 /**
- * Finds the part of a value that `@bufbuild/protobuf` would change or leave out without a word. That library trusts the types
- * of TypeScript, and a serde that is made from the text of a .proto file has none.
+ * Finds the parts of a value that `@bufbuild/protobuf` would silently change or drop. The library relies on TypeScript
+ * types, which a serde created from .proto text does not have.
  */
 import type { DescField, DescMessage, DescOneof } from '@bufbuild/protobuf'
 import { below, holdsFields, type Misfit, misfitAmong, misfitOf, textMisfit } from './misfit.ts'
 
-/** The names of scalar types, by their numbers in `descriptor.proto`. */
+/** The names of the scalar types, by type number in `descriptor.proto`. */
 const scalarNames: Readonly<Record<number, string>> = {
   1: 'double',
   2: 'float',
@@ -24,7 +24,10 @@ const scalarNames: Readonly<Record<number, string>> = {
   18: 'sint64',
 }
 
-/** Undefined when the value would be read back. A property that the message lacks is no misfit, unless it is a field's other name. */
+/**
+ * Returns undefined if the value would survive a round trip. An unknown property is allowed, unless it is another
+ * spelling of a field.
+ */
 export function messageMisfit(message: DescMessage, value: unknown): Misfit | undefined {
   if (!holdsFields(value)) return misfitOf(value, message.typeName)
   for (const member of message.members) {
@@ -37,7 +40,7 @@ export function messageMisfit(message: DescMessage, value: unknown): Misfit | un
   return undefined
 }
 
-/** Finds a field that is given as the .proto file has it, and not as the library reads it. */
+/** Finds a field that is given under its .proto name, or outside its oneof, where the library would not read it. */
 function misnamed(member: DescField | DescOneof, value: object): Misfit | undefined {
   const { name, localName } = member
   if (name !== localName && isGiven(value, name) && !(localName in value))
@@ -62,7 +65,7 @@ function memberMisfit(member: DescField | DescOneof, value: unknown): Misfit | u
     return misfitOf(value, 'a map, which is a plain object')
   if (member.fieldKind === 'list' || member.fieldKind === 'map')
     return misfitAmong(value as object, (item) => itemMisfit(member, item))
-  // Outside of lists, maps and oneofs, a type of wrappers.proto is its bare value.
+  // Outside repeated fields, maps and oneofs, a type of wrappers.proto is represented by its bare value.
   const isWrapper = member.message?.file.name === 'google/protobuf/wrappers'
   return itemMisfit((isWrapper ? member.message.fields[0] : undefined) ?? member, value)
 }
@@ -78,7 +81,7 @@ function oneofMisfit({ fields }: DescOneof, value: unknown): Misfit | undefined 
     : below('value', itemMisfit(field, value['value']))
 }
 
-/** Looks at one value of a field: its only one, or an item of its list or map. */
+/** Checks one value of a field: its only value, or one item of a repeated field or map. */
 function itemMisfit({ message, scalar, parent }: DescField, value: unknown): Misfit | undefined {
   if (message === undefined) {
     const name = scalar === undefined ? 'the number of an enum' : (scalarNames[scalar] ?? '')
@@ -89,7 +92,7 @@ function itemMisfit({ message, scalar, parent }: DescField, value: unknown): Mis
   return isJson && holdsFields(value) ? jsonMisfit(value) : messageMisfit(message, value)
 }
 
-/** The library checks the ranges of numbers itself. */
+/** The library checks numeric ranges itself. */
 function fitsScalar(name: string, value: unknown): boolean {
   if (name === 'string') return typeof value === 'string'
   if (name === 'bool') return typeof value === 'boolean'

@@ -1,6 +1,7 @@
 /**
- * Turns records of any registered schema into JSON text and back, for the command line and the console. Reading compiles
- * nothing from a schema, so a node may do it. Protobuf has its canonical JSON, with the field names of the file.
+ * Converts records of any registered schema to and from JSON text, for the CLI and the console. Reading generates no
+ * code from the schema, so it is safe inside a node. Protobuf uses its canonical JSON mapping, with the field names of
+ * the .proto file.
  */
 import { concatBytes, textOf, utf8 } from '../../base/bytes.ts'
 import { setInt32 } from '../../base/fields.ts'
@@ -14,11 +15,11 @@ import { jsonCheck } from './json-codec.ts'
 import { spendOnProtobuf } from './protobuf-effort.ts'
 import { indexesOf, messageIn, protobufLibrary, writerFile } from './protobuf-library.ts'
 
-/** Both functions throw errors that say what does not fit. */
+/** Both functions throw an error that describes the mismatch. */
 export interface RecordJson {
   /**
-   * A key or value with its head, as JSON on one line. `message` is there for a message of Protobuf that is not its file's first.
-   * `effort` limits the values that are built.
+   * Decodes a key or value, including its header, to one line of JSON. `message` is set for a Protobuf message that is
+   * not the first in its file. `budget` limits the number of values that are built.
    */
   readonly read: (
     bytes: Uint8Array,
@@ -27,7 +28,7 @@ export interface RecordJson {
   readonly write: (json: string, message: string | undefined) => Uint8Array
 }
 
-/** Throws when the schema cannot be used. */
+/** Throws if the schema is invalid. */
 export function recordJson(id: number, writer: WriterSchema): RecordJson {
   const { read, write } = { AVRO: ofAvro, JSON: ofJson, PROTOBUF: ofProtobuf }[writer.schema.type](
     writer,

@@ -1,16 +1,16 @@
-/** Memory for encoded records, cut from blocks: an array with memory of its own takes ten times as long to make. */
+/** A slab allocator for encoded records. Allocating a separate buffer for each record takes ten times as long. */
 import { setInt32 } from '../../base/fields.ts'
 import { headBytes } from '../../core/schema/framing.ts'
 
 const blockBytes = 32_768
 
 export class RecordMemory {
-  /** The next record's value is written here from `at` on. */
+  /** The next record's value is written into this block, starting at `at`. */
   block = Buffer.alloc(0)
   at = headBytes
   #buffer = this.block.buffer
 
-  /** Makes room for a value of this size. */
+  /** Ensures that the block has space for a value of this size. */
   reserve(valueBytes: number): void {
     if (this.at + valueBytes <= this.block.length) return
     this.block = Buffer.alloc(Math.max(blockBytes, headBytes + valueBytes))
@@ -18,7 +18,7 @@ export class RecordMemory {
     this.at = headBytes
   }
 
-  /** The record whose value ends at `end`, with its head. */
+  /** Writes the header and returns the record whose value ends at `end`. */
   take(end: number, id: number): Uint8Array {
     const start = this.at - headBytes
     this.block[start] = 0

@@ -1,11 +1,16 @@
-/** Shows `_schemas` to its machine without compression: machines write none, but the registry that wrote the log before may have. */
+/**
+ * Wraps the `_schemas` log so that the state machine reads it uncompressed. Sluice's state machines never write
+ * compressed batches, but the registry that wrote the log before the takeover may have.
+ */
 import { compression, forEachBatch, repackBatch } from '../../core/record/batch-header.ts'
 import { inflateBatch } from '../ports/compressor.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type ReplicaLog } from '../term/replica-log.ts'
 
-/** A batch that cannot be inflated stops the machine before it: passed over, its ids would be given again. */
+/**
+ * Replay stops before a batch that cannot be decompressed. Skipping the batch would cause its schema IDs to be reused.
+ */
 export function inflatedLog(
   log: ReplicaLog,
   { compressor, telemetry }: Pick<Ports, 'compressor' | 'telemetry'>,

@@ -1,9 +1,9 @@
 /**
- * Answers the requests of the schema registry for as long as this broker has the seat of `_schemas`. Texts are taken apart by
- * the judge, between two looks at the machine.
+ * Handles schema registry requests while this broker leads `_schemas`. Schemas are parsed by the checker,
+ * asynchronously, between two accesses to the state machine.
  *
- * Invariant: changes run one after the other, so a schema is added to the very versions that it was held against. Reads,
- * and registrations of what a subject has already, wait for none of them.
+ * Invariant: changes run one at a time, so a schema is added to exactly the versions that it was checked against.
+ * Reads, and registrations of a schema that the subject already has, do not wait for changes.
  */
 import { type Apis } from '../../core/api/apis.ts'
 import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
@@ -46,7 +46,7 @@ export interface DeskParts {
   readonly clock: Clock
   readonly judge: SchemaJudge
   readonly life: () => string
-  /** Why nothing may be changed now, whatever the modes say. */
+  /** Returns an error if the registry must reject all changes now, regardless of its modes. */
   readonly whyReadOnly: () => Refusal | undefined
 }
 
@@ -106,7 +106,7 @@ export class RegistryDesk {
     caller: AskDeadline,
   ): Promise<Outcome<SubjectVersion>> {
     const { seat, judge } = this.#parts
-    // Any subject may have the schema already, and then it keeps its id.
+    // If any subject already has this schema, its ID is reused, so the forms of all versions are needed.
     const learned = await this.#learnForms((registry) => registry.allVersions(), caller)
     if (!learned.ok) return learned
     const found = await this.#read(
@@ -163,7 +163,7 @@ export class RegistryDesk {
     )
     if (!plan.ok) return plan
     const { compatibility, question } = plan.value
-    // A registration would give the version that it has, whatever came after it.
+    // Registering a schema that the subject already has returns its existing version, regardless of later versions.
     if (found !== undefined && version === undefined) return done({ compatibility, problems: [] })
     return mapped(await this.#parts.judge(question), ({ problems }) => ({
       compatibility,
@@ -171,7 +171,10 @@ export class RegistryDesk {
     }))
   }
 
-  /** Looks for a schema in its subject. The text that was stored is found without the judge: that is what producers send at each start. */
+  /**
+   * Looks up a schema in its subject. An exact match of the stored text skips the checker, because producers send that
+   * text at every start.
+   */
   async #seek(
     request: Sent,
     caller: AskDeadline,
@@ -199,7 +202,7 @@ export class RegistryDesk {
     return learned.ok ? this.#read((registry) => seek(registry, schema), caller) : learned
   }
 
-  /** Asks the judge for the forms that these versions lack, about one large schema's worth at a time. */
+  /** Fills the cache of canonical forms for these versions, in batches of about the maximum schema size. */
   async #learnForms(
     versionsOf: (registry: Registry) => readonly StoredVersion[],
     caller: AskDeadline,

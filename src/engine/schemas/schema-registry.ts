@@ -1,6 +1,7 @@
 /**
- * The schema registry on one broker. Once `_schemas` is taken over, each of its replicas runs the machine. The leader answers;
- * every other broker passes requests on to it, and looks for the next leader until the caller's deadline.
+ * The schema registry on one broker. After the takeover of `_schemas`, each of its replicas runs the state machine. The
+ * leader handles requests. Other brokers forward them to the leader, and retry across leader changes until the caller's
+ * deadline.
  */
 import { type NodeId } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
@@ -38,16 +39,16 @@ export interface SchemaRegistryParts {
   readonly clusterId: string
   readonly localId: NodeId
   readonly metadata: { readonly current: () => MetadataImage; readonly published: Bell }
-  /** Runs the machine on this broker's replica from now on. */
+  /** Starts the state machine on this broker's replica. */
   readonly coordinate: (
     plan: MachinePlan<Registry, RegistryRecord>,
   ) => Coordinator<Registry, RegistryRecord>
   readonly leaderCalls: LeaderCalls
 }
 
-/** How long a broker waits for the news of a takeover that another broker has answered already. */
+/** How long a broker waits for its metadata to show a takeover that another broker has already acknowledged. */
 const newsMs = 300
-/** Leaves time to tell the caller why there is no answer. */
+/** Time reserved before the deadline to send the caller an error. */
 const answerMarginMs = 100
 
 const registryOff = refuse(
@@ -56,7 +57,7 @@ const registryOff = refuse(
 )
 
 export class SchemaRegistry {
-  /** Checks the records of topics with `sluice.schema.validation`. */
+  /** Validates the records of topics with `sluice.schema.validation`. */
   readonly validation: SchemaValidation
   readonly #parts: SchemaRegistryParts
   readonly #desks = new WeakMap<RegistrySeat, RegistryDesk>()
@@ -69,7 +70,10 @@ export class SchemaRegistry {
     )
   }
 
-  /** Starts the machine when the registry is turned on, and logs once what is wrong in the records of another registry. */
+  /**
+   * Starts the state machine when the registry is enabled, and logs any inconsistencies in another registry's records
+   * once.
+   */
   async run(signal: AbortSignal): Promise<void> {
     const { metadata, ports } = this.#parts
     if (!(await metadata.published.until(() => this.#isOn(), { signal }))) return
@@ -108,7 +112,10 @@ export class SchemaRegistry {
     }
   }
 
-  /** The registry for a backup. Undefined unless this broker leads it, it has had a schema, and its revision is another than `known`. */
+  /**
+   * Returns a snapshot for a backup. Undefined if this broker is not the leader, no schema was ever registered, or the
+   * revision equals `known`.
+   */
   async changedSince(known: string | undefined, timeoutMs: number): Promise<LedCopy | undefined> {
     const { metadata, ports } = this.#parts
     const topicId = schemasTopicOf(metadata.current())?.id

@@ -1,7 +1,7 @@
 /**
- * `sluice.schema.validation`: looks at the id in each record of a batch that the repacker has opened. No record is decoded,
- * and the event loop gets a turn after each slice of them. The ids of a subject are remembered for a while; an id that is
- * not among them is always asked for, so a schema counts as soon as it is registered.
+ * Broker-side schema validation (`sluice.schema.validation`). Checks the schema ID of each record in a batch that the
+ * repacker has decompressed, without decoding payloads, and yields to the event loop periodically. A subject's IDs are
+ * cached briefly. An unknown ID always triggers a lookup, so a schema is accepted as soon as it is registered.
  */
 import { RecentMap } from '../../base/recent-map.ts'
 import { isRetriable, type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
@@ -16,13 +16,13 @@ import { sleep } from '../runtime/sleep.ts'
 
 type Side = 'key' | 'value'
 
-/** A batch whose records are known to be sound. */
+/** A batch whose records are already known to be well-formed. */
 export interface BatchToValidate {
   readonly topic: string
   readonly config: TopicConfig
   readonly bytes: Uint8Array
   readonly at: number
-  /** Its records, inflated. */
+  /** The batch's records, decompressed. */
   readonly plain: Uint8Array
   readonly deadlineAtMs: number
 }
@@ -32,7 +32,7 @@ type VersionsOf = (
   deadlineAtMs: number,
 ) => Promise<Outcome<{ readonly versions: readonly SubjectVersion[] }>>
 
-/** NOT_READY while the registry gives no answer: producers send the batch again. */
+/** The code is NOT_READY while the registry is unavailable, so that producers retry the batch. */
 export type SchemaRefusal = Refusal & Pick<ClaimRefusal, 'wrongRecords'>
 
 interface KnownIds {
@@ -40,9 +40,15 @@ interface KnownIds {
   readonly atMs: number
 }
 
-/** A version that was deleted is refused after this time at the latest, while the registry answers. */
+/**
+ * How long a subject's IDs are cached. While the registry is available, a deleted version is rejected after at most
+ * this time.
+ */
 const knownMs = 10_000
-/** How long records wait for the registry. After that they are taken if their ids were good before, else refused for now. */
+/**
+ * How long a batch waits for the registry. After that it is accepted if its IDs are all cached, and otherwise gets a
+ * retriable error.
+ */
 const askMsMax = 1000
 const subjectCountMax = 10_000
 const recordsPerTurn = 10_000
@@ -58,7 +64,7 @@ export class SchemaValidation {
     this.#versionsOf = versionsOf
   }
 
-  /** Why the topic does not take the batch; undefined when it does. */
+  /** Returns the error if the topic rejects the batch, otherwise undefined. */
   async refusal(batch: BatchToValidate): Promise<SchemaRefusal | undefined> {
     for (const side of ['key', 'value'] as const) {
       const refusal = batch.config[validationKeys[side]]
@@ -99,7 +105,7 @@ export class SchemaValidation {
     return { ...refuseClaim('INVALID_RECORD', message), wrongRecords: [...wrong.keys()] }
   }
 
-  /** The first records whose ids are not among `ids`, by their place in the batch. */
+  /** Finds the first records whose schema IDs are not in `ids`, keyed by their index in the batch. */
   async #strangers(
     { bytes, at, plain }: BatchToValidate,
     side: Side,

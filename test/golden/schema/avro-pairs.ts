@@ -1,4 +1,4 @@
-/** Makes pairs of Avro schemas from a seed: a random schema, and the same after a few of the changes that people make. */
+/** Generates pairs of Avro schemas from a seed: a random schema, and a copy with a few typical changes. */
 import { present } from '../../../src/base/assert.ts'
 import { type Random, seededRandom } from '../../../src/base/random.ts'
 import { avroBreakages } from '../../../src/core/schema/avro/compatibility.ts'
@@ -10,7 +10,7 @@ export interface AvroPair {
   readonly writer: string
 }
 
-/** Compatible, incompatible, or one of the two is no schema. */
+/** Compatible (`y`), incompatible (`n`), or one of the two schemas is invalid (`-`). */
 export type AvroVerdict = 'y' | 'n' | '-'
 
 type Node = string | Node[] | Fields
@@ -29,7 +29,7 @@ const logical = [
 const defaults = [null, null, true, 1, 2 ** 40, 1.5, 'A', [], {}]
 const fieldNames = ['a', 'b', 'c', 'd', 'e']
 
-/** Each change gives two pairs, one in each direction. */
+/** Each change yields two pairs, one in each direction. */
 export function avroPairs(seed: string, count: number): readonly AvroPair[] {
   const random = seededRandom(seed)
   return Array.from({ length: count / 2 }, () => {
@@ -46,7 +46,10 @@ export function avroPairs(seed: string, count: number): readonly AvroPair[] {
   }).flat()
 }
 
-/** Java takes a name before its definition, since 1.12. The specification forbids it and other libraries fail, so we refuse it. */
+/**
+ * Since 1.12, Java's Avro accepts a name before its definition. Sluice rejects it, because the specification forbids it
+ * and other libraries fail on it.
+ */
 function usesNameEarly(text: string): boolean {
   const definitions = [...text.matchAll(/"name":"(T\d+")/g)]
   return definitions.some(({ 1: name = '', index }) => text.indexOf(name) < index)

@@ -1,9 +1,12 @@
-/** Our check of Avro against the verdicts of Avro's own class, which `test/interop/avro-judge.test.ts` has written down. */
+/**
+ * Compares Sluice's Avro compatibility check with the verdicts of Avro's Java implementation, recorded by
+ * `test/interop/avro-judge.test.ts`.
+ */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { avroPairs, ourVerdict } from './avro-pairs.ts'
 
-test('each pair of the seed gets the verdict that SchemaCompatibility gave', () => {
+test("every generated pair gets the same verdict as from Avro’s SchemaCompatibility", () => {
   const text = readFileSync(new URL('avro-verdicts.txt', import.meta.url), 'utf8')
   const verdicts = text.replaceAll(/^#.*|\n/gm, '')
   const pairs = avroPairs('golden', verdicts.length)

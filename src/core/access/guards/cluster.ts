@@ -1,4 +1,4 @@
-/** Guards of the operations on topics, configs and the cluster. */
+/** Authorization guards for the topic, config and cluster APIs. */
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { type ItemError, type Refusal, refuse } from '../../api/error-code.ts'
 import { present } from '../../../base/assert.ts'
@@ -8,7 +8,9 @@ import { type Guard, needsCluster, sortOut } from './guard.ts'
 
 const createOnCluster = needsCluster('create')
 
-/** Topics that the caller may not describe are left out of a list of all, and refused when they are named. */
+/**
+ * Topics that the caller may not describe are omitted from a list of all topics, and get an error if requested by name.
+ */
 export const metadata: Guard<'metadata'> = (access, request) => {
   const { topics } = request
   if (topics === 'none') return undefined
@@ -25,7 +27,8 @@ export const metadata: Guard<'metadata'> = (access, request) => {
   }
   const hidden = (name: string): Refusal | undefined =>
     access.refusal('describe', { type: 'topic', name })
-  // A request makes all its missing topics or none. So beside one that may be made, those that may not are answered here.
+  // A request auto-creates either all of its missing topics or none. If the caller may create some of them, the others
+  // are removed from the request and get their error here.
   const makesSome =
     request.createsNothing !== true &&
     topics.some((name) => access.mayCreate(name) && hidden(name) === undefined)
@@ -49,9 +52,9 @@ export const metadata: Guard<'metadata'> = (access, request) => {
   }
 }
 
-/** The metadata are asked for in any case, since the brokers are everybody's. */
+/** The metadata request is always executed, because any caller may see the brokers. So there is always a response. */
 function answered<T>(response: T | undefined): T {
-  return present(response, 'an answer to the part that was asked')
+  return present(response, 'a response to the allowed part of the request')
 }
 
 interface NamedItem {
@@ -108,7 +111,7 @@ function topicsNeed(
   return ({ name }) => access.refusal(operation, { type: 'topic', name })
 }
 
-/** Configs of brokers, clients and the cluster are those of the cluster. */
+/** Broker, client and cluster configs are authorized against the cluster resource. */
 function configsNeed(
   access: Access,
   operation: AskedOperation,
@@ -153,7 +156,7 @@ export const describeConfigs: Guard<'describe-configs'> = (access, request) => {
   }
 }
 
-/** The past of a thing is told to whoever may describe the thing. */
+/** Reading the history of a resource requires Describe on that resource. */
 export const explain: Guard<'explain'> = (access, { type, name }) => {
   if (type === 'topic' || type === 'group') return access.refusal('describe', { type, name })
   const resource =
@@ -163,7 +166,10 @@ export const explain: Guard<'explain'> = (access, { type, name }) => {
   return access.refusal('describe', resource)
 }
 
-/** Everybody may ask for the own rights. The answer is complete without the broker, which would allow everything. */
+/**
+ * Any caller may query its own permissions. The guard builds the entire response, because the broker's handler would
+ * report everything as allowed.
+ */
 export const checkRights: Guard<'check-rights'> = (access, { rights }) => ({
   complete: () => ({
     results: rights.map(({ operation, resourceType: type, name }) => {

@@ -1,4 +1,4 @@
-/** Guards of the operations on consumer groups and their offsets. */
+/** Authorization guards for the consumer group and offset APIs. */
 import { type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../api/consumer-groups.ts'
 import { type FetchedOffset } from '../../api/group-offsets.ts'
@@ -31,7 +31,7 @@ const describeTopics = needsTopics<FetchedOffset>('describe', (place, error) => 
   error,
 }))
 
-/** A group is read by whoever takes part in it. */
+/** Group membership requires Read on the group. */
 export const takesPart = readGroup
 
 export const findCoordinator: Guard<'find-coordinator'> = (access, request) => {
@@ -49,7 +49,10 @@ export const findCoordinator: Guard<'find-coordinator'> = (access, request) => {
   }
 }
 
-/** A member of a consumer group or a share group is told the partitions of the topics that it names. */
+/**
+ * A member of a consumer group or share group also needs Read on the topics that it subscribes to, because it is
+ * assigned their partitions.
+ */
 export function subscribes(
   access: Access,
   request: { readonly groupId: string; readonly topicNames?: readonly string[] },
@@ -57,7 +60,7 @@ export function subscribes(
   return readGroup(access, request) ?? firstRefusal(access, request.topicNames ?? [])
 }
 
-/** The coordinator makes the application's own topics: the caller must be allowed to do that itself. */
+/** The coordinator creates the application's internal topics, so the caller must be allowed to create them. */
 export const streamsGroupHeartbeat: Guard<'streams-group-heartbeat'> = (access, request) => {
   const refusal = readGroup(access, request)
   if (refusal !== undefined) return refusal
@@ -73,7 +76,7 @@ export const streamsGroupHeartbeat: Guard<'streams-group-heartbeat'> = (access, 
   )
 }
 
-/** Every topic of a topology needs `describe`, to join with it and to be shown it (KIP-1071). */
+/** Joining with a topology, or describing it, requires Describe on all of its topics (KIP-1071). */
 function refusalToSee(access: Access, topology: TopologySpec | undefined): Refusal | undefined {
   return (topology?.subtopologies ?? [])
     .flatMap((part) => [
@@ -86,7 +89,10 @@ function refusalToSee(access: Access, topology: TopologySpec | undefined): Refus
     .find((refusal) => refusal !== undefined)
 }
 
-/** A member that got partitions which it may not read would keep them from the members that may. */
+/**
+ * Requires Read on every topic. A member that was assigned partitions it may not read would withhold them from the
+ * other members.
+ */
 function firstRefusal(access: Access, topics: readonly string[]): Refusal | undefined {
   return topics
     .map((name) => access.refusal('read', { type: 'topic', name }))
@@ -130,7 +136,7 @@ export const deleteGroups: Guard<'delete-groups'> = (access, { groupIds }) => {
   }
 }
 
-/** A caller that may describe the cluster sees every group. */
+/** A caller with Describe on the cluster sees every group. */
 export const listGroups: Guard<'list-groups'> = (access, request) => {
   if (maySee(access, 'cluster', clusterName)) return undefined
   return {
@@ -168,7 +174,7 @@ const unseen: Omit<DescribedGroup, 'groupId'> = {
   assignmentEpoch: 0,
 }
 
-/** A group whose members read a topic that the caller may not know of keeps its members to itself, as in Kafka. */
+/** As in Kafka, a group's members are hidden if any of them uses a topic that the caller may not describe. */
 function withoutHidden(access: Access, group: DescribedGroup): DescribedGroup {
   if (group.type === 'classic') return group
   const { topology, ...withoutTopology } = group

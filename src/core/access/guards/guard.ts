@@ -1,6 +1,7 @@
 /**
- * A guard looks at a request before anybody answers it. The caller may do all of it, nothing of it, or a part:
- * then only that part is asked for, and the answer gets an error for each of the other items.
+ * Defines `Guard`, the function that authorizes one API's requests before they are handled, and the building blocks of
+ * guards. A guard allows the entire request, denies it, or allows part of it. In the last case only that part is
+ * handled, and the response gets an error for each denied item.
  */
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type ApiName, type Apis } from '../../api/apis.ts'
@@ -8,40 +9,40 @@ import { type ItemError, type Refusal } from '../../api/error-code.ts'
 import { type AskedOperation, clusterName, type ResourceType } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
 
-/** The part of a request that its caller may have. */
+/** The part of a request that the caller is authorized for. */
 export interface AllowedPart<Request, Response> {
-  /** Absent when nothing is left to ask for. */
+  /** The request to handle. Absent if no allowed item is left. */
   readonly request?: Request
-  /** Completes the answer with errors, or leaves out what the caller may not see. */
+  /** Adds errors for the denied items to the response, or removes what the caller may not see. */
   readonly complete: (response: Response | undefined) => Response
-  /** Removes from an error response what the caller may not see. */
+  /** Removes information that the caller may not see from an error response. */
   readonly redact?: (refusal: Refusal) => Refusal
 }
 
-/** Undefined when the caller may do all of it. */
+/** Returns undefined if the entire request is allowed. */
 export type Guard<A extends ApiName> = (
   access: Access,
   request: Apis[A]['request'],
 ) => Refusal | AllowedPart<Apis[A]['request'], Apis[A]['response']> | undefined
 
-/** Everybody may ask for it. */
+/** The guard of an API that requires no permission. */
 export function open(): undefined {
   return undefined
 }
 
-/** A right on the cluster is needed. */
+/** Requires a permission on the cluster. */
 export function needsCluster(operation: AskedOperation): (access: Access) => Refusal | undefined {
   return (access) => access.refusal(operation, { type: 'cluster', name: clusterName })
 }
 
-/** A right on the group of the request is needed. */
+/** Requires a permission on the request's group. */
 export function needsGroup(
   operation: AskedOperation,
 ): (access: Access, request: { readonly groupId: string }) => Refusal | undefined {
   return (access, { groupId }) => access.refusal(operation, { type: 'group', name: groupId })
 }
 
-/** The right to write under the transactional id of the request is needed. */
+/** Requires Write on the request's transactional ID. */
 export function needsTransaction(
   access: Access,
   { transactionalId }: { readonly transactionalId: string },
@@ -49,20 +50,20 @@ export function needsTransaction(
   return access.refusal('write', { type: 'transactional-id', name: transactionalId })
 }
 
-/** A list of items of which some are refused. */
+/** The items of a request, some of which were denied. */
 interface Sorted<Item, Answer> {
   readonly allowed: readonly Item[]
-  /** Puts the refused items between the answers to the allowed ones, in the order of the request. */
+  /** Merges the errors of the denied items with the results of the allowed items, in request order. */
   readonly weave: <Full>(answers: readonly Full[]) => readonly (Full | Answer)[]
 }
 
-/** Sorts out the items that are refused; undefined when none is. */
+/** Separates the allowed items from the denied ones. Returns undefined if no item is denied. */
 export function sortOut<Item, Answer>(
   items: readonly Item[],
   refusalOf: (item: Item) => Refusal | undefined,
   refused: (item: Item, error: ItemError) => Answer,
 ): Sorted<Item, Answer> | undefined {
-  // Most requests are allowed as they are: those cost no list.
+  // Most requests are fully allowed, so check that first without allocating an array.
   if (items.every((item) => refusalOf(item) === undefined)) return undefined
   const refusals = items.map(refusalOf)
   return {
@@ -80,13 +81,12 @@ export function sortOut<Item, Answer>(
   }
 }
 
-/** A partition by the id of its topic. */
 export interface TopicIdPartition {
   readonly topicId: TopicId
   readonly partition: PartitionIndex
 }
 
-/** Sorts out the partitions of a request on whose topics the caller lacks a right. */
+/** Like `splitAllowed`, for partitions: each requires the permission on its topic. */
 export function sortPartitions<Item extends TopicIdPartition, Answer>(
   access: Access,
   operation: AskedOperation,
@@ -100,7 +100,7 @@ export function sortPartitions<Item extends TopicIdPartition, Answer>(
   )
 }
 
-/** Whether the caller may know of a resource at all. */
+/** Whether the caller has Describe on the resource, and so may learn that it exists. */
 export function maySee(access: Access, type: ResourceType, name: string): boolean {
   return access.refusal('describe', { type, name }) === undefined
 }

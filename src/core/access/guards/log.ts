@@ -1,4 +1,7 @@
-/** Guards of the operations on records. A partition whose topic is refused gets an error of its own. */
+/**
+ * Authorization guards for the APIs that read and write partition logs. Each partition of a denied topic gets its own
+ * error.
+ */
 import { epoch, offset } from '../../../base/id.ts'
 import { type ItemError } from '../../api/error-code.ts'
 import { type DeletedRecords } from '../../api/delete-records.ts'
@@ -21,7 +24,7 @@ interface OfPartitions<Item> {
   readonly partitions: readonly Item[]
 }
 
-/** A right on the topic of each partition is needed. */
+/** Requires a permission on the topic of each partition. */
 export function needsTopics<Answer>(
   operation: AskedOperation,
   refused: (place: TopicIdPartition, error: ItemError) => Answer,
@@ -79,7 +82,10 @@ export const deleteRecords: Guard<'delete-records'> = needsTopics<DeletedRecords
   (place, error) => ({ ...place, error, lowWatermark: none }),
 )
 
-/** Only a topic that was made for a restore takes them, and its producers are forgotten at the end. */
+/**
+ * Only a topic that was created for a restore accepts these records, and its producer state is discarded when the
+ * restore ends.
+ */
 export const restoreRecords: Guard<'restore-records'> = (access, { topicId }) =>
   access.refusalAt('write', topicId) ?? access.refusalAt('alter-configs', topicId)
 
@@ -88,7 +94,7 @@ export const describeProducers: Guard<'describe-producers'> = needsTopics<Descri
   (place, error) => ({ ...place, error, producers: [] }),
 )
 
-/** A caller that may write to any topic may number its records. */
+/** A caller that may write to at least one topic may use an idempotent producer. */
 export const initProducerId: Guard<'init-producer-id'> = (access, { transactionalId }) => {
   if (transactionalId !== undefined) return needsTransaction(access, { transactionalId })
   if (access.maySome('write', 'topic')) return undefined

@@ -1,6 +1,6 @@
 /**
- * Guards of the operations on records for later. Only the leader of a partition of `__scheduled` knows the topic
- * of each of its records, so it checks the rights to change those (`core/schedule/judge.ts`).
+ * Authorization guards for the scheduled record APIs. Only the leader of a `__scheduled` partition knows the target
+ * topic of each record, so that leader authorizes changes to them (`core/schedule/judge.ts`).
  */
 import { type Refusal } from '../../api/error-code.ts'
 import { scheduledTopic } from '../../api/internal-topics.ts'

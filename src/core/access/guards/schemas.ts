@@ -1,7 +1,9 @@
 /**
- * Guards of the schema registry. The subjects `orders-key` and `orders-value` belong to the topic `orders`: whoever may write
- * it may register its schemas. Any other subject is shared, such as a file that many schemas import: whoever may write some
- * topic may add to it, and only an operator may delete it or change its rules.
+ * Authorization guards for the schema registry.
+ *
+ * The subjects `orders-key` and `orders-value` belong to the topic `orders`, and a caller with Write on that topic may
+ * register their schemas. Every other subject is shared, such as a file that many schemas import. A caller with Write
+ * on any topic may add versions to a shared subject, but deleting or configuring it requires Alter on the cluster.
  */
 import { type Refusal } from '../../api/error-code.ts'
 import { type schemaApis, type SchemaText } from '../../api/schemas.ts'
@@ -11,12 +13,15 @@ import { type Guard, needsCluster } from './guard.ts'
 
 const operator = needsCluster('alter')
 
-/** The topic to which a subject belongs. */
+/** The topic that a subject belongs to, or undefined for a shared subject. */
 export function topicOfSubject(subject: string): string | undefined {
   return /^(.+)-(key|value)$/.exec(subject)?.[1]
 }
 
-/** A right on the subject's topic; `ofShared` decides about the other subjects, and about all. */
+/**
+ * Requires a permission on the subject's topic. `authorizeShared` decides for shared subjects and for requests without
+ * a subject.
+ */
 function needs(
   operation: AskedOperation,
   ofShared: (access: Access) => Refusal | undefined,
@@ -29,7 +34,10 @@ function needs(
   }
 }
 
-/** Records travel to other topics with their ids, dead letters for example: so an id can be read by all who use a topic. */
+/**
+ * Records keep their schema IDs when they are copied to other topics, such as dead-letter topics. So a caller that may
+ * describe any topic may read any schema by ID.
+ */
 function usesTopics(access: Access): Refusal | undefined {
   return access.maySome('describe', 'topic') ? undefined : needsCluster('describe')(access)
 }
@@ -39,7 +47,10 @@ const adds = needs('write', (access) =>
   access.maySome('write', 'topic') ? undefined : operator(access),
 )
 
-/** A reference reads the subject that it names, and keeps that version from being deleted. */
+/**
+ * A reference reads the subject that it names and prevents that version from being deleted, so the caller must be
+ * allowed to see it.
+ */
 function seesReferences(
   access: Access,
   { schema }: { readonly schema: SchemaText },
@@ -49,7 +60,7 @@ function seesReferences(
     .find((refusal) => refusal !== undefined)
 }
 
-/** `SCHEMA_IS_REFERENCED` names another subject, which only an operator is shown. */
+/** A `SCHEMA_IS_REFERENCED` error names another subject, which only a caller with Alter on the cluster may see. */
 const deleteSchemas: Guard<'delete-schemas'> = (access, request) => {
   const denial = needs('delete', operator)(access, request)
   if (denial !== undefined || operator(access) === undefined) return denial
@@ -62,7 +73,7 @@ const deleteSchemas: Guard<'delete-schemas'> = (access, request) => {
 }
 
 export const schemaGuards: { readonly [A in keyof typeof schemaApis]: Guard<A> } = {
-  // An id of one's own choice could use up the ids of everybody.
+  // A caller that chooses its own ID could exhaust the ID space for all subjects.
   'register-schema': (access, request) =>
     request.id === undefined
       ? (adds(access, request) ?? seesReferences(access, request))
@@ -84,7 +95,7 @@ export const schemaGuards: { readonly [A in keyof typeof schemaApis]: Guard<A> }
   'describe-schema-registry': (access, request) =>
     sees(access, request) ?? {
       request,
-      // The findings name subjects.
+      // Findings name subjects, so they require Alter on the cluster.
       complete: (response) => ({
         own: {},
         inForce: {},

@@ -1,4 +1,6 @@
-/** Guards of the operations on share groups. A member needs what a consumer needs: to read the group and the topics. */
+/**
+ * Authorization guards for the share group APIs. Like a consumer, a member needs Read on the group and on its topics.
+ */
 import { type ItemError } from '../../api/error-code.ts'
 import { type PartitionShared } from '../../api/share-groups.ts'
 import { type Guard, needsGroup, sortPartitions, type TopicIdPartition } from './guard.ts'
@@ -42,7 +44,7 @@ export const describeShareOffsets: Guard<'describe-share-offsets'> = (access, re
     }),
   }
 
-/** To set offsets is to read the group, to forget them is to delete: as with those of a consumer group. */
+/** As for a consumer group, setting offsets requires Read on the group, and deleting them requires Delete. */
 export const alterShareOffsets: Guard<'alter-share-offsets'> = (access, request) => {
   const operations = new Set(
     request.partitions.map(({ startOffset }) => (startOffset === undefined ? 'delete' : 'read')),

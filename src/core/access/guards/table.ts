@@ -1,6 +1,6 @@
 /**
- * The right that each operation needs, as in Kafka's table of operations and resources. Nodes need the right
- * `cluster-action` for what only nodes do; they have it as super users.
+ * Maps each API to its authorization guard, following Kafka's table of operations and resources. APIs that only nodes
+ * call require `cluster-action`, which nodes have because they are super users.
  */
 import { type ApiName } from '../../api/apis.ts'
 import * as cluster from './cluster.ts'

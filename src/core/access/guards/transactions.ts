@@ -1,4 +1,4 @@
-/** Guards of the operations on transactions. */
+/** Authorization guards for the transaction APIs. */
 import { type Refusal } from '../../api/error-code.ts'
 import { type Access } from '../authorizer.ts'
 import { type Guard, maySee, needsCluster, needsGroup, needsTransaction, sortOut } from './guard.ts'
@@ -17,7 +17,7 @@ export const addOffsets: Guard<'add-offsets-to-transaction'> = (access, request)
 const isNode = needsCluster('cluster-action')
 const altersCluster = needsCluster('alter')
 
-/** Operators abort with the right to alter the cluster, as in Kafka. Only nodes commit. */
+/** As in Kafka, an operator with Alter on the cluster may abort a transaction. Only nodes may commit one. */
 export const writeMarkers: Guard<'write-transaction-markers'> = (access, { markers }) => {
   const refusal = isNode(access)
   if (refusal === undefined || markers.some(({ isCommit }) => isCommit)) return refusal

@@ -1,6 +1,6 @@
 /**
- * Says whether a reader with one Avro schema can read all that is written with another, and where not. Source: Avro 1.12,
- * "Schema Resolution"; the verdicts are those of Avro's class `SchemaCompatibility`.
+ * Checks whether a reader's Avro schema can read all data written with a writer's schema, and reports where it cannot.
+ * It follows "Schema Resolution" in Avro 1.12 and gives the same verdicts as Avro's `SchemaCompatibility` class.
  */
 import { type Effort } from '../bounds.ts'
 import { type Breakage } from '../format.ts'
@@ -16,7 +16,7 @@ import {
 
 type AvroWalk = PairWalk<AvroType>
 
-/** The types that a reader's type takes besides itself. */
+/** The writer types that can be promoted to each reader type. */
 const promotions: Readonly<Partial<Record<AvroType['type'], readonly AvroType['type'][]>>> = {
   long: ['int'],
   float: ['int', 'long'],
@@ -57,7 +57,10 @@ function compare(reader: AvroType, writer: AvroType, walk: AvroWalk): readonly B
   return [...renamed, ...here(`is written with ${writer.size} bytes and read with ${reader.size}`)]
 }
 
-/** Where no branch reads it, the reasons are those of the branch that was meant; undefined when none was. */
+/**
+ * If no branch can read the writer's type, returns the incompatibilities of the branch with the same type and name, or
+ * undefined if there is none.
+ */
 function intoUnion(
   branches: readonly AvroType[],
   writer: AvroType,
@@ -70,7 +73,7 @@ function intoUnion(
   return found[alike.findIndex(({ type }) => type === writer.type)]
 }
 
-/** Namespaces count only in aliases. */
+/** Names are compared without their namespaces. Aliases are compared in full. */
 function isNamedAlike(reader: AvroType, writer: AvroType): boolean {
   if (!('name' in reader && 'name' in writer)) return true
   return shortName(reader.name) === shortName(writer.name) || reader.aliases.includes(writer.name)

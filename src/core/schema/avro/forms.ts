@@ -1,7 +1,7 @@
 /**
- * Says when two texts are the same Avro schema. Each library prints a schema in its own way, so the order of keys, the
- * spelling of names and `{"type":"int"}` for `"int"` never count. Docs, defaults and other attributes do, unlike in Avro's
- * Parsing Canonical Form: a new default is a new version.
+ * Computes the canonical form that decides whether two texts are the same Avro schema. Libraries print schemas
+ * differently, so key order, the qualification of names, and `{"type":"int"}` versus `"int"` are ignored. Unlike in
+ * Avro's Parsing Canonical Form, docs, defaults and other attributes are kept: a new default is a new version.
  */
 import { type SchemaForms } from '../format.ts'
 import {
@@ -18,7 +18,7 @@ import { fullName, namespaceOf, primitives } from './types.ts'
 
 const namedTypes: readonly Json[] = ['record', 'error', 'enum', 'fixed']
 
-/** Both forms are the same. */
+/** For Avro, the plain and normalized forms are the same. */
 export function avroForms(text: string): SchemaForms {
   const form = printJson(spelledOut(parseJson(text), '', new Set()), true)
   return { plain: form, normal: form }

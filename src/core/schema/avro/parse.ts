@@ -1,4 +1,4 @@
-/** Parses an Avro schema, and refuses what the specification does. Source: Avro 1.12, "Schema Declaration" and "Names". */
+/** Parses and validates an Avro schema, following "Schema Declaration" and "Names" in the Avro 1.12 specification. */
 import { type Effort, quoted, SchemaError } from '../bounds.ts'
 import { type SchemaSource } from '../format.ts'
 import {
@@ -23,16 +23,15 @@ import {
   shownType,
 } from './types.ts'
 
-/** Where the parser is. */
 interface ParserPosition {
   readonly namespace: string
-  /** The field, for messages. */
+  /** The path of the current field, for error messages. */
   readonly path: string
 }
 
 const identifier = /^[\p{L}_][\p{L}\p{N}_]*$/u
 
-/** Throws `SchemaError`. Names and defaults are checked only in a new schema. */
+/** Throws `SchemaError`. Names and defaults are validated only for a new schema. */
 export function parseAvro(
   { text, imports }: SchemaSource,
   { effort, isNew }: { readonly effort: Effort; readonly isNew: boolean },
@@ -82,7 +81,8 @@ class AvroParser {
   #byName(name: string, place: ParserPosition): AvroType {
     const type = primitives.find((each) => each === name)
     if (type !== undefined) return { type }
-    // A name without a namespace is found from within one too; since Avro 1.12 only once its record is whole.
+    // A type without a namespace is also visible from within a namespace. Since Avro 1.12, that applies only once its
+    // record is complete.
     const bare = this.#isStrict && this.#open.has(name) ? undefined : this.#known.get(name)
     const found = this.#known.get(fullName(name, place.namespace)) ?? bare
     if (found !== undefined) return found
@@ -177,7 +177,7 @@ function checkDefaults(record: AvroRecord, effort: Effort): void {
   }
 }
 
-/** Whether a value can be the default of a type. That of a union may fit any branch, as since Avro 1.12. */
+/** Whether a value is a valid default for a type. As of Avro 1.12, the default of a union can match any branch. */
 function isDefaultOf(schema: AvroType, value: Json | undefined, effort: Effort): boolean {
   const fits = (inner: AvroType, item: Json | undefined): boolean =>
     effort.descend(() => isDefaultOf(inner, item, effort))
@@ -210,10 +210,10 @@ function isDefaultOf(schema: AvroType, value: Json | undefined, effort: Effort):
   }
 }
 
-/** The texts that stand for numbers which JSON has not. */
+/** The strings that represent the numbers which JSON cannot. */
 export const notFinite = /^(NaN|-?Infinity)$/
 
-/** Whether a value is a whole number of 32 or 64 bits. */
+/** Whether a value is an integer that fits in 32 bits (`int`) or 64 bits (`long`). */
 export function isWholeOf(type: 'int' | 'long', value: Json | undefined): value is JsonNumber {
   if (!(value instanceof JsonNumber) || !value.isWhole() || value.text.length > 20) return false
   const whole = BigInt(value.text)

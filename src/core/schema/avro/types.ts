@@ -1,4 +1,6 @@
-/** An Avro schema after it was parsed. A name that is used again is the same object, so types may contain themselves. */
+/**
+ * The types of a parsed Avro schema. Every reference to a named type is the same object, so the graph can have cycles.
+ */
 import { type Json } from '../json-value.ts'
 
 export const primitives = [
@@ -13,9 +15,9 @@ export const primitives = [
 ] as const
 
 interface Named {
-  /** With its namespace. */
+  /** The full name, including the namespace. */
   readonly name: string
-  /** With their namespaces. */
+  /** Full names, including their namespaces. */
   readonly aliases: readonly string[]
 }
 
@@ -23,7 +25,7 @@ export interface AvroField {
   readonly name: string
   readonly aliases: readonly string[]
   readonly schema: AvroType
-  /** Undefined: it has none. */
+  /** Undefined if the field has no default. */
   readonly default: Json | undefined
 }
 
@@ -46,7 +48,7 @@ export type AvroType =
   | AvroRecord
   | AvroEnum
 
-/** The name by which a union tells its branches apart. */
+/** The name that identifies a branch within a union. */
 export function branchName(schema: AvroType): string {
   return 'name' in schema ? schema.name : schema.type
 }
@@ -61,13 +63,13 @@ export function namespaceOf(name: string): string {
   return name.slice(0, Math.max(0, name.lastIndexOf('.')))
 }
 
-/** A name with a dot in it has its namespace already. */
+/** Qualifies a name with a namespace. A name that contains a dot is already qualified. */
 export function fullName(name: string, namespace: string): string {
   if (name.includes('.')) return name.replace(/^\./, '')
   return namespace === '' ? name : `${namespace}.${name}`
 }
 
-/** A type in a message: `long`, `null or shop.Address`. */
+/** Formats a type for an error message: `long`, `null or shop.Address`. */
 export function shownType(schema: AvroType): string {
   if (schema.type !== 'union') return branchName(schema)
   return schema.branches.slice(0, 8).map(branchName).join(' or ')

@@ -1,9 +1,10 @@
 /**
- * Turns Avro's bytes into JSON and back, for people: the command line and the console. Any record may come here, inside a
- * broker too, so nothing is compiled from a schema, and no count in a record is believed.
+ * Converts between Avro binary and JSON for the CLI and the console. The input is untrusted and can be decoded inside a
+ * broker, so no code is generated from a schema and no count in a record is trusted.
  *
- * A long keeps all its digits. Bytes are a text of the characters 0 to 255, as in Avro's own JSON. A union is its bare value
- * where that leads back to the same branch, else `{"BRANCH": value}`; both are taken.
+ * A long keeps all its digits. Bytes are a string of the code points 0 to 255, as in Avro's JSON encoding. A union is
+ * printed as its bare value if that resolves to the same branch, and otherwise as `{"BRANCH": value}`. Both forms are
+ * accepted as input.
  */
 import { ByteReader, ByteWriter, MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
 import { halfCharacter, isWholeText } from '../../../base/whole-text.ts'
@@ -20,7 +21,7 @@ export function avroToJson(schema: AvroType, bytes: Uint8Array, effort = new Eff
   return json
 }
 
-/** Throws `SchemaError`, which names the field. */
+/** Throws `SchemaError` with the path of the invalid field. */
 export function avroFromJson(schema: AvroType, json: Json): Uint8Array {
   const effort = new Effort()
   const misfit = misfitOf(schema, json, effort)
@@ -87,7 +88,7 @@ function chosen<T>(items: readonly T[], reader: ByteReader): T {
 function readBlocks<T>(reader: ByteReader, item: () => T): T[] {
   const items: T[] = []
   for (let count = reader.varint(); count !== 0; count = reader.varint()) {
-    if (count < 0) reader.varint() // the bytes of the block
+    if (count < 0) reader.varint() // skip the block's size in bytes
     for (let left = Math.abs(count); left > 0; left--) items.push(item())
   }
   return items
@@ -107,11 +108,11 @@ function readReal(bytes: Uint8Array): Json {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   const exact = bytes.length === 4 ? view.getFloat32(0, true) : view.getFloat64(0, true)
   if (!Number.isFinite(exact)) return String(exact)
-  const short = Number(exact.toPrecision(7)) // a float of 0.1 is 0.10000000149011612
+  const short = Number(exact.toPrecision(7)) // the float 0.1 would print as 0.10000000149011612
   return new JsonNumber(String(bytes.length === 4 && Math.fround(short) === exact ? short : exact))
 }
 
-/** The path and the reason where a value does not fit; undefined when it does. */
+/** Returns the path and the reason if a value does not match its schema, otherwise undefined. */
 function misfitOf(schema: AvroType, json: Json, effort: Effort): string | undefined {
   const inner = (step: string, type: AvroType, item: Json): string | undefined => {
     const misfit = effort.descend(() => misfitOf(type, item, effort))
@@ -182,7 +183,7 @@ function first<T>(items: Iterable<T>, find: (item: T) => string | undefined): st
   return undefined
 }
 
-/** Each field with its value, or else its default. */
+/** Pairs each field with its value, or else with its default. */
 function valuesOf(
   { fields }: AvroRecord,
   json: ReadonlyMap<string, Json>,
@@ -194,7 +195,7 @@ function isWrapped(branches: readonly AvroType[], json: Json): boolean {
   return isObject(json) && json.size === 1 && branches.some((one) => json.has(branchName(one)))
 }
 
-/** The branch that is named, else the first that the value fits. */
+/** Selects the branch that the value names, or else the first branch that it matches. */
 function branchFor(
   branches: readonly AvroType[],
   json: Json,
@@ -209,7 +210,7 @@ function branchFor(
   )
 }
 
-/** Writes a value that fits. */
+/** Writes a value that `mismatchOf` has accepted. */
 function write(schema: AvroType, json: Json, to: { writer: ByteWriter; effort: Effort }): void {
   const { writer, effort } = to
   if (schema.type === 'union') {

@@ -1,7 +1,7 @@
 /**
- * Says whether every value that fits a writer's JSON Schema fits the reader's too. That cannot be decided in general, so
- * this has the rules that Confluent documents for its registry, and says "cannot say" where a change lies beyond them.
- * Like Confluent it takes `oneOf` for `anyOf`, and `format` for a remark.
+ * Checks whether every value that is valid under a writer's JSON Schema is also valid under a reader's. That is
+ * undecidable in general, so this file implements the rules that Confluent documents for its registry and reports any
+ * other change as undetermined. Like Confluent, it treats `oneOf` as `anyOf` and `format` as an annotation.
  */
 import { type Effort } from '../bounds.ts'
 import { type Breakage } from '../format.ts'
@@ -23,7 +23,7 @@ import { isSchema, type JsonDocument, type JsonSchema, typeNames } from './parse
 
 type JsonWalk = PairWalk<JsonSchema>
 
-/** A reader may have these only as the writer has them. */
+/** Keywords without a compatibility rule. A reader may use one only with the same value as the writer. */
 const withoutRules = [
   ...['if', 'then', 'else', 'contains', 'minContains', 'maxContains', 'propertyNames'],
   ...['unevaluatedProperties', 'unevaluatedItems', '$dynamicRef', '$recursiveRef'],
@@ -52,7 +52,8 @@ class JsonRules {
     if (this.#isSame(reader, given, { walk, open: new Map() })) return []
     const writer = given === true ? anything : given
     const target = this.#targets.get(writer)
-    // Each part of the writer's schema holds for all its values, so one part that the reader takes is enough.
+    // Every value satisfies all parts of the writer's schema (`$ref`, `allOf`), so one part that the reader accepts is
+    // sufficient.
     const parts = [...(target === undefined ? [] : [target]), ...schemasAt(writer, 'allOf')]
     const ofParts = parts.map((part) => walk.compare(reader, part))
     if (ofParts.some(({ length }) => length === 0)) return []
@@ -64,7 +65,7 @@ class JsonRules {
     return ofOptions ?? (ofParts.length === 1 ? ofParts.flat() : direct)
   }
 
-  /** Holds each part of the reader's schema against the writer's. */
+  /** Checks each constraint of the reader's schema against the writer's schema. */
   #demands(reader: JsonObject, writer: JsonObject, walk: JsonWalk): readonly Breakage[] {
     const target = this.#targets.get(reader)
     const parts = [...(target === undefined ? [] : [target]), ...schemasAt(reader, 'allOf')]
@@ -83,7 +84,7 @@ class JsonRules {
     ]
   }
 
-  /** Whether two parts are the same text, also where their `$ref`s lead. */
+  /** Whether two subschemas are structurally equal, including the targets of their `$ref`s. */
   #isSame(
     one: Json | undefined,
     other: Json | undefined,
@@ -114,12 +115,12 @@ function alternativesOf(schema: JsonObject): readonly JsonSchema[] | undefined {
   return key === undefined ? undefined : schemasAt(schema, key)
 }
 
-/** Whether a schema says more than where to look. */
+/** Whether a schema has constraints of its own, rather than only referring to or combining other schemas. */
 function hasOwnRules(schema: JsonObject): boolean {
   return ['type', 'properties', 'items', 'enum', 'const'].some((key) => schema.has(key))
 }
 
-/** Each of the writer's alternatives, and each of its types, needs one of the reader's that takes it. */
+/** Each of the writer's alternatives, or each of its types, must be accepted by one of the reader's alternatives. */
 function anyAlternative(
   reader: JsonObject,
   writer: JsonObject,
@@ -168,7 +169,7 @@ function ownRules(reader: JsonObject, writer: JsonObject, walk: JsonWalk): reado
   ]
 }
 
-/** The kinds of values that a schema may take. */
+/** The JSON types that a schema can accept. */
 function typesOf(schema: JsonObject): readonly string[] {
   const type = schema.get('type')
   if (type !== undefined) return typeof type === 'string' ? [type] : textsOf(type)

@@ -1,6 +1,7 @@
 /**
- * The rules of JSON Schema for objects and arrays. Each property and item has a schema on both sides, whether it is named or
- * not: so a property that is added to an open object breaks, since the writer may have put anything there.
+ * JSON Schema compatibility rules for objects and arrays. Every property and item has a schema on both sides, even if
+ * it is not listed. So adding a property to an open content model is incompatible: the writer may have stored any value
+ * under that name.
  */
 import { type Breakage } from '../format.ts'
 import { isList, isObject, type Json, type JsonObject, textsOf } from '../json-value.ts'
@@ -44,7 +45,7 @@ function property({ reader, writer }: Pair, name: string, walk: JsonWalk): reado
     : found
 }
 
-/** The schemas that a property of this name has to fit. */
+/** The schemas that a property with this name must satisfy. */
 function schemasOf(schema: JsonObject, name: string, walk: JsonWalk): readonly JsonSchema[] {
   const patterns = [...mapAt(schema, 'patternProperties')]
   walk.effort.spend(patterns.length)
@@ -53,7 +54,7 @@ function schemasOf(schema: JsonObject, name: string, walk: JsonWalk): readonly J
   return own.length > 0 ? own : [schemaOr(schema.get('additionalProperties'))]
 }
 
-/** A pattern that takes long is ended with the thread in which this runs. */
+/** A pattern that runs for too long is stopped by terminating the checker's worker thread. */
 function matches(pattern: string, name: string): boolean {
   try {
     return new RegExp(pattern).test(name)
@@ -74,7 +75,7 @@ function required({ reader, writer }: Pair): readonly Breakage[] {
   })
 }
 
-/** The properties that neither side names. */
+/** Compares the properties that neither schema lists by name. */
 function otherProperties({ reader, writer }: Pair, walk: JsonWalk): readonly Breakage[] {
   const [read, written] = [mapAt(reader, 'patternProperties'), mapAt(writer, 'patternProperties')]
   const readRest = schemaOr(reader.get('additionalProperties'))

@@ -1,11 +1,14 @@
-/** The keywords of JSON Schema that bound one kind of value and hold no schemas: a reader may only relax them. */
+/**
+ * JSON Schema compatibility rules for the keywords that constrain a value without containing subschemas, such as
+ * `minimum` and `maxLength`. A reader may only relax them.
+ */
 import { type Breakage } from '../format.ts'
 import { JsonNumber, type JsonObject, shownJson } from '../json-value.ts'
 import { here } from '../pair-walk.ts'
 
 type Pair = Readonly<Record<'reader' | 'writer', JsonObject>>
 
-/** For `minLength` and `maxLength`, `of` is `Length`. */
+/** Compares a pair of `min…` and `max…` keywords. For `minLength` and `maxLength`, `suffix` is `Length`. */
 export function counts({ reader, writer }: Pair, of: string): readonly Breakage[] {
   const [min, max] = [`min${of}`, `max${of}`]
   const isHigher = (numberAt(reader, min) ?? 0) > (numberAt(writer, min) ?? 0)
@@ -35,7 +38,10 @@ export function numbers(pair: Pair): readonly Breakage[] {
   return [...bounds, ...(isDivisor ? [] : tighter(pair, 'multipleOf'))]
 }
 
-/** The upper bound for the sign 1; for -1 the lower one, negated. Draft 4 has `exclusiveMaximum: true` beside `maximum`. */
+/**
+ * Returns the upper bound for `sign` 1, or the negated lower bound for -1. Draft 4 writes `exclusiveMaximum: true`
+ * beside `maximum`.
+ */
 function boundOf(
   schema: JsonObject,
   sign: number,
@@ -49,7 +55,7 @@ function boundOf(
   return { key: isOpen ? open : closed, value: valueAt(closed), isOpen }
 }
 
-/** The reason for a keyword that takes less in the reader's schema. */
+/** The incompatibility for a keyword that is stricter in the reader's schema. */
 export function tighter({ reader, writer }: Pair, key: string): readonly Breakage[] {
   const written = writer.has(key) ? `with ${shownJson(writer.get(key))}` : 'without'
   return here(`is read with ${key} ${shownJson(reader.get(key))} and written ${written}`)

@@ -1,6 +1,6 @@
 /**
- * Parses a JSON Schema, of draft 4 to 2020-12, as far as the check of compatibility needs it. A `$ref` leads to a place in
- * the same text, or in a schema that the references name; nothing is ever fetched from its address.
+ * Parses JSON Schema drafts 4 to 2020-12, to the extent that the compatibility check needs. A `$ref` resolves within
+ * the same document or to a schema in the references. It is never fetched from its URL.
  */
 import { quoted, SchemaError } from '../bounds.ts'
 import { type SchemaForms, type SchemaSource } from '../format.ts'
@@ -16,16 +16,16 @@ import {
   shownJson,
 } from '../json-value.ts'
 
-/** `true` takes every value, `false` none. */
+/** `true` accepts every value, and `false` accepts none. */
 export type JsonSchema = JsonObject | boolean
 
 export interface JsonDocument {
   readonly root: JsonSchema
-  /** Where each schema with a `$ref` leads. */
+  /** The resolved target of each schema that has a `$ref`. */
   readonly targets: ReadonlyMap<JsonObject, JsonSchema>
 }
 
-/** The kinds of values, by the names that `type` has for them. */
+/** The valid values of the `type` keyword. */
 export const typeNames = ['null', 'boolean', 'integer', 'number', 'string', 'array', 'object']
 
 const oneSchema = [
@@ -39,13 +39,13 @@ const numbers = [
   ...['minItems', 'maxItems', 'minProperties', 'maxProperties'],
 ]
 
-/** The order of keys counts only without `normalize`, as in Confluent's registry. */
+/** As in Confluent's registry, key order is significant unless `normalize` is set. */
 export function jsonForms(text: string): SchemaForms {
   const json = parseJson(text)
   return { plain: printJson(json), normal: printJson(json, true) }
 }
 
-/** One text, with the schemas in it that have a name or a `$ref`. */
+/** One schema document, with its subschemas that have an ID, an anchor or a `$ref`. */
 interface Text {
   readonly name: string
   readonly root: JsonSchema
@@ -87,7 +87,7 @@ function textOf(name: string, source: string, isStrict: boolean): Text {
   return text
 }
 
-/** The schemas directly within one, each with the step that leads to it. */
+/** The direct subschemas of a schema, each with its relative path. */
 function partsOf(schema: JsonObject): readonly (readonly [string, Json])[] {
   return [...schema].flatMap(([key, value]): (readonly [string, Json])[] => {
     if (isList(value) && (key === 'items' || schemaLists.includes(key)))
@@ -119,7 +119,7 @@ function checkKeywords(schema: JsonObject, path: string): void {
   }
 }
 
-/** Names the kind of value that a keyword takes; undefined when its value is of that kind. */
+/** Describes the value that a keyword expects, or returns undefined if its value is valid. */
 function wantedOf(key: string, value: Json): string | undefined {
   if (key === 'type') {
     const isKnown = (name: Json): boolean => typeNames.some((each) => each === name)
@@ -148,7 +148,7 @@ function targetOf(ref: string, from: Text, texts: readonly Text[]): JsonSchema {
   const isPointer = fragment === '' || fragment.startsWith('/')
   const target = isPointer ? follow(start, fragment) : text.named.get(`#${fragment}`)
   if (!isSchema(target)) throw new SchemaError(`$ref ${quoted(ref)} cannot be resolved`)
-  // A pointer may lead below a key that is no keyword, where nobody has looked for further ones.
+  // A pointer can lead below a key that is not a keyword, where the first pass did not look for `$ref`s.
   const visit = (json: Json): void => {
     if (!isObject(json) || text.seen.has(json)) return
     text.seen.add(json)
@@ -163,7 +163,7 @@ function lastPart(address: string): string {
   return address.slice(address.lastIndexOf('/') + 1)
 }
 
-/** Source: RFC 6901. */
+/** Resolves a JSON Pointer (RFC 6901). */
 function follow(start: Json, pointer: string): Json | undefined {
   let at: Json | undefined = start
   for (const part of pointer.split('/').slice(1)) {

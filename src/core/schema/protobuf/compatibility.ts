@@ -1,6 +1,7 @@
 /**
- * Says whether a reader with one .proto file can read what is written with another. The rules are those that Confluent
- * documents for its registry, after Protobuf's "Updating A Message Type"; a change of extensions is "cannot say".
+ * Checks whether a reader's .proto file can read data written with a writer's. The rules are those that Confluent
+ * documents for its registry, based on "Updating A Message Type" in the Protobuf guide. A change to extensions is
+ * reported as undetermined.
  */
 import { type Effort } from '../bounds.ts'
 import { type Breakage } from '../format.ts'
@@ -10,7 +11,7 @@ import { declared, type FieldType, type LinkedFile, typeOf } from './link.ts'
 
 type Pair<T> = Readonly<Record<'reader' | 'writer', T>>
 
-/** Types that can be read as each other. */
+/** Groups of types that are wire-compatible with each other. */
 const families = [
   ['int32', 'uint32', 'int64', 'uint64', 'bool', 'enum'],
   ['sint32', 'sint64'],
@@ -27,7 +28,7 @@ export function protoBreakages(files: Pair<LinkedFile>, effort: Effort): readonl
     )
     return within('package', here(`is ${written} for the writer and ${read} for the reader`))
   }
-  // The set grows while it is walked, by the imported messages that fields name.
+  // The set grows during iteration, as fields refer to imported messages.
   const names = new Set(declared(writer.file, writer.file.package).map(([name]) => name))
   const found = [...within('the file', extensions({ reader: reader.file, writer: writer.file }))]
   for (const name of names) {
@@ -82,7 +83,7 @@ function field({ reader, writer }: Pair<ProtoField>, types: Pair<FieldType>): re
   const isReadable =
     areAlike(read, written) &&
     areAlike(reader.keyType ?? '', writer.keyType ?? '') &&
-    (isSameCount || !isNumber) // lists of numbers are packed
+    (isSameCount || !isNumber) // repeated numeric fields are packed
   if (isReadable) return []
   const how = `is written as ${shown(writer, types.writer)} and read as ${shown(reader, types.reader)}`
   return here(`(number ${reader.number}) ${how}`)
@@ -96,7 +97,7 @@ function areAlike(one: string, other: string): boolean {
   return one === other || families.some((family) => family.includes(one) && family.includes(other))
 }
 
-/** A reader keeps one field of a oneof: so the writer must not have been able to set two of them. */
+/** A reader keeps only one field of a oneof, so the writer must not be able to set two of those fields. */
 function oneofs(
   reader: ProtoMessage,
   written: ReadonlyMap<number, ProtoField>,

@@ -1,11 +1,11 @@
 /**
- * The fields of Protobuf's `descriptor.proto` as bytes, and the table of the options that travel in a descriptor. Options
- * of one's own do not: only the file that declares them could say what they are.
+ * A minimal Protobuf wire codec for the messages of `descriptor.proto`, and the table of the standard options that are
+ * kept in descriptors. Custom options are dropped, because only the file that declares them defines their types.
  */
 import { ByteReader, ByteWriter, MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
 import { type ProtoOptions } from './file.ts'
 
-/** A field to write: a number, a text, or the fields of a message. One without a value is left out. */
+/** A field to write: a number, a string or a nested message. A field with an undefined value is omitted. */
 export type WireField = readonly [
   number: number,
   value: number | string | readonly WireField[] | undefined,
@@ -31,7 +31,7 @@ export function writeFields(fields: readonly WireField[]): Uint8Array {
   return writer.finish()
 }
 
-/** The fields of one message that was read. Throws `MalformedBytesError`. */
+/** The decoded fields of one message. Throws `MalformedBytesError`. */
 export class WireFields {
   readonly #values = new Map<number, (number | Uint8Array)[]>()
 
@@ -79,7 +79,7 @@ export class WireFields {
   }
 }
 
-/** All numbers of a descriptor have 32 bits. */
+/** Keeps only the low 32 bits, because the numbers that are read from a descriptor have 32 bits. */
 function readVarint(reader: ByteReader): number {
   let value = 0
   for (let shift = 0; shift < 70; shift += 7) {
@@ -90,7 +90,10 @@ function readVarint(reader: ByteReader): number {
   throw new MalformedBytesError('a varint of more than 10 bytes')
 }
 
-/** An option: its number, its name, and the words for its values from 0 on. Without words it is a text. */
+/**
+ * An option's field number, its name, and the names of its values, indexed from 0. An option without value names is a
+ * string.
+ */
 type OptionRow = readonly [number: number, name: string, words?: readonly string[]]
 
 const flag = ['false', 'true']
@@ -131,7 +134,7 @@ export function readOptions(of: keyof typeof optionRows, fields: WireFields): Pr
   })
 }
 
-/** Undefined when there are none. */
+/** Returns undefined if no standard option is set. */
 export function writeOptions(
   of: keyof typeof optionRows,
   options: ProtoOptions,
@@ -144,7 +147,7 @@ export function writeOptions(
   return fields.length === 0 ? undefined : fields
 }
 
-/** The value of an option, a text without its quotes. */
+/** The value of an option. A string is returned without its quotes. */
 export function optionIn(options: ProtoOptions, name: string): string | undefined {
   const value = options.find(([key]) => key === name)?.[1]
   return value?.startsWith('"') === true
@@ -152,7 +155,7 @@ export function optionIn(options: ProtoOptions, name: string): string | undefine
     : value
 }
 
-/** `unitPrice` for `unit_price`: the name of a field in JSON, unless it has the option `json_name`. */
+/** Converts `unit_price` to `unitPrice`. This is a field's JSON name, unless it has the option `json_name`. */
 export function camelCase(name: string): string {
   return name.replaceAll(/_+(.?)/g, (_, letter: string) => letter.toUpperCase())
 }

@@ -1,15 +1,15 @@
-/** A .proto file after it was parsed, from its text or from its descriptor. Comments are not kept. */
+/** The syntax tree of a .proto file, parsed from its text or from its descriptor. Comments are not kept. */
 
-/** Options by name, each value as it is written in a file: `true`, `"com.acme"`, `{ min : 1 }`. */
+/** Option names with their values in source form: `true`, `"com.acme"`, `{ min : 1 }`. */
 export type ProtoOptions = readonly (readonly [name: string, value: string])[]
 
 export interface ProtoField {
   readonly name: string
   readonly number: number
   readonly label: 'optional' | 'required' | 'repeated' | undefined
-  /** A scalar, or the name of a message or enum as it is written. For a map, the type of its values. */
+  /** A scalar type, or the name of a message or enum as written. For a map, this is the value type. */
   readonly type: string
-  /** The type of a map's keys. */
+  /** The key type of a map. */
   readonly keyType: string | undefined
   readonly oneof: string | undefined
   readonly options: ProtoOptions
@@ -19,16 +19,16 @@ export interface ProtoEnum {
   readonly name: string
   readonly values: readonly { name: string; number: number; options: ProtoOptions }[]
   readonly options: ProtoOptions
-  /** Statements that say nothing about records, such as `reserved`, as they are written. */
+  /** Statements that do not affect the wire format, such as `reserved`, in source form. */
   readonly others: readonly string[]
 }
 
-/** A file and a message both hold messages and enums. */
+/** The declarations that both a file and a message can contain. */
 export interface ProtoScope {
   readonly messages: readonly ProtoMessage[]
   readonly enums: readonly ProtoEnum[]
   readonly options: ProtoOptions
-  /** `reserved`, `extensions`, `extend` and `service`, as they are written. */
+  /** The `reserved`, `extensions`, `extend` and `service` statements, in source form. */
   readonly others: readonly string[]
 }
 
@@ -43,7 +43,7 @@ export interface ProtoFile extends ProtoScope {
   readonly imports: readonly { readonly path: string; readonly isPublic: boolean }[]
 }
 
-/** The scalar types, with their numbers in a descriptor. */
+/** The scalar types, with their type numbers in a descriptor. */
 export const scalarNumbers: ReadonlyMap<string, number> = new Map([
   ['double', 1],
   ['float', 2],
@@ -62,12 +62,12 @@ export const scalarNumbers: ReadonlyMap<string, number> = new Map([
   ['sint64', 18],
 ])
 
-/** `shop.Order` for `Order` within `shop`. */
+/** Qualifies a name: `Order` in the scope `shop` is `shop.Order`. */
 export function nameWithin(scope: string, name: string): string {
   return scope === '' ? name : `${scope}.${name}`
 }
 
-/** Whether every registry has the file without a reference: clients do not register these. */
+/** Whether a file is built into every registry. Clients import such files without registering them. */
 export function isBuiltIn(path: string): boolean {
   return /^(google\/(protobuf|type)|confluent)\//.test(path)
 }

@@ -1,4 +1,7 @@
-/** Finds the message or enum behind each name in a .proto file, as `protoc` does: from the innermost scope outwards. */
+/**
+ * Resolves the type names in a .proto file and validates its fields. Like `protoc`, it searches from the innermost
+ * scope outwards.
+ */
 import { quoted, SchemaError } from '../bounds.ts'
 import { type SchemaSource } from '../format.ts'
 import {
@@ -13,22 +16,22 @@ import {
 } from './file.ts'
 import { parseProto } from './parse.ts'
 
-/** Messages and enums by their full names. */
+/** Messages and enums by full name. */
 export type ProtoTypes = ReadonlyMap<string, ProtoMessage | ProtoEnum>
 
-/** A file with all types that it can name. */
+/** A file with all the types that it can refer to. */
 export interface LinkedFile {
   readonly file: ProtoFile
   readonly types: ProtoTypes
 }
 
-/** The type of a field. */
+/** The resolved type of a field. */
 export interface FieldType {
   readonly kind: 'scalar' | 'enum' | 'message'
   readonly name: string
 }
 
-/** The enums in the files that every registry has; all their other types are messages. */
+/** The enums in the built-in files. All other types in those files are messages. */
 const builtInEnums =
   /^google\.(protobuf\.(NullValue|Syntax)|type\.(DayOfWeek|Month|CalendarPeriod))$/
 const numberMax = 2 ** 29 - 1
@@ -61,7 +64,7 @@ export function typesIn(files: readonly ProtoFile[]): ProtoTypes {
   return new Map(files.flatMap((file) => declared(file, file.package)))
 }
 
-/** All messages and enums within a scope, at any depth, with their full names. */
+/** All messages and enums in a scope, including nested ones, with their full names. */
 export function declared(
   scope: ProtoScope,
   name: string,
@@ -72,7 +75,7 @@ export function declared(
   })
 }
 
-/** The type behind a name that is written within the message `scope`; undefined when there is none. */
+/** Resolves a type name that is used in the message `scope`. Returns undefined if the type is unknown. */
 export function typeOf(types: ProtoTypes, scope: string, written: string): FieldType | undefined {
   if (scalarNumbers.has(written)) return { kind: 'scalar', name: written }
   const parts = written.startsWith('.') ? [] : scope.split('.')
@@ -119,7 +122,7 @@ function checkFields({ file, types }: LinkedFile, scope: string, message: ProtoM
   }
 }
 
-/** Says whether a message has reserved a name or number. */
+/** Returns a predicate for the field names and numbers that a message reserves. */
 function reservedIn({ others }: ProtoMessage): (what: string | number) => boolean {
   const entries = others
     .filter((statement) => statement.startsWith('reserved '))

@@ -1,4 +1,4 @@
-/** Parses the text of a .proto file, of proto2 or proto3. Whether its types exist is for `link.ts` to say. */
+/** Parses the text of a proto2 or proto3 file. `link.ts` then checks that its types exist. */
 import { depthMax } from '../bounds.ts'
 import {
   type ProtoEnum,
@@ -19,7 +19,7 @@ interface OpenScope {
 const labels = ['optional', 'required', 'repeated'] as const
 const otherWords = ['reserved', 'extensions', 'extend', 'service']
 
-/** Throws `SchemaError` with line and column. */
+/** Throws `SchemaError` with a line and column. */
 export function parseProto(text: string): ProtoFile {
   const tokens = new Tokens(text)
   const scope = newScope()
@@ -52,7 +52,10 @@ function syntaxOf(tokens: Tokens): ProtoFile['syntax'] {
   throw tokens.wrong('the syntax is neither proto2 nor proto3')
 }
 
-/** Takes a statement that both files and messages have; false when another comes. */
+/**
+ * Parses a statement that is valid in both a file and a message. Returns false if the next statement is of another
+ * kind.
+ */
 function takeShared(tokens: Tokens, scope: OpenScope, depth: number): boolean {
   if (tokens.takes('message')) scope.messages.push(message(tokens, depth + 1))
   else if (tokens.takes('enum')) scope.enums.push(enumeration(tokens))
@@ -103,7 +106,7 @@ function field(tokens: Tokens, oneof: string | undefined): ProtoField {
   return { label, type, keyType, oneof, ...numbered(tokens) }
 }
 
-/** `name = 1 [options];` */
+/** Parses `name = 1 [options];`. */
 function numbered(tokens: Tokens): ProtoEnum['values'][number] {
   const name = tokens.name()
   tokens.expect('=')

@@ -1,7 +1,7 @@
 /**
- * Prints a .proto file. A descriptor is stored as this text, and the forms by which two files are the same are printed here:
- * comments, spaces and the spelling of type names never count, the order of fields, imports and options not with `normalize`.
- * The order of messages always does, since records name their message by its place.
+ * Prints a .proto file, both to store a descriptor as text and to compute canonical forms. The forms ignore comments,
+ * whitespace and the qualification of type names. The normalized form also ignores the order of fields, imports and
+ * options. Message order is always significant, because records identify their message by index.
  */
 import { type SchemaForms } from '../format.ts'
 import {
@@ -17,7 +17,7 @@ import { typeOf, typesIn } from './link.ts'
 import { parseProto } from './parse.ts'
 
 interface Style {
-  /** Spells the type of a field within a message. */
+  /** Prints the type name of a field in the message `scope`. */
   readonly spell: (scope: string, written: string) => string
   readonly isSorted: boolean
 }
@@ -25,7 +25,7 @@ interface Style {
 export function protoForms(text: string): SchemaForms {
   const file = parseProto(text)
   const types = typesIn([file])
-  // An imported type cannot be looked up here. It is spelled without the file's own package.
+  // An imported type cannot be resolved here, so the file's own package is stripped from every type name.
   const spell: Style['spell'] = (scope, written) => {
     const name = typeOf(types, scope, written)?.name ?? written.replace(/^\./, '')
     return name.startsWith(`${file.package}.`) ? name.slice(file.package.length + 1) : name
@@ -68,7 +68,7 @@ function messageLines(message: ProtoMessage, scope: string, style: Style): reado
     const whole = keyType === undefined ? spelled : `map<${keyType}, ${spelled}>`
     return `${label === undefined ? '' : `${label} `}${whole} ${numbered(rest, style)}`
   }
-  // A oneof stands where its first field does.
+  // A oneof is printed at the position of its first field.
   const groups = new Map<string | ProtoField, string[]>()
   for (const field of fields) {
     const group = groups.get(field.oneof ?? field) ?? []

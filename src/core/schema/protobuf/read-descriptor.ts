@@ -1,6 +1,7 @@
 /**
- * Reads a `FileDescriptorProto`. The clients of Python, Go, .NET and JavaScript have no text of their schema, so they
- * register this, in base64. Services, extensions and options of one's own are left out: no record depends on them.
+ * Converts a `FileDescriptorProto` to .proto text. The Python, Go, .NET and JavaScript clients do not have the text of
+ * their schema, so they register a base64 descriptor. Services, extensions and custom options are dropped, because no
+ * record depends on them.
  */
 import { fromBase64 } from '../../../base/base64.ts'
 import { MalformedBytesError } from '../../../base/bytes.ts'
@@ -17,7 +18,10 @@ import { printProto } from './print.ts'
 
 const scalarNames = new Map([...scalarNumbers].map(([name, number]) => [number, name]))
 
-/** The text of a .proto file that came as text or as a descriptor. Every text has a character that base64 has not. */
+/**
+ * Returns the .proto text of a schema that was sent as text or as a descriptor. Valid .proto text always has a
+ * character outside base64.
+ */
 export function protoText(given: string): string {
   const bytes = /^[\w+/]+=*$/.test(given) ? fromBase64(given) : undefined
   if (bytes === undefined) return given
@@ -86,7 +90,7 @@ function typeName(field: WireFields): string {
   return scalarNames.get(field.number(5) ?? 0) ?? field.text(6) ?? ''
 }
 
-/** The two options that are fields of their own in a descriptor. */
+/** The two options, `default` and `json_name`, that a descriptor stores as separate fields. */
 function ownOptions(field: WireFields): ProtoField['options'] {
   const [fallback, jsonName] = [field.text(7), field.text(10)]
   const options: [string, string][] = []
@@ -111,7 +115,7 @@ function enumOf(fields: WireFields): ProtoEnum {
   }
 }
 
-/** The end of a message's range lies one beyond its last number; that of an enum's is the last. */
+/** The end of a reserved range is exclusive for a message and inclusive for an enum. */
 function reservedOf(
   ranges: readonly WireFields[],
   names: readonly string[],

@@ -1,4 +1,4 @@
-/** Cuts the text of a .proto file into words, and hands them to its parser. Source: Protocol Buffers, "Language Specification". */
+/** The tokenizer for .proto text, following the Protocol Buffers "Language Specification". */
 import { placeIn, quoted, SchemaError } from '../bounds.ts'
 
 const skipped = /\s+|\/\/[^\n]*|\/\*[^]*?\*\//y
@@ -8,7 +8,7 @@ const token =
 export class Tokens {
   readonly #text: string
   #at = 0
-  /** Undefined at the end of the text. */
+  /** The lookahead token. Undefined at the end of the input. */
   #next: string | undefined = ''
 
   constructor(text: string) {
@@ -27,7 +27,7 @@ export class Tokens {
     return word
   }
 
-  /** Takes the next word if it is this one. */
+  /** Consumes the next token if it equals `word`. */
   takes(word: string): boolean {
     if (this.#next !== word) return false
     this.#advance()
@@ -43,14 +43,14 @@ export class Tokens {
     return this.take()
   }
 
-  /** A name with dots, which may begin with one. */
+  /** Reads a dotted name, which can start with a dot. */
   path(): string {
     let path = this.takes('.') ? `.${this.name()}` : this.name()
     while (this.takes('.')) path += `.${this.name()}`
     return path
   }
 
-  /** A text, with its escapes as they are written; texts side by side are one. */
+  /** Reads a string literal and keeps its escapes. Adjacent literals are concatenated. */
   string(): string {
     if (!this.isString()) throw this.expected('a quoted string')
     let text = ''
@@ -69,7 +69,7 @@ export class Tokens {
     return sign * (/^0\d/.test(word) ? parseInt(word, 8) : Number(word))
   }
 
-  /** All words up to the end of a statement, which is a semicolon or the brace that closes its block. */
+  /** Reads all tokens up to the end of the statement: a semicolon, or the brace that closes its block. */
   statement(): string {
     const words: string[] = []
     for (let depth = 0; ;) {

@@ -1,4 +1,7 @@
-/** Writes the `FileDescriptorProto` of a .proto file, for libraries that cannot read the text: what records depend on, and the common options. */
+/**
+ * Builds the `FileDescriptorProto` of a .proto file, for libraries that cannot parse the text. It contains everything
+ * that records depend on, and the common options.
+ */
 import { SchemaError } from '../bounds.ts'
 import { type SchemaSource } from '../format.ts'
 import {
@@ -19,7 +22,7 @@ import { linkProto, type ProtoTypes, typeOf } from './link.ts'
 
 const labelNumbers = { optional: 1, required: 2, repeated: 3 }
 
-/** `path` is the name by which other files import it. Throws `SchemaError`. */
+/** `path` is the name under which other files import this one. Throws `SchemaError`. */
 export function descriptorOf(source: SchemaSource, path: string): Uint8Array {
   const { file, types } = linkProto(source, { isNew: false })
   const isProto3 = file.syntax === 'proto3'
@@ -47,7 +50,7 @@ interface Within {
 
 function messageFields(message: ProtoMessage, within: Within): readonly WireField[] {
   const { scope, isProto3 } = within
-  // An optional field of proto3 is a oneof of its own, behind the real ones.
+  // A proto3 `optional` field has a synthetic oneof, which is listed after the real ones.
   const ownOneof = ({ label, name }: ProtoField): string | undefined =>
     isProto3 && label === 'optional' ? `_${name}` : undefined
   const names = [...message.fields.map(({ oneof }) => oneof), ...message.fields.map(ownOneof)]
@@ -86,7 +89,7 @@ function messageFields(message: ProtoMessage, within: Within): readonly WireFiel
   ]
 }
 
-/** A map is a list of messages with a key and a value. */
+/** A map is encoded as a repeated message with a key and a value field. */
 function entryFields(field: ProtoField, within: Within): readonly WireField[] {
   const part = (name: string, number: number, type: string): WireField => [
     2,

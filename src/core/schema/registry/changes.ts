@@ -1,4 +1,7 @@
-/** Decides to delete versions and subjects, and to change settings. Source: Confluent's REST protocol and its error codes. */
+/**
+ * Decides the registry requests that delete versions or subjects, or that change configs and modes. The semantics and
+ * error codes are those of Confluent's REST API.
+ */
 import { type Apis } from '../../api/apis.ts'
 import { type Outcome, refuse } from '../../api/error-code.ts'
 import { latestVersion } from '../../api/schemas.ts'
@@ -18,7 +21,9 @@ import { type Registry } from './registry.ts'
 
 type DeleteRequest = Apis['delete-schemas']['request']
 
-/** A soft deletion hides versions, and their ids can still be read. Only such versions can be deleted permanently. */
+/**
+ * A soft delete hides versions, but their IDs can still be read. Only soft-deleted versions can be deleted permanently.
+ */
 export function decideDelete(
   registry: Registry,
   request: DeleteRequest,
@@ -33,7 +38,7 @@ export function decideDelete(
   const refusal = refuseReadOnly(registry, subject)
   if (refusal !== undefined) return refusal
   const doomed = found.value
-  // A version that is deleted softly can still be read, so what it refers to has to stay.
+  // A soft-deleted version can still be read, so the versions that it references must not be deleted permanently.
   const user = referringTo(registry, doomed).find(({ isDeleted }) => isPermanent || !isDeleted)
   if (user !== undefined) {
     const advice = `delete that first${isPermanent ? ', permanently' : ''}`
@@ -82,7 +87,7 @@ function versionToDelete(
     : refuse('SCHEMA_VERSION_SOFT_DELETED', `${name} ${softlyAlready}`)
 }
 
-/** The settings of a subject go with it, as in Confluent's registry. */
+/** As in Confluent's registry, deleting a subject also deletes its config and mode. */
 function hiding(
   registry: Registry,
   { subject, version }: DeleteRequest,
@@ -102,7 +107,7 @@ function hiding(
   ]
 }
 
-/** Compaction removes every trace of these versions, so their ids are noted first. */
+/** Compaction will remove all records of these versions, so their IDs are recorded as retired first. */
 function removal(
   registry: Registry,
   doomed: readonly StoredVersion[],

@@ -1,8 +1,8 @@
 /**
- * A copy of the registry for a backup: its state as records of `_schemas`, the document that a bucket keeps them in, and the plan
- * that adds them to the registry of another cluster.
+ * Backup and restore of the schema registry. A snapshot holds the registry's state as `_schemas` records and is stored
+ * in a bucket. A restore plan adds those records to the registry of another cluster.
  *
- * Invariant: a plan changes no version that is there, and gives no id a second meaning.
+ * Invariant: a plan never changes an existing version and never assigns an ID to a second schema.
  */
 import { concatBytes, MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
 import { offset } from '../../../base/id.ts'
@@ -12,31 +12,34 @@ import { checksumOf } from './registration.ts'
 import { Registry } from './registry.ts'
 
 export interface RegistryCopy {
-  /** The epoch of the leader of `_schemas` that made the copy. */
+  /** The leader epoch of `_schemas` when the snapshot was taken. */
   readonly leaderEpoch: number
   readonly records: readonly RegistryRecord[]
 }
 
-/** The committed state of the registry, as its leader has it. */
+/** A snapshot of the committed state, taken on the leader of `_schemas`. */
 export interface LedCopy extends RegistryCopy {
-  /** The id of `_schemas`. */
+  /** The topic ID of `_schemas`. */
   readonly topicId: string
-  /** Differs after each change, and for each leader. */
+  /** Changes with every write and with every new leader. */
   readonly revision: string
 }
 
 export interface RestorePlan {
-  /** Empty when the registry lacks nothing. */
+  /** The records to write. Empty if nothing is missing from the registry. */
   readonly records: readonly RegistryRecord[]
   readonly versionCount: number
-  /** A clause for each version that cannot be added. With any, nothing may be written. */
+  /** A description of each version that cannot be added. If there are any, nothing may be written. */
   readonly conflicts: readonly string[]
 }
 
 const format = 1
 const newline = 0x0a
 
-/** The records whose replay gives this state. The last id comes first, so that no part of them lets an id be given again. */
+/**
+ * Returns the records that reproduce this state when replayed. The last ID comes first, so that a partial replay cannot
+ * cause an ID to be reused.
+ */
 export function recordsOf(registry: Registry): readonly RegistryRecord[] {
   const { id, life = '' } = registry.lastId()
   const ofSubject = (subject: string | undefined): readonly RegistryRecord[] => {
@@ -58,7 +61,7 @@ export function recordsOf(registry: Registry): readonly RegistryRecord[] {
   ]
 }
 
-/** JSON lines, since all schemas together may be longer than a string can be. */
+/** Encodes a snapshot as JSON lines, because all schemas together can exceed the maximum length of a string. */
 export function encodeCopy({ leaderEpoch, records }: RegistryCopy): Uint8Array {
   const lines = records.map((record) => {
     const { key, value } = registryCodec.encode(record)
@@ -68,7 +71,7 @@ export function encodeCopy({ leaderEpoch, records }: RegistryCopy): Uint8Array {
   return concatBytes([head, ...lines].map((line) => utf8(`${JSON.stringify(line)}\n`)))
 }
 
-/** Throws `MalformedBytesError`, also for a copy that lacks its end. */
+/** Throws `MalformedBytesError`, also for a truncated snapshot. */
 export function decodeCopy(bytes: Uint8Array): RegistryCopy {
   const [head, ...lines] = linesOf(bytes)
   const { format: found, leaderEpoch, recordCount } = head ?? {}
@@ -86,8 +89,8 @@ export function decodeCopy(bytes: Uint8Array): RegistryCopy {
 }
 
 /**
- * The records of a copy that the registry `here` lacks. `life` is one that no cluster has, so the next id leaps over those that
- * were given after the copy was made (`safeLastId`).
+ * Plans the records of a snapshot that are missing from `target`. `life` must be an incarnation that no cluster has, so
+ * that the next ID skips those assigned after the snapshot was taken (`safeLastId`).
  */
 export function planRestore(here: Registry, copy: RegistryCopy, life: string): RestorePlan {
   const there = new Registry()
@@ -104,7 +107,7 @@ export function planRestore(here: Registry, copy: RegistryCopy, life: string): R
     if (record.type === 'version') return record.value !== undefined && added.has(record.value)
     if (record.type === 'retired-id') return here.retired(record.id) === undefined
     if (record.type !== 'config' && record.type !== 'mode') return false
-    // Settings that are in use here stay.
+    // Keep the configs and modes that the target already uses.
     const { subject } = record
     return isEmpty || (subject !== undefined && here.versionsOf(subject).length === 0)
   }
@@ -116,7 +119,7 @@ export function planRestore(here: Registry, copy: RegistryCopy, life: string): R
   return { records, versionCount: lacking.length, conflicts }
 }
 
-/** Whether the registry has this version, or has deleted its schema permanently. */
+/** Whether the registry has this version, or has permanently deleted its schema. */
 function isKnown(here: Registry, { subject, version, id, schema }: StoredVersion): boolean {
   const own = here.version(subject, version)
   if (own?.id === id) return checksumOf(own.schema) === checksumOf(schema)

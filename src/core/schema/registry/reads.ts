@@ -1,4 +1,4 @@
-/** Answers questions about the registry's state. Nothing here takes a schema's text apart. */
+/** Read-only queries on the registry's state. Nothing here parses a schema. */
 import { type Apis } from '../../api/apis.ts'
 import { type Outcome, refuse, type Refusal } from '../../api/error-code.ts'
 import {
@@ -15,11 +15,11 @@ import { type Registry } from './registry.ts'
 
 type ListRequest = Apis['list-schemas']['request']
 
-/** Characters of the texts in one answer, or in one question to the judge. */
+/** Maximum total length of the schema texts in one response or in one request to the schema checker. */
 const answerLengthMax = 16_000_000
 const findingCountMax = 20
 
-/** The versions of a subject; refuses one that has none. */
+/** Returns the versions of a subject, or SUBJECT_NOT_FOUND if it has none. */
 export function versionsIn(
   registry: Registry,
   { subject, withDeleted }: { readonly subject: string; readonly withDeleted?: boolean },
@@ -31,7 +31,7 @@ export function versionsIn(
   return refuse('SUBJECT_NOT_FOUND', `The subject ${quoted(subject)} ${why}.`)
 }
 
-/** One version by its number, or the latest. */
+/** Returns one version by number, or the latest version. */
 export function versionIn(
   registry: Registry,
   of: { readonly subject: string; readonly version: number; readonly withDeleted?: boolean },
@@ -95,7 +95,7 @@ function chosenVersions(
   }
 }
 
-/** A version without what only its record has. */
+/** Strips the fields that exist only in the stored record. */
 export function shownVersion({
   subject,
   version,
@@ -106,7 +106,7 @@ export function shownVersion({
   return { subject, version, id, isDeleted, schema }
 }
 
-/** The other versions that refer to any of these, which are of one subject. */
+/** The other versions that reference any of `targets`, which must all belong to one subject. */
 export function referringTo(
   registry: Registry,
   targets: readonly StoredVersion[],
@@ -119,7 +119,10 @@ export function referringTo(
     .filter((one) => !isTarget(one) && one.schema.references.some(isTarget))
 }
 
-/** The schema with an id. Where the log has two, that of `subject`, else that of the first subject by name. */
+/**
+ * Returns the schema with an ID. If the log assigns the ID to several schemas, prefers that of `subject`, then that of
+ * the first subject by name.
+ */
 export function schemaWithId(
   registry: Registry,
   { id, subject }: { readonly id: number; readonly subject?: string },
@@ -137,7 +140,10 @@ function unknownId(registry: Registry, id: number): Refusal {
   return refuse('SCHEMA_NOT_FOUND', `${why} with ID ${id}.`)
 }
 
-/** A schema with the texts of all that it refers to, each after its own. Refuses circles, which another registry may have stored. */
+/**
+ * Returns a schema with the texts of its transitive references, each after its own references. Rejects reference
+ * cycles, which another registry may have stored.
+ */
 export function sourceOf(registry: Registry, schema: SchemaText): Outcome<TypedSource> {
   const imports: SchemaImport[] = []
   const done = new Set<string>()
@@ -174,13 +180,13 @@ function lengthOf({ text, imports }: TypedSource): number {
   return imports.reduce((sum, one) => sum + one.text.length, text.length)
 }
 
-/** Whether the log gives an id to two different schemas. */
+/** Whether the log assigns an ID to two different schemas. */
 export function isAmbiguous(registry: Registry, id: number): boolean {
   const [first, ...others] = registry.withId(id).map(({ schema }) => schema)
   return others.some((other) => other.text !== first?.text || !hasSameReferences(other, first))
 }
 
-/** The order of references does not count. */
+/** Ignores the order of references. */
 export function hasSameReferences(one: SchemaText, other: SchemaText): boolean {
   const isInOther = ({ name, subject, version }: SchemaReference): boolean =>
     other.references.some(
@@ -203,7 +209,7 @@ export function describeRegistry(
   }
 }
 
-/** A sentence for each flaw in the records of another registry. */
+/** Describes each inconsistency in the records that another registry wrote. */
 export function findingsOf(registry: Registry): readonly string[] {
   const ambiguous = registry.ids().filter((id) => isAmbiguous(registry, id))
   const conflicts = ambiguous.slice(0, findingCountMax).map((id) => {

@@ -1,6 +1,7 @@
 /**
- * The records of `_schemas`: JSON in keys and values, as Confluent's registry, Karapace and Redpanda write and read them.
- * The two kinds that are ours have keys of the type NOOP, which those pass over. The folder's README shows each.
+ * The record format of `_schemas`: JSON keys and values, compatible with Confluent's registry, Karapace and Redpanda.
+ * The two Sluice-specific record types use the key type NOOP, which those registries skip. The README of `core/schema`
+ * lists every record.
  */
 import { MalformedBytesError, textOf, utf8 } from '../../../base/bytes.ts'
 import {
@@ -18,13 +19,13 @@ import { type KeyedRecord, type RecordCodec } from '../../term/machine.ts'
 type JsonFields = Readonly<Record<string, unknown>>
 
 export interface StoredVersion extends SubjectVersion {
-  /** Fields of another registry, such as `metadata`: they are kept when the record is written again. */
+  /** Fields that another registry wrote, such as `metadata`. They are preserved when the record is rewritten. */
   readonly others?: JsonFields
 }
 
-/** A record without its `value` is a tombstone. `subject` is undefined for the settings of all subjects. */
+/** A record without `value` is a tombstone. `subject` is undefined for the global config and mode. */
 export type RegistryRecord = {
-  /** The key as it stands in the log, where another registry has spelled it in its own way. */
+  /** The key as it appears in the log, if another registry serialized it differently from Confluent. */
   readonly spelledKey?: string
 } & (
   | {
@@ -33,7 +34,7 @@ export type RegistryRecord = {
       readonly version: number
       readonly value?: StoredVersion
     }
-  /** Deletes all versions up to `value` softly. */
+  /** Soft-deletes all versions up to `value`. */
   | { readonly type: 'subject-deleted'; readonly subject: string; readonly value?: number }
   | {
       readonly type: 'config'
@@ -41,11 +42,11 @@ export type RegistryRecord = {
       readonly value?: Omit<SchemaSettings, 'mode'>
     }
   | { readonly type: 'mode'; readonly subject: string | undefined; readonly value?: SchemaMode }
-  /** The greatest id so far, and the life of the log in which it was given. */
+  /** The highest ID so far, and the incarnation of the log in which it was assigned. */
   | { readonly type: 'last-id'; readonly value: { readonly id: number; readonly life: string } }
-  /** An id whose schema was deleted for good, with the checksum of its text. */
+  /** An ID whose schema was permanently deleted, with the checksum of that schema. */
   | { readonly type: 'retired-id'; readonly id: number; readonly value: number }
-  /** A record that cannot be used. It is never written. */
+  /** A record that is skipped during replay. This type is never written. */
   | { readonly type: 'left-out'; readonly why: 'unreadable' | 'context' }
 )
 
@@ -68,7 +69,7 @@ export const registryCodec: RecordCodec<RegistryRecord> = {
   },
 }
 
-/** The key in Confluent's spelling. */
+/** The key as Confluent's registry serializes it. */
 export function keyOf(record: RegistryRecord): string {
   const key = (keytype: string, subject: string | null): string =>
     JSON.stringify({ keytype, subject, magic: 0 })

@@ -1,8 +1,8 @@
 /**
- * Decides which version and id a schema has or gets. The judge works between the steps, so `engine/schemas` lets no other
- * change come between `planCheck` and `decideRegister`.
+ * Looks up or assigns the version and ID of a schema. The schema checker runs asynchronously between `planCheck` and
+ * `decideRegister`, so `engine/schemas` allows no other change between the two.
  *
- * Invariant: an id never stands for a second schema.
+ * Invariant: an ID is never assigned to a second schema.
  */
 import { utf8 } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
@@ -23,25 +23,25 @@ import { hasSameReferences, isAmbiguous, shownVersion, sourceOf, versionIn } fro
 import { type RegistryRecord, type StoredVersion } from './records.ts'
 import { type Registry } from './registry.ts'
 
-/** Characters of all schemas together: every replica of `_schemas` has them in memory. */
+/** Maximum total length of all schema texts. Every replica of `_schemas` holds them in memory. */
 const textLengthMax = 128_000_000
 const subjectLengthMax = 500
-/** Ids that are passed over after those of another registry: it may have deleted its last ones without a trace. */
+/** Number of IDs to skip after those of another registry, which may have deleted its highest IDs without a trace. */
 const foreignLeap = 1000
-/** Ids that are passed over, at least, in a log that may have lost its end. */
+/** Minimum number of IDs to skip if the log may have lost its tail. */
 const lostLeap = 100_000
 const leapEpochMs = Date.UTC(2026, 0)
 
-/** A schema that somebody has sent, after the judge has identified it. */
+/** A schema from a request, after the checker has canonicalized it. */
 export interface Candidate {
   readonly subject: string
-  /** With the text to store, and references that name their versions by number. */
+  /** Has the text to store. Its references use version numbers, never "latest". */
   readonly schema: SchemaText
-  /** Whether a stored schema is the same. */
+  /** Whether a stored schema is equal to this one. */
   readonly isSame: (stored: SchemaText) => boolean
 }
 
-/** Refuses names that no subject may have. */
+/** Rejects an invalid subject name. */
 export function refuseSubject(subject: string): Refusal | undefined {
   if (subject.startsWith(':.'))
     return notPermitted(`${quoted(subject)} names a context, and contexts are not supported.`)
@@ -52,7 +52,7 @@ export function refuseSubject(subject: string): Refusal | undefined {
   return refuse('INVALID_SUBJECT', `${quoted(subject)} is not a valid subject name: ${rule}.`)
 }
 
-/** The schema with a number for each reference to a latest version. Refuses what is too large, before any work on it. */
+/** Resolves references to "latest" to version numbers. Rejects an oversized schema before it is parsed. */
 export function pinned(registry: Registry, schema: SchemaText): Outcome<SchemaText> {
   const invalid = (why: string): Refusal =>
     refuse('INVALID_SCHEMA', `The schema is invalid: ${why}`)
@@ -74,7 +74,7 @@ export function pinned(registry: Registry, schema: SchemaText): Outcome<SchemaTe
   return { ok: true, value: { ...schema, references } }
 }
 
-/** Says whether a stored schema is the same as this one, by the forms that the judge gave. */
+/** Returns a predicate for the stored schemas that are equal to this one, based on their canonical forms. */
 export function sameness(
   schema: SchemaText,
   by: {
@@ -90,7 +90,7 @@ export function sameness(
     hasSameReferences(stored, schema)
 }
 
-/** The latest version of the subject that is this schema. */
+/** The latest version of the subject that is equal to the candidate. */
 export function findVersion(
   registry: Registry,
   { subject, isSame }: Candidate,
@@ -107,7 +107,10 @@ export function findVersion(
   )
 }
 
-/** The question by which the judge holds a schema against one version, or against those that the subject's level asks for. */
+/**
+ * Builds the checker request that compares a schema with one version, or with the versions that the subject's
+ * compatibility level requires.
+ */
 export function planCheck(
   registry: Registry,
   {
@@ -145,7 +148,7 @@ export function planCheck(
 
 type Wanted = Pick<Apis['register-schema']['request'], 'id' | 'version'>
 
-/** Why a subject takes no new version now, whatever the schema says. */
+/** Returns an error if the subject cannot accept a new version now, regardless of compatibility. */
 export function refuseRegistration(
   registry: Registry,
   { subject, schema }: Candidate,
@@ -183,14 +186,17 @@ export function refuseReadOnly(
     : undefined
 }
 
-/** Where and when a decision is made. */
+/** The log incarnation and the wall-clock time of a decision. */
 export interface LogLife {
-  /** Changes whenever the log may have lost its end: it was restored, taken over anew, or had an unclean election. */
+  /**
+   * The incarnation of `_schemas`. It changes whenever the log may have lost its tail: after a restore, a new takeover
+   * or an unclean leader election.
+   */
   readonly life: string
   readonly wallMs: number
 }
 
-/** Adds a version for a schema that the subject lacks, and that was checked. */
+/** Adds a version to the subject. The caller has checked that the schema is compatible and not yet in the subject. */
 export function decideRegister(
   registry: Registry,
   candidate: Candidate,
@@ -233,9 +239,9 @@ export function decideRegister(
 }
 
 /**
- * An id above which none was ever given. A log of another life may have lost the records of its last ids, while other topics
- * and running programs still have them. Then the ids go on at the seconds since 2026, so that two restores of one backup do
- * not give the same ones either.
+ * Returns an upper bound on every ID that was ever assigned. A log from another incarnation may have lost the records
+ * of its highest IDs, which other topics and running clients still use. In that case IDs continue from at least the
+ * number of seconds since 2026, so that two restores of the same backup do not assign the same IDs either.
  */
 export function safeLastId(registry: Registry, { life, wallMs }: LogLife): number {
   const last = registry.lastId()

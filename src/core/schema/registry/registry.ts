@@ -1,9 +1,11 @@
 /**
- * The state of the schema registry: the replay of `_schemas`. `reads.ts`, `registration.ts` and `changes.ts` decide from it.
+ * The schema registry's state machine, built by replaying `_schemas`. `reads.ts`, `registration.ts` and `changes.ts`
+ * make their decisions from it.
  *
  * Invariants:
- * - `lastId` is at least every id that the log ever had, also after compaction: a record of its own says it.
- * - A version is immutable. Its `schema` stays the same object when it is deleted softly, so caches may be keyed by it.
+ * - `lastId` is at least as high as every ID that the log ever contained. A dedicated record preserves it across
+ *   compaction.
+ * - A version is immutable. Its `schema` remains the same object after a soft delete, so caches can use it as a key.
  */
 import { type Offset } from '../../../base/id.ts'
 import { type SchemaMode, type SchemaSettings } from '../../api/schemas.ts'
@@ -19,7 +21,7 @@ export class Registry implements Machine<RegistryRecord> {
   readonly #configs = new Map<Subject, Omit<SchemaSettings, 'mode'>>()
   readonly #modes = new Map<Subject, SchemaMode>()
   readonly #retired = new Map<number, number>()
-  /** The other spellings that a key has in the log, by Confluent's. */
+  /** The other serializations of a key that occur in the log, indexed by Confluent's serialization. */
   readonly #spellings = new Map<string, Set<string>>()
   readonly #leftOut = new Map<LeftOutReason, { count: number; readonly first: Offset }>()
   #lastId = 0
@@ -58,12 +60,12 @@ export class Registry implements Machine<RegistryRecord> {
     }
   }
 
-  /** In the order of their names, also those whose versions are all deleted softly. */
+  /** All subjects sorted by name, including those whose versions are all soft-deleted. */
   subjects(): readonly string[] {
     return [...this.#subjects.keys()].sort()
   }
 
-  /** From the oldest on, also those that are deleted softly. */
+  /** The versions of a subject, oldest first, including soft-deleted ones. */
   versionsOf(subject: string): readonly StoredVersion[] {
     return [...(this.#subjects.get(subject)?.values() ?? [])].sort(inOrder)
   }
@@ -72,12 +74,12 @@ export class Registry implements Machine<RegistryRecord> {
     return this.#subjects.get(subject)?.get(version)
   }
 
-  /** The versions of all subjects, in no order. */
+  /** The versions of all subjects, unordered. */
   allVersions(): readonly StoredVersion[] {
     return [...this.#byId.values()].flatMap((versions) => [...versions])
   }
 
-  /** The versions that have an id, by subject. */
+  /** The versions that use an ID, sorted by subject. */
   withId(id: number): readonly StoredVersion[] {
     return [...(this.#byId.get(id) ?? [])].sort(inOrder)
   }
@@ -86,7 +88,7 @@ export class Registry implements Machine<RegistryRecord> {
     return [...this.#byId.keys()]
   }
 
-  /** The settings that were set for a subject, or for all. */
+  /** The settings that were set explicitly for a subject, or globally if `subject` is undefined. */
   ownSettings(subject: Subject): SchemaSettings {
     const mode = this.#modes.get(subject)
     return { ...this.#configs.get(subject), ...(mode !== undefined && { mode }) }
@@ -104,32 +106,34 @@ export class Registry implements Machine<RegistryRecord> {
     }
   }
 
-  /** The greatest id so far, and the life of the log in which this registry last gave one. */
+  /** The highest ID so far, and the log incarnation in which this registry last assigned one. */
   lastId(): { readonly id: number; readonly life: string | undefined } {
     return { id: this.#lastId, life: this.#life }
   }
 
-  /** The checksum of the text that an id had before it was deleted for good. */
+  /** The checksum of the schema that an ID had before it was permanently deleted. */
   retired(id: number): number | undefined {
     return this.#retired.get(id)
   }
 
-  /** All ids that were deleted for good, each with its checksum. */
+  /** All IDs of permanently deleted schemas, with their checksums. */
   retiredIds(): readonly (readonly [number, number])[] {
     return [...this.#retired]
   }
 
-  /** The subjects that have settings of their own; undefined stands for all. */
+  /** The subjects that have explicit settings. `undefined` represents the global settings. */
   subjectsWithSettings(): readonly Subject[] {
     return [...new Set([...this.#configs.keys(), ...this.#modes.keys()])]
   }
 
-  /** Grows with each change. Replicas may differ in it, since their logs are compacted at different times. */
+  /**
+   * Increases with every change. It can differ between replicas, because their logs are compacted at different times.
+   */
   replayedCount(): number {
     return this.#replayedCount
   }
 
-  /** Characters of all texts together. */
+  /** The total length of all schema texts. */
   textLength(): number {
     return this.#textLength
   }
@@ -138,7 +142,10 @@ export class Registry implements Machine<RegistryRecord> {
     return this.#leftOut
   }
 
-  /** A tombstone for each spelling of its key: compaction would keep the others, and the value would come back. */
+  /**
+   * Returns a tombstone for each serialization of the key. Otherwise compaction would keep the other keys, and the
+   * value would reappear.
+   */
   tombstones(record: RegistryRecord): readonly RegistryRecord[] {
     const others = [...(this.#spellings.get(keyOf(record)) ?? [])]
     return [...others.map((spelledKey) => ({ ...record, spelledKey })), record]

@@ -1,4 +1,4 @@
-/** The audit against all operations: none changes something, or refuses something, without a line. */
+/** Checks for every API that its administrative changes and authorization failures produce audit events. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { partitionIndex } from '../../../../src/base/id.ts'
@@ -7,7 +7,7 @@ import { apisOfBrokers, operationOf } from '../../../../src/core/api/operations.
 import { auditEvents, type AuditEvent } from '../../../../src/core/access/audit.ts'
 import { arbitraries } from '../../edge/grpc/arbitraries.ts'
 
-/** The daily work of programs and of nodes: it leaves no trace. */
+/** Routine traffic of clients and nodes, which is not audited. */
 const everyday: readonly ApiName[] = [
   ...(['produce', 'init-producer-id', 'replica-fetch'] as const),
   ...(['consumer-group-heartbeat', 'streams-group-heartbeat', 'heartbeat'] as const),
@@ -34,7 +34,7 @@ function samplesOf(api: ApiName): readonly (readonly [object, object])[] {
   return fc.sample(fc.tuple<[object, object]>(request, response), { seed: 1, numRuns: 25 })
 }
 
-/** The answer with each item of its lists changed. */
+/** Applies `change` to each item of the response's arrays. */
 function withItems(response: object, change: (item: object) => object): object {
   const changed = (item: unknown): unknown =>
     typeof item === 'object' && item !== null ? change(item) : item
@@ -45,11 +45,11 @@ function withItems(response: object, change: (item: object) => object): object {
   return Object.fromEntries(fields) as object
 }
 
-test.each(changing)('%s leaves a trace of its changes', (api) => {
+test.each(changing)("%s produces audit events for its changes", (api) => {
   const events = samplesOf(api).flatMap(([request, response]) =>
     eventsOf(
       api,
-      { ...request, member: undefined, transaction: undefined }, // makes a reset of a commit
+      { ...request, member: undefined, transaction: undefined }, // turns an offset commit into a reset
       withItems(response, (item) => ({ ...item, error: undefined })),
     ),
   )
@@ -58,7 +58,7 @@ test.each(changing)('%s leaves a trace of its changes', (api) => {
 })
 
 test.each(apisOfBrokers())(
-  '%s leaves a trace of a refusal, and of each refused item in any list',
+  "%s produces an audit event for a denied request and for each denied item",
   (api) => {
     for (const [request, response] of samplesOf(api).slice(0, 5)) {
       const outcome = { ok: false, ...error } as const
@@ -118,7 +118,7 @@ test.each<[ApiName, object, object, readonly string[]]>([
     { changes: [{ isDone: false }] },
     [],
   ],
-])('%s tells the part of a request that was done (%#)', (api, request, response, details) => {
+])("%s audits only the part of a request that succeeded (%#)", (api, request, response, details) => {
   expect(eventsOf(api, request, response).map(({ detail }) => detail)).toEqual(details)
 })
 

@@ -1,4 +1,4 @@
-/** Who may do what in the schema registry. */
+/** Tests the authorization guards of the schema registry. */
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { Authorizer } from '../../../../src/core/access/authorizer.ts'
@@ -22,12 +22,12 @@ function accessOf(operation: Acl['operation']): Parameters<(typeof guards)['get-
     superUsers: new Set(),
     allowsUnlisted: false,
   })
-  return present(authorizer.accessOf('User:ann', '127.0.0.1:1'), 'the rights of a user')
+  return present(authorizer.accessOf('User:ann', '127.0.0.1:1'), 'the permissions of a user')
 }
 
 const schema = { type: 'AVRO', text: '"int"', references: [] } as const
 
-test('whoever may write a topic may register its schemas and shared ones, and nothing else', () => {
+test("Write on a topic allows registering its schemas and shared schemas, and nothing else", () => {
   const register = (operation: Acl['operation'], subject: string, more = {}): unknown =>
     guards['register-schema'](accessOf(operation), { subject, schema, normalize: false, ...more })
   for (const subject of ['orders-value', 'orders-key', 'shop/money.proto'])
@@ -54,7 +54,7 @@ test('whoever may write a topic may register its schemas and shared ones, and no
   expect(guards['take-over-schemas'](accessOf('all'), { isUndone: true })).toMatchObject(refused)
 })
 
-test('a reader gets any schema by its id, and lists only the subjects that it may see', () => {
+test("Read on a topic allows getting any schema by ID, but listing only visible subjects", () => {
   const reader = accessOf('read')
   expect(guards['get-schema'](reader, { id: 1, asDescriptors: false })).toBeUndefined()
   expect(guards['list-schemas'](reader, { subject: 'bills-value' })).toMatchObject({ ok: false })

@@ -1,4 +1,4 @@
-/** Names of certificates that openssl made, beside what Java's `X500Principal.getName()` prints for each. */
+/** Names from certificates created with openssl, each with the output of Java's `X500Principal.getName()`. */
 import { expect, test } from 'vitest'
 import { distinguishedName } from '../../../../src/core/certificate/distinguished-name.ts'
 
@@ -18,6 +18,6 @@ const names: readonly (readonly [der: string, name: string])[] = [
   ],
 ]
 
-test('names are written as Java writes them, which access rules of Kafka clusters rely on', () => {
+test("distinguished names are formatted as in Java, which Kafka ACLs rely on", () => {
   for (const [der, name] of names) expect(distinguishedName(Buffer.from(der, 'hex'))).toBe(name)
 })

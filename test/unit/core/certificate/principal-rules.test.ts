@@ -1,10 +1,11 @@
+/** Tests the parsing and evaluation of `ssl.principal.mapping.rules`. */
 import { expect, test } from 'vitest'
 import { readPrincipalRules } from '../../../../src/core/certificate/principal-rules.ts'
 
 const duke = 'CN=Duke,OU=ServiceUsers,O=Org,C=US'
 const adam = 'CN=Tkac\\, Adam,OU=ITZ,DC=geodis'
 
-// The answers of Kafka's SslPrincipalMapper. Undefined: no rule is about the name, so the caller does not get in.
+// The results of Kafka's `SslPrincipalMapper`. Undefined means that no rule matches, so authentication fails.
 test.each<[rules: string, subject: string, name: string | undefined]>([
   ['DEFAULT', duke, duke],
   ['RULE:^CN=(.*?),.*$/$1/', duke, 'Duke'],
@@ -16,13 +17,13 @@ test.each<[rules: string, subject: string, name: string | undefined]>([
   ['RULE:(?i)cn\\=([^,]*).*/$1$2$10/', duke, 'Duke$2Duke0'],
   ['RULE:^CN=(.*?),.*$/a\\/b$1/', duke, 'a/bDuke'],
   [',,RULE:^CN=(.*?),.*$/$1/ ,, DEFAULT,', duke, 'Duke'],
-])('%s makes of %s %s', (rules, subject, name) => {
+])("%s maps %s to %s", (rules, subject, name) => {
   expect(readPrincipalRules(rules)?.(subject)).toBe(name)
 })
 
 test.each([
   ...['default', 'DEFAULT/L', 'RULE:a/b', 'rule:a/b/', 'RULE:a/b/L/U', 'RULE:a/b/LU'],
   ...['RULE:(/b/', 'RULE:\\Aa/b/'],
-])('%s is no rule', (rules) => {
+])("%s is an invalid rule", (rules) => {
   expect(readPrincipalRules(rules)).toBeUndefined()
 })

@@ -1,4 +1,7 @@
-/** Every setting of a Kafka broker is in force here, or is said to steer nothing, or keeps the node from starting by its name. */
+/**
+ * Checks that every Kafka 4.3 broker setting is applied, is reported as ignored, or fails startup with an error that
+ * names it.
+ */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
@@ -14,54 +17,54 @@ const kafkas = readFileSync(golden, 'utf8')
     return { key, changed, value: value.join(' ') }
   })
 
-/** Listeners and rights, so that settings of security have something to be about. */
+/** Enables TLS, SASL and ACLs, so that the security settings apply. */
 const secured = {
   'listener.security.protocol.map': 'CLIENT:SASL_SSL,CONTROLLER:SASL_SSL',
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
 }
 
-/** `in force`, `steers nothing`, `stops the node`, or else what is wrong. */
+/** Returns `applied`, `ignored`, `fails startup`, or an unexpected error message. */
 function fate(key: string, value: string, others: Readonly<Record<string, string>> = {}): string {
   const values = { ...others, [key]: value }
   const parsed = parseSettings([{ source: 'file', where: 'node.properties', values }])
   if (!parsed.ok) {
     const isRefusal = parsed.message.startsWith(`Setting ${key} `)
-    return isRefusal && !parsed.message.includes('unknown') ? 'stops the node' : parsed.message
+    return isRefusal && !parsed.message.includes('unknown') ? 'fails startup' : parsed.message
   }
   const isIdle = parsed.remarks.some(
     (remark) => remark.split(/[\s,]+/).includes(key) || remark.endsWith(` ${key}.`),
   )
-  return isIdle ? 'steers nothing' : 'in force'
+  return isIdle ? 'ignored' : 'applied'
 }
 
-test('without security, only a policy keeps a node from starting', () => {
+test("without security, only the policy classes prevent startup", () => {
   const fates = kafkas.map(({ key, value }) => [key, fate(key, value)])
-  expect(fates.filter(([, one]) => one !== 'in force' && one !== 'steers nothing')).toEqual([
-    ['alter.config.policy.class.name', 'stops the node'],
-    ['create.topic.policy.class.name', 'stops the node'],
+  expect(fates.filter(([, one]) => one !== 'applied' && one !== 'ignored')).toEqual([
+    ['alter.config.policy.class.name', 'fails startup'],
+    ['create.topic.policy.class.name', 'fails startup'],
   ])
 })
 
 const mayStop = /^(ssl|sasl|authorizer)\.|^principal\.builder\.class$|\.policy\.class\.name$/
 
 test.each(['', 'listener.name.client.', 'listener.name.client.plain.'])(
-  'with logins and rights: %s…',
+  "with SASL and ACLs, only security settings prevent startup (prefix \"%s\")",
   (prefix) => {
     const wrong = kafkas.flatMap(({ key, value }) => {
       const one = fate(prefix + key, value, secured)
       const isRight =
-        ['in force', 'steers nothing'].includes(one) ||
-        (one === 'stops the node' && mayStop.test(key))
+        ['applied', 'ignored'].includes(one) ||
+        (one === 'fails startup' && mayStop.test(key))
       return isRight ? [] : [`${key}: ${one}`]
     })
     expect(wrong).toEqual([])
   },
 )
 
-/** These are refused by name: the storage takes the first at its start, and there are no providers. */
+/** These are rejected by name: storage reads the first only at startup, and config providers are not supported. */
 const fixed = ['log.flush.interval.ms', 'config.providers']
 
-test('what may change while a broker of Kafka runs is taken for the whole cluster', () => {
+test("Kafka’s cluster-wide dynamic configs are accepted", () => {
   const refused = kafkas.flatMap(({ key, changed, value }) => {
     if (changed !== 'cluster-wide' || fixed.includes(key)) return []
     const config = fromKafka('cluster', { name: key, value })
@@ -71,7 +74,7 @@ test('what may change while a broker of Kafka runs is taken for the whole cluste
   expect(refused).toEqual([])
 })
 
-test('no setting of Kafka is called unknown while a node runs, and no password is kept', () => {
+test("no per-broker Kafka config is reported as unknown, and passwords are not stored", () => {
   const refusalOf = (name: string): string => {
     const config = fromKafka('broker', { name, value: '1' })
     const checked = checkConfig({ type: 'broker', name: '1' }, config.name, config.value)

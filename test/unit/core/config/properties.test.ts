@@ -1,9 +1,9 @@
-/** The `.properties` format, as Java reads it. */
+/** Tests that the `.properties` format is read as Java reads it. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { readProperties, writeProperties } from '../../../../src/core/config/properties.ts'
 
-test('keys and values are split at =, : or white space', () => {
+test("keys and values are split at =, : or whitespace", () => {
   expect(readProperties('a=1\nb: 2\nc 3\nd = 4\n e=5\nf\n')).toEqual({
     a: '1',
     b: '2',
@@ -14,11 +14,11 @@ test('keys and values are split at =, : or white space', () => {
   })
 })
 
-test('comments and empty lines are nothing, and the last line of a key wins', () => {
+test("comments and empty lines are skipped, and the last entry for a key wins", () => {
   expect(readProperties('# a=1\n! b=2\n\n   \na=3\na=4')).toEqual({ a: '4' })
 })
 
-test('a backslash continues a line and escapes', () => {
+test("a backslash continues a line or escapes a character", () => {
   expect(readProperties('a=1,\\\n   2\nb=\\u0041\\t\\\\c\nd\\=e=f')).toEqual({
     a: '1,2',
     b: 'A\t\\c',
@@ -26,25 +26,25 @@ test('a backslash continues a line and escapes', () => {
   })
 })
 
-test('a value may hold = and :', () => {
+test("a value can contain = and :", () => {
   expect(readProperties('listeners=CLIENT://127.0.0.1:7092,X://[::1]:1=2')).toEqual({
     listeners: 'CLIENT://127.0.0.1:7092,X://[::1]:1=2',
   })
 })
 
 test.each([
-  ['blanks after a value belong to it', 'a=b  ', { a: 'b  ' }],
-  ['blanks before it do not, unless they are escaped', 'a= \t\\ b', { a: ' b' }],
-  ['a no-break space is a letter', 'a=\u00a0b', { a: '\u00a0b' }],
+  ['trailing spaces are part of the value', 'a=b  ', { a: 'b  ' }],
+  ['leading spaces are skipped unless they are escaped', 'a= \t\\ b', { a: ' b' }],
+  ['a no-break space is not whitespace', 'a=\u00a0b', { a: '\u00a0b' }],
   ['only the first = or : ends the key', 'a : = b', { a: '= b' }],
-  ['a comment ends with its line, whatever its last letter', '#a\\\nb=c', { b: 'c' }],
-  ['a # within a value is no comment', 'a=b # c', { a: 'b # c' }],
+  ['a backslash does not continue a comment', '#a\\\nb=c', { b: 'c' }],
+  ['a # within a value does not start a comment', 'a=b # c', { a: 'b # c' }],
   ['a continued line may begin with #', 'a=b\\\n#c', { a: 'b#c' }],
 ])('as in Java, %s', (_, text, values) => {
   expect({ ...readProperties(text) }).toEqual(values)
 })
 
-test('whatever text is written reads back', () => {
+test("any keys and values survive a round trip", () => {
   const text = fc.string({
     unit: fc.oneof(
       fc.constantFrom('\\', '=', ':', ' ', '#', '!', '\n', '\r', '\t', '\f', '\u00a0', 'u'),

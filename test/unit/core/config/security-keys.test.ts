@@ -1,6 +1,6 @@
 /**
- * A setting of Kafka that keeps somebody out works, or the node does not start and names it: by file, by variable, for all
- * listeners or for one of any name.
+ * Checks that every Kafka setting that restricts access is either enforced or fails startup with an error that names
+ * it. This holds for config files and environment variables, with or without a listener prefix.
  */
 import { expect, test } from 'vitest'
 import { loginMsMaxOf } from '../../../../src/core/config/listener-settings.ts'
@@ -10,7 +10,7 @@ import {
   type SettingLayer,
 } from '../../../../src/core/config/parse.ts'
 
-/** With this file every security setting has something to be about. */
+/** A configuration in which every security setting applies. */
 const secured = {
   listeners: 'CLIENT://h:1,SASL_SSL://h:2,MY_NET://h:3,my-lan://h:4,CONTROLLER://h:5',
   'listener.security.protocol.map':
@@ -18,7 +18,9 @@ const secured = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
 }
 
-/** Kafka's keys that say who gets in, as whom, by which mechanism and for how long, each with a value that asks for something. */
+/**
+ * Kafka's keys that control access, principals, SASL mechanisms and session lifetime, each with a non-default value.
+ */
 const keys: readonly (readonly [key: string, value: string, isOfNode?: true])[] = [
   ['ssl.client.auth', 'required'],
   ['ssl.truststore.location', '/x'],
@@ -50,7 +52,7 @@ const variable = (key: string): string => `SLUICE_${key.replaceAll(/[.-]/g, '_')
 const variables = (values: Readonly<Record<string, string>>): SettingLayer =>
   environmentLayer(values, []).layer
 
-/** `works` when the value is in force, `refused` when the message names the key as it was given. */
+/** Returns `works` if the value is effective, and `refused` if the error names the key as the user wrote it. */
 function fate(layer: SettingLayer, key: string, value: string): string {
   const parsed = parseSettings([layer, file(secured)])
   if (!parsed.ok) {
@@ -72,7 +74,7 @@ test.each(
       value,
     })),
   ),
-)('$key', ({ key, value }) => {
+)("$key is enforced or rejected", ({ key, value }) => {
   const fates = [
     fate(file({ [key]: value }), key, value),
     fate(variables({ [variable(key)]: value }), key, value),
@@ -80,7 +82,7 @@ test.each(
   expect(fates).toEqual([expect.stringMatching(/^(works|refused)$/), fates[0]])
 })
 
-test('Kafka puts the way to log in before the login of a listener', () => {
+test("a JAAS config with a listener and mechanism prefix is rejected unless it equals the node’s", () => {
   const login = 'X required username="a" password="b";'
   const key = 'listener.name.my_net.scram-sha-256.sasl.jaas.config'
   expect(fate(file({ [key]: login }), key, login)).toBe('refused')
@@ -89,7 +91,7 @@ test('Kafka puts the way to log in before the login of a listener', () => {
   expect(parseSettings([file({ ...secured, ...same })])).toMatchObject({ ok: true })
 })
 
-test('a login counts for as long as its mechanism, its listener or the node says', () => {
+test("the SASL session lifetime comes from the mechanism, then the listener, then the node", () => {
   const key = 'connections.max.reauth.ms'
   const listener = `listener.name.my-net.${key}`
   const plain = `listener.name.my-net.plain.${key}`
@@ -114,13 +116,13 @@ test.each([
   ['sasl.oauthbearer.expected.audiance', 'sasl.oauthbearer.expected.audience'],
   ['listener.name.my_nett.ssl.client.auth', 'my_net'],
   ['listener.name.client.ssl.client.auht', ''],
-])('a misspelt one is refused: %s', (key, meant) => {
+])("a misspelled security key is rejected: %s", (key, meant) => {
   const parsed = parseSettings([file({ ...secured, [key]: 'required' })])
   expect(parsed.ok || parsed.message).toContain(key)
   expect(parsed.ok || parsed.message).toContain(meant)
 })
 
-test('one for a listener that no setting names is refused, until the map has that listener', () => {
+test("a key for an unknown listener is rejected unless the protocol map has that listener", () => {
   const key = 'listener.name.elsewhere.ssl.client.auth'
   expect(fate(variables({ [variable(key)]: 'required' }), key, 'required')).toBe('refused')
   const stray = parseSettings([file({ ...secured, [key]: 'required' })])
@@ -139,7 +141,7 @@ test.each([
   ['SSL', 'SASL_SSL', true],
   ['SSLL', 'PLAINTEXT', false],
   ['ssl', 'SSL', true],
-])('brokers that are to speak %s on a listener with %s start: %s', (asked, mapped, isTaken) => {
+])("inter-broker protocol %s on a %s listener is accepted: %s", (asked, mapped, isTaken) => {
   const key = 'security.inter.broker.protocol'
   const values = {
     'inter.broker.listener.name': 'CLIENT',
@@ -150,13 +152,13 @@ test.each([
   expect(parsed.ok || parsed.message).toEqual(isTaken || expect.stringContaining(key))
 })
 
-test('a protocol between brokers that a stronger source replaces stops no node', () => {
+test("an inter-broker protocol that a higher layer overrides does not prevent startup", () => {
   const key = 'security.inter.broker.protocol'
   const layers = [variables({ [variable(key)]: 'SSL' }), file({ [key]: 'PLAINTEXT' })]
   expect(parseSettings(layers)).toMatchObject({ settings: { 'inter.broker.listener.name': 'SSL' } })
 })
 
-test('what asks for nothing, or for what this node has not, stops no node', () => {
+test("a security key with its default value, or for an unused feature, does not prevent startup", () => {
   const plain = {
     'connections.max.reauth.ms': '1000',
     'principal.builder.class': 'com.example.Names',
@@ -176,6 +178,6 @@ test.each([
   ['https://sluice.example.com', false],
   ['sluice.example.com:7080', false],
   ['*.example.com', false],
-])('a name of the HTTP port is one that a request can have: %s', (names, isTaken) => {
+])("http.host.names accepts only bare host names: %s", (names, isTaken) => {
   expect(parseSettings([file({ 'http.host.names': names })]).ok).toBe(isTaken)
 })

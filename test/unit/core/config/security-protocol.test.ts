@@ -1,3 +1,4 @@
+/** Tests the parsing and validation of `listener.security.protocol.map`. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { protocolOf, wrongProtocolMap } from '../../../../src/core/config/security-protocol.ts'
@@ -9,7 +10,7 @@ const mapped = (...entries: readonly string[]): Mapped => ({
   'controller.listener.names': ['SSL'],
 })
 
-test('a listener has the protocol of the map, else the one that it is named after, else none', () => {
+test("a listener’s protocol comes from the map, then from its name, and defaults to PLAINTEXT", () => {
   const settings = mapped('INSIDE:SSL', 'outside:sasl_ssl', 'SSL:PLAINTEXT')
   const protocols = ['INSIDE', 'Outside', 'SSL', 'SASL_PLAINTEXT', 'CLIENT'].map((name) =>
     protocolOf(settings, name),
@@ -17,7 +18,7 @@ test('a listener has the protocol of the map, else the one that it is named afte
   expect(protocols).toEqual(['SSL', 'SASL_SSL', 'PLAINTEXT', 'SASL_PLAINTEXT', 'PLAINTEXT'])
 })
 
-test('a map that leaves a protocol open is refused', () => {
+test("a map with an invalid, duplicate or missing entry is rejected", () => {
   expect(wrongProtocolMap(mapped(), ['CLIENT', 'CONTROLLER'])).toBe(undefined)
   expect(wrongProtocolMap(mapped('client:SSL', 'SSL:SSL'), ['CLIENT', 'SSL'])).toBe(undefined)
   expect(wrongProtocolMap(mapped('CLIENT:TLS'), ['CLIENT'])).toContain("not 'CLIENT:TLS'")
@@ -28,7 +29,7 @@ test('a map that leaves a protocol open is refused', () => {
   expect(wrongProtocolMap(controllers, ['CLIENT'])).toContain('the listener CONTROLLER')
 })
 
-test('an entry of the map is read as Kafka reads it, up to its last colon and from there, or refused', () => {
+test("a map entry is split at its last colon, as in Kafka, or is rejected", () => {
   const unit = fc.constantFrom('a', 'B', ':', ':', ' ', 'SSL', 'plaintext', 'SASL_')
   fc.assert(
     fc.property(

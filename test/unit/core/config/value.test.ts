@@ -1,3 +1,4 @@
+/** Tests the parsing of single setting values, and the suggestions for misspelled keys. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { nearestWord } from '../../../../src/core/config/nearest.ts'
@@ -5,7 +6,7 @@ import { settings } from '../../../../src/core/config/settings.ts'
 import { isSettingKey } from '../../../../src/core/config/topic-settings.ts'
 import { parseSettingValue, printSettingValue } from '../../../../src/core/config/value.ts'
 
-test('every default is a value that its own declaration accepts', () => {
+test("every default is valid for its own declaration", () => {
   for (const key of Object.keys(settings).filter(isSettingKey)) {
     const setting = settings[key]
     const parsed = parseSettingValue(setting, printSettingValue(setting.default))
@@ -13,7 +14,7 @@ test('every default is a value that its own declaration accepts', () => {
   }
 })
 
-test('a value out of bounds is refused with what was expected', () => {
+test("an invalid value is rejected with a description of the valid values", () => {
   const expected = (key: keyof typeof settings, text: string): string => {
     const parsed = parseSettingValue(settings[key], text)
     return parsed.ok ? 'accepted' : parsed.expected
@@ -32,12 +33,12 @@ test('lists are split at commas and trimmed', () => {
   expect(parseSettingValue(settings['log.dirs'], '')).toEqual({ ok: true, value: [] })
 })
 
-test('any list reads back, whatever blanks stand beside its commas', () => {
+test("any list survives a round trip, regardless of whitespace around its commas", () => {
   const unit = fc.oneof(
     fc.constantFrom(' ', ';', ':', '=', '\\', '#', '[', ']'),
     fc.string({ unit: 'grapheme', maxLength: 1 }),
   )
-  // Kafka's lists have no way to write a comma. Quotes at the ends of an item are taken off or refused here.
+  // Kafka's lists cannot escape a comma. Sluice also strips or rejects quotes at the ends of an item.
   const item = fc
     .string({ unit, minLength: 1 })
     .map((text) => text.trim())

@@ -1,4 +1,4 @@
-/** Avro's bytes as JSON and back, held against the library that the SDK writes with. */
+/** Tests the conversion between Avro binary and JSON against `avsc`, the library that the SDK uses. */
 import avsc from 'avsc'
 import { expect, test } from 'vitest'
 import { parseAvro } from '../../../../src/core/schema/avro/parse.ts'
@@ -27,7 +27,7 @@ const order = {
   ],
 }
 
-test('what avsc writes comes back from its JSON byte for byte', () => {
+test("avsc’s output survives a round trip through JSON byte for byte", () => {
   const [ours, theirs] = [parsed(order), avsc.Type.forSchema(order as avsc.Schema)]
   for (let count = 0; count < 300; count++) {
     const bytes = theirs.toBuffer(theirs.random())
@@ -36,7 +36,7 @@ test('what avsc writes comes back from its JSON byte for byte', () => {
   }
 })
 
-test('a long keeps its digits, defaults fill in, and a union is bare where it can be', () => {
+test("a long keeps its digits, defaults are filled in, and a union is unwrapped if unambiguous", () => {
   const json = '{"id":-9223372036854775808,"reals":[0.1,1e+39,{"int":2}],"tags":{"a":null,"b":"ü"}'
   const bytes = avroFromJson(parsed(order), parseJson(`${json}}`))
   expect(printJson(avroToJson(parsed(order), bytes))).toBe(`${json},"kind":"B","hash":"ab"}`)
@@ -53,11 +53,11 @@ test.each([
   ],
   ['{"id":1,"reals":[],"tags":{"a":"\\ud83d"}}', 'value.tags.a contains a lone surrogate'],
   ['{"id":1,"reals":[],"knd":"A"}', 'value has "knd", which is not a field of Order'],
-])('%s is refused with the field', (json, message) => {
+])("%s is rejected with the path of the field", (json, message) => {
   expect(() => avroFromJson(parsed(order), parseJson(json))).toThrow(message)
 })
 
-test('a record of a few bytes that claims endless items is given up', () => {
+test("a short record that declares a huge item count exhausts the step budget", () => {
   const bytes = Uint8Array.of(0xfe, 0xff, 0xff, 0xff, 0xff, 0x7f)
   expect(() => avroToJson(parsed({ type: 'array', items: 'null' }), bytes)).toThrow('steps')
 })

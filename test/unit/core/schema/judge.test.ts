@@ -1,4 +1,4 @@
-/** The rules of each format by example, when two texts are the same schema, and what is no schema. */
+/** Tests the schema checker by example: each format's compatibility rules, schema equality, and invalid schemas. */
 import { describe, expect, test } from 'vitest'
 import { type SchemaImport, type SchemaType } from '../../../../src/core/api/schemas.ts'
 import { judge } from '../../../../src/core/schema/judge.ts'
@@ -6,7 +6,9 @@ import { judge } from '../../../../src/core/schema/judge.ts'
 const textOf = (schema: unknown): string =>
   typeof schema === 'string' ? schema : JSON.stringify(schema)
 
-/** What a reader says about a writer's records, or why the reader is no schema. */
+/**
+ * Returns the incompatibilities of a reader schema with a writer schema, or the error if the reader schema is invalid.
+ */
 function verdict(
   type: SchemaType,
   reader: unknown,
@@ -36,7 +38,7 @@ const proto = (body: string, rest = ''): string =>
   `syntax = "proto3"; ${rest} message Order { ${body} }`
 const [text, whole, number] = [{ type: 'string' }, { type: 'integer' }, { type: 'number' }]
 
-test('an answer about Avro names the field, however deep it lies', () => {
+test("an Avro incompatibility names the field at any depth", () => {
   const order = (price: string): object =>
     record({
       name: 'items',
@@ -60,7 +62,7 @@ test('an answer about Avro names the field, however deep it lies', () => {
   ).toContain('Order.title is read but not written, and has no default')
 })
 
-describe('JSON Schema: the wider schema reads the narrower one, and not the other way round', () => {
+describe("JSON Schema: the wider schema can read the narrower one, but not vice versa", () => {
   const tree = (value: object): object => ({
     $ref: '#/$defs/node',
     $defs: { node: closed({ value, next: { $ref: '#/$defs/node' } }) },
@@ -72,19 +74,19 @@ describe('JSON Schema: the wider schema reads the narrower one, and not the othe
   })
   test.each<[string, object, object, string]>([
     ['integer to number', whole, number, '$ is written as number and read as integer'],
-    ['a type more', text, { type: ['string', 'null'] }, 'written as null'],
+    ['an added type', text, { type: ['string', 'null'] }, 'written as null'],
     ['a lower minLength', { ...text, minLength: 2 }, { ...text, minLength: 1 }, 'minLength 2'],
     ['no maxLength', { ...text, maxLength: 2 }, text, 'maxLength 2 and written without'],
     ['no pattern', { ...text, pattern: '^a' }, text, 'pattern'],
     ['a lower minimum', { ...number, minimum: 2 }, { ...number, minimum: 1 }, 'minimum 2'],
     [
-      'a maximum that is included',
+      'an exclusive maximum made inclusive',
       { ...number, exclusiveMaximum: 2 },
       { ...number, maximum: 2 },
       'exclusiveMaximum',
     ],
     [
-      'the same in draft 4',
+      'an exclusive maximum made inclusive in draft 4',
       { ...number, maximum: 2, exclusiveMaximum: true },
       { ...number, maximum: 2 },
       'exclusiveMaximum',
@@ -98,13 +100,13 @@ describe('JSON Schema: the wider schema reads the narrower one, and not the othe
     ['a longer enum', { enum: ['a'] }, { enum: ['a', 'b'] }, '["b"]'],
     ['const to enum', { const: 1 }, { enum: [1, 2] }, '[2]'],
     [
-      'a property more in a closed object',
+      'a property added to a closed object',
       closed({ a: text }),
       closed({ a: text, b: text }),
       '$.b is written, but',
     ],
     [
-      'a property less in an open object',
+      'a property removed from an open object',
       open({ a: text, b: text }),
       open({ a: text }),
       '$.b is defined only by the reader',
@@ -139,23 +141,23 @@ describe('JSON Schema: the wider schema reads the narrower one, and not the othe
       open({}, { maxProperties: 2 }),
       'maxProperties',
     ],
-    ['a dependency less', open({}, { dependencies: { a: ['b'] } }), open({}), '$.a depends on b'],
+    ['a removed dependency', open({}, { dependencies: { a: ['b'] } }), open({}), '$.a depends on b'],
     ['wider items', { type: 'array', items: whole }, { type: 'array', items: number }, '$[]'],
     ['no uniqueItems', { type: 'array', uniqueItems: true }, { type: 'array' }, 'uniqueItems'],
     ['a lower minItems', { type: 'array', minItems: 1 }, { type: 'array' }, 'minItems'],
-    ['an item more in a closed tuple', tuple([text], false), tuple([text, whole], false), '$[1]'],
-    ['an item less in an open tuple', tuple([text, whole], true), tuple([text], true), '$[1]'],
+    ['an item added to a closed tuple', tuple([text], false), tuple([text, whole], false), '$[1]'],
+    ['an item removed from an open tuple', tuple([text, whole], true), tuple([text], true), '$[1]'],
     [
-      'an alternative more',
+      'an added alternative',
       { oneOf: [text, whole] },
       { oneOf: [text, whole, { type: 'null' }] },
       'null',
     ],
-    ['a schema to one of several', text, { anyOf: [whole, text] }, 'integer'],
-    ['a part less in allOf', { allOf: [text, { maxLength: 2 }] }, { allOf: [text] }, 'maxLength'],
+    ['a schema wrapped in anyOf', text, { anyOf: [whole, text] }, 'integer'],
+    ['a part removed from allOf', { allOf: [text, { maxLength: 2 }] }, { allOf: [text] }, 'maxLength'],
     ['a not that excludes less', { not: number }, { not: whole }, 'excludes more'],
     [
-      'within a type that contains itself',
+      'within a recursive type',
       tree(whole),
       tree(number),
       '$.value is written as number',
@@ -184,7 +186,7 @@ describe('JSON Schema: the wider schema reads the narrower one, and not the othe
     expect(verdict('JSON', withB(text), closed({}))).toContain('$.b is required')
   })
 
-  test('a $ref leads into the references', () => {
+  test("a $ref resolves to a referenced schema", () => {
     const imports = [{ name: 'money.json', text: textOf({ $defs: { cents: whole } }) }]
     const price = closed({ price: { $ref: 'money.json#/$defs/cents' } })
     expect(verdict('JSON', price, closed({ price: number }), imports)).toContain(
@@ -217,26 +219,26 @@ describe('Protobuf', () => {
     ],
     ['a message is added', proto(''), proto('message Item {}'), ''],
     [
-      'a number gets another type',
+      'a field number changes its type',
       proto('int32 a = 1;'),
       proto('string b = 1;'),
       'Order.b (number 1) is written as int32 and read as string',
     ],
     ['int32 to sint32', proto('int32 a = 1;'), proto('sint32 a = 1;'), 'Order.a'],
     [
-      'repeated numbers to one',
+      'a repeated number becomes singular',
       proto('repeated int32 a = 1;'),
       proto('int32 a = 1;'),
       'written as repeated int32',
     ],
     [
-      'the keys of a map',
+      'the key type of a map changes',
       proto('map<int32, bool> a = 1;'),
       proto('map<string, bool> a = 1;'),
       'map<int32, bool>',
     ],
     [
-      'another message',
+      'the message type of a field changes',
       proto('A a = 1;', 'message A {} message B {}'),
       proto('B a = 1;', 'message A {} message B {}'),
       'written as A and read as B',
@@ -248,7 +250,7 @@ describe('Protobuf', () => {
       'Order.Item is a message that the reader lacks',
     ],
     [
-      'another package',
+      'the package changes',
       proto('', 'package a;'),
       proto('', 'package b;'),
       'package is a for the writer',
@@ -266,7 +268,7 @@ describe('Protobuf', () => {
       'together with a',
     ],
     [
-      'a field into an old oneof',
+      'a field into an existing oneof',
       proto('oneof o { int32 a = 1; } int32 b = 2;'),
       proto('oneof o { int32 a = 1; int32 b = 2; }'),
       'together with a',
@@ -294,7 +296,7 @@ describe('Protobuf', () => {
     else expect(verdict('PROTOBUF', after, before)).toContain(problem)
   })
 
-  test('a field that breaks in an imported file is named', () => {
+  test("an incompatible field in an imported file is reported", () => {
     const source = (type: string) => ({
       type: 'PROTOBUF' as const,
       text: proto('Money price = 1;', 'import "money.proto";'),
@@ -313,7 +315,7 @@ describe('Protobuf', () => {
   })
 })
 
-describe('two texts are the same schema always, only with normalize, or never', () => {
+describe("schema equality: always, only with normalize, or never", () => {
   const file = `syntax = "proto3"; package shop; import "google/protobuf/timestamp.proto"; option java_package = "com.shop";
     message Order { message Item { string unit_name = 1 [json_name = "unit"]; } enum Kind { A = 0; B = -1; }
       repeated Item items = 1; map<string, Kind> kinds = 2; optional int64 total = 3; oneof pay { string card = 4; bool cash = 5; }
@@ -441,11 +443,11 @@ test.each<[SchemaType, unknown, string]>([
   ['PROTOBUF', 'message A {'.repeat(50_000), 'more than 128 deep'],
   ['PROTOBUF', '/* '.repeat(100_000), 'not valid Protobuf'],
   ['PROTOBUF', 'order', 'The schema is invalid'],
-])('%s that is no schema is refused with the place: case %#', (type, schema, message) => {
+])("an invalid %s schema is rejected with the location of the error: case %#", (type, schema, message) => {
   expect(verdict(type, schema)).toContain(message)
 })
 
-test('a comparison that would take too long ends with "cannot say"', () => {
+test("a comparison that exceeds the step budget is reported as undetermined", () => {
   const union = (type: string): object[] =>
     Array.from({ length: 1500 }, (_, index) => ({
       type: 'fixed',

@@ -1,4 +1,7 @@
-/** The registry's machine under a seed: whatever is registered, deleted, compacted or lost, an id keeps its one meaning. */
+/**
+ * A seeded test of the registry's state machine: an ID keeps its schema across registrations, deletions, compaction and
+ * restores.
+ */
 import { expect, test } from 'vitest'
 import { textOf } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
@@ -20,7 +23,7 @@ function replayed(log: readonly KeyedRecord[]): Registry {
   return registry
 }
 
-/** Keeps the newest record of each key, and no tombstones. */
+/** Simulates compaction: keeps the latest record of each key and drops tombstones. */
 function compacted(log: readonly KeyedRecord[]): KeyedRecord[] {
   const keys = log.map(({ key }) => textOf(key ?? new Uint8Array(0)))
   return log.filter(
@@ -54,7 +57,7 @@ function run(random: Random): number {
     if (kind < 9) {
       const schema: SchemaText = { type: 'AVRO', text: `"${random.below(30)}"`, references: [] }
       const isSame = sameness(schema, { formsOf: () => undefined, isNormalized: false })
-      // A restored log cannot know what it has lost, so ids of one's own choice are tried only before that.
+      // A restored log cannot know which IDs it lost, so explicit IDs are used only before the first restore.
       const chosen = kind === 0 && now.life === 'first' ? { id: 1 + random.below(12) } : {}
       const id = perform(
         decideRegister(registry, { subject, schema, isSame }, { ...now, ...chosen }),
@@ -87,7 +90,7 @@ function run(random: Random): number {
   return meanings.size
 }
 
-test('an id never gets a second meaning, and a compacted log gives the same state', () => {
+test("an ID is never assigned to a second schema, and a compacted log replays to the same state", () => {
   const seedCount = Number(process.env['SCHEMA_SEEDS'] ?? 40)
   const counts = Array.from({ length: seedCount }, (_, seed) => run(seededRandom(seed)))
   expect(Math.min(...counts)).toBeGreaterThan(10)

@@ -1,3 +1,4 @@
+/** Tests ACL evaluation by example and against a naive model of Kafka's rules. */
 import { expect, test } from 'vitest'
 import { seededRandom } from '../../../../src/base/random.ts'
 import {
@@ -25,7 +26,7 @@ function decide(acls: readonly Acl[], operation: AskedOperation, caller: Caller 
   return new AclIndex(acls).decide(caller, operation, orders)
 }
 
-test('whoever may read, write, delete or alter may see that the topic is there', () => {
+test("Read, Write, Delete and Alter imply Describe", () => {
   expect(decide([allowed], 'describe')).toBe('allowed')
   expect(decide([allowed], 'write')).toBe('denied')
   expect(decide([{ ...allowed, operation: 'alter-configs' }], 'describe-configs')).toBe('allowed')
@@ -33,19 +34,19 @@ test('whoever may read, write, delete or alter may see that the topic is there',
   expect(decide([{ ...allowed, operation: 'all' }], 'delete')).toBe('allowed')
 })
 
-test('a denial wins, and denies no more than it says', () => {
+test("a deny ACL overrides an allow ACL, but denies only its own operation", () => {
   const denied: Acl = { ...allowed, principal: 'User:*', permission: 'deny' }
   expect(decide([allowed, denied], 'read')).toBe('denied')
   expect(decide([{ ...allowed, operation: 'all' }, denied], 'describe')).toBe('allowed')
 })
 
-test('a resource with an entry for somebody else is no longer everybody’s', () => {
+test("a resource with an ACL for another principal is denied by default", () => {
   expect(decide([], 'read')).toBe('none')
   expect(decide([allowed], 'read', bob)).toBe('denied')
   expect(decide([{ ...allowed, name: 'other' }], 'read', bob)).toBe('none')
 })
 
-test('a right on some topic counts unless every such topic is denied', () => {
+test("an operation is allowed on some topic unless deny ACLs cover every allowed topic", () => {
   const write: Acl = { ...allowed, operation: 'write' }
   const some = (...acls: readonly Acl[]): boolean =>
     new AclIndex(acls).allowsSome(ann, 'write', 'topic')
@@ -59,7 +60,7 @@ test('a right on some topic counts unless every such topic is denied', () => {
   expect(some({ ...write, name: '*' }, { ...denied, name: '*' })).toBe(false)
 })
 
-/** Kafka's rules as they are written down, over every entry. */
+/** A direct implementation of Kafka's rules that scans every ACL. */
 function decideNaively(
   acls: readonly Acl[],
   caller: Caller,
@@ -90,7 +91,7 @@ function decideNaively(
   return about.length === 0 ? 'none' : 'denied'
 }
 
-test('random lists are decided as by looking at every entry', () => {
+test("the index agrees with the naive model on random ACLs", () => {
   const random = seededRandom('acl-index')
   const one = <T>(items: readonly T[]): T => items[random.below(items.length)] as T
   const names = ['a', 'ab', 'abc', 'b', 'ba', '*']

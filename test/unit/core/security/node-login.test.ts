@@ -1,10 +1,12 @@
+/** Tests the parsing of credentials from `sasl.jaas.config`. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { readNodeLogin } from '../../../../src/core/security/node-login.ts'
 
 const module = 'org.apache.kafka.common.security.scram.ScramLoginModule required'
 
-// The answers of Kafka's JaasConfig, but for the last four: it wants the module and the semicolon.
+// The results of Kafka's `JaasConfig`, except for the last four cases: Kafka requires the login module and the
+// semicolon.
 test.each([
   [`${module} username="admin" password="secret";`, 'secret'],
   [`${module} username='admin' password='with blank';`, 'with blank'],
@@ -37,7 +39,7 @@ test.each([
   )
 })
 
-test('any password in quotes, with a backslash before quotes and backslashes, is read as it was', () => {
+test("any quoted password with escaped quotes and backslashes is read unchanged", () => {
   const password = fc.string({ unit: 'grapheme' }).filter((text) => !/[\r\n]/.test(text))
   fc.assert(
     fc.property(password, fc.constantFrom('"', "'"), (secret, quote) => {

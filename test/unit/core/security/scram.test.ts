@@ -1,3 +1,4 @@
+/** Tests the SCRAM client and server, and the base64 codec that they use. */
 import { expect, test } from 'vitest'
 import { fromBase64, toBase64 } from '../../../../src/base/base64.ts'
 import { textOf, utf8 } from '../../../../src/base/bytes.ts'
@@ -23,7 +24,7 @@ async function credential(
   return credentialOf(systemPasswords, mechanism, { ...salting, saltedPassword })
 }
 
-test('the conversation of RFC 7677 comes out letter by letter', async () => {
+test("the example exchange of RFC 7677 is reproduced exactly", async () => {
   const mechanism = 'SCRAM-SHA-256'
   const salt = present(fromBase64('W22ZaJ0SNY7soEsUEjb6gQ=='), 'the salt')
   const known = await credential(mechanism, 'pencil', salt)
@@ -40,19 +41,19 @@ test('the conversation of RFC 7677 comes out letter by letter', async () => {
   expect(textOf(challenge)).toBe(
     'r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096',
   )
-  const salting = present(client.salting(challenge), 'how to salt')
+  const salting = present(client.salting(challenge), 'the salt parameters')
   const salted = await systemPasswords.salted(mechanism, 'pencil', salting)
   const last = client.finish(challenge, salted)
   expect(textOf(last)).toBe(
     'c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=',
   )
-  const answer = present(server.finish(last, [known]), 'an answer')
+  const answer = present(server.finish(last, [known]), 'a server-final-message')
   expect(textOf(answer)).toBe('v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=')
   expect(client.isGenuine(answer)).toBe(true)
   expect(client.isGenuine(utf8('v=7rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4='))).toBe(false)
 })
 
-test.each(scramMechanisms)('%s takes the right password and no other', async (mechanism) => {
+test.each(scramMechanisms)("%s accepts only the correct password", async (mechanism) => {
   const known = await credential(mechanism, 'gehe,im=ß', utf8('salt'))
   const login = async (password: string): Promise<boolean> => {
     const client = new ScramClient(systemPasswords, { mechanism, username: 'a,b=c', nonce: 'abc' })
@@ -73,7 +74,7 @@ test.each(scramMechanisms)('%s takes the right password and no other', async (me
   expect(await login('')).toBe(false)
 })
 
-test('messages that are none of SCRAM are refused', () => {
+test("malformed or unsupported SCRAM messages are rejected", () => {
   const read = (text: string): unknown => readClientFirst(utf8(text))
   expect(read('p=tls-unique,,n=user,r=abc')).toBeUndefined()
   expect(read('n,,n=us=er,r=abc')).toBeUndefined()
@@ -89,7 +90,7 @@ test('messages that are none of SCRAM are refused', () => {
   expect(client.salting(utf8('r=abc,s=c2FsdA==,i=4096'))).toBeUndefined()
 })
 
-test('base64 is that of the host', () => {
+test("base64 matches that of Node.js", () => {
   for (let length = 0; length < 50; length++) {
     const bytes = Uint8Array.from({ length }, (_, index) => (index * 77 + length * 31) & 255)
     const text = Buffer.from(bytes).toString('base64')

@@ -1,4 +1,7 @@
-/** The registry in a cluster: its takeover, its topic, its leaders, and topics that validate. */
+/**
+ * Tests the schema registry in a simulated cluster: takeover, the `_schemas` topic, leader failover and schema
+ * validation.
+ */
 import { expect, test } from 'vitest'
 import { type Client, serde, topic } from '../../../../src/app/sdk/index.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
@@ -16,7 +19,7 @@ const failing = (code: string, message = ''): object => ({
   message: expect.stringContaining(message) as unknown,
 })
 
-/** A record as Karapace writes it, whose keys have another order than Confluent's. */
+/** A record as Karapace writes it. The fields of its key are in a different order than Confluent's. */
 function foreign(subject: string, version: number, value: object): { key: string; value: string } {
   const key = JSON.stringify({ subject, version, magic: 1, keytype: 'SCHEMA' })
   return { key, value: JSON.stringify({ subject, version, deleted: false, ...value }) }
@@ -34,7 +37,7 @@ async function recordsOfLog(
   return records
 }
 
-test('another registry goes on until the takeover; then its schemas are served, and only the cluster writes', async () => {
+test("after a takeover, another registry’s schemas are served and only the cluster may write _schemas", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -111,7 +114,7 @@ test('another registry goes on until the takeover; then its schemas are served, 
   expect((await admin.schemas.register('e', { text: '"float"' })).id).toBeGreaterThan(100_000)
 })
 
-test('_schemas has one partition and is compacted, and nothing changes that', async () => {
+test("_schemas must have one partition and stay compacted", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -135,7 +138,7 @@ test('_schemas has one partition and is compacted, and nothing changes that', as
   ).rejects.toMatchObject(failing('INVALID_CONFIG'))
 })
 
-test('below metadata.version 4 there is neither a takeover nor validation, and with either the level stays', async () => {
+test("takeover and validation require metadata.version 4, and a takeover blocks a downgrade", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -153,7 +156,7 @@ test('below metadata.version 4 there is neither a takeover nor validation, and w
 })
 
 test.each(Array.from({ length: Number(process.env['SCHEMA_SEEDS'] ?? 2) }, (_, seed) => seed))(
-  'every broker knows at once what any has registered, and ids keep their meaning while leaders fail: seed %i',
+  "a registration is visible on every broker at once, and IDs are stable across failovers: seed %i",
   async (seed) => {
     await using cluster = await startCluster(3, { seed: `schemas ${seed}` })
     await using client = cluster.client()
@@ -201,7 +204,7 @@ test.each(Array.from({ length: Number(process.env['SCHEMA_SEEDS'] ?? 2) }, (_, s
   },
 )
 
-test('of two schemas that fit the subject and not each other, one is refused although both come at once', async () => {
+test("of two concurrent registrations that are incompatible with each other, one is rejected", async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { schemas } = client.admin
@@ -215,7 +218,7 @@ test('of two schemas that fit the subject and not each other, one is refused alt
   expect(both.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected'])
 })
 
-test('a topic that validates takes the ids of its subject and tombstones, from the moment of their registration', async () => {
+test("a topic with validation accepts tombstones, and its subject’s IDs as soon as they are registered", async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   const { admin } = client
@@ -257,7 +260,7 @@ test('a topic that validates takes the ids of its subject and tombstones, from t
   await expect(send(withId(id))).rejects.toMatchObject(failing('INVALID_RECORD'))
 })
 
-test('while the registry has no leader, records of known schemas are taken and the others wait', async () => {
+test("while the registry has no leader, records with cached IDs are accepted and others wait", async () => {
   await using cluster = await startCluster(3, {
     settings: { 'offsets.topic.replication.factor': 1 },
   })
@@ -282,7 +285,7 @@ test('while the registry has no leader, records of known schemas are taken and t
   expect(await waiting).toMatchObject({ offset: 2 })
 })
 
-test('while _schemas is a mirror the registry follows its source and only reads; after the promotion it writes', async () => {
+test("while _schemas is a mirror topic the registry is read-only, and after promotion it accepts writes", async () => {
   await besideKafka(1, async (stage) => {
     const { schemas } = stage.client.admin
     const write = (id: number): void => {
@@ -301,7 +304,7 @@ test('while _schemas is a mirror the registry follows its source and only reads;
     expect(await schemas.register('a', recordOf('f2'))).toMatchObject({ id: 2 })
     await expect(schemas.register('a', recordOf('new'))).rejects.toThrow('sluice mirror promote')
     await expect(stage.mirrors.restart('_schemas')).rejects.toThrow('takeover --undo')
-    // The source's settings come along, but not those that would lose schemas.
+    // The source's configs are mirrored, except for those that could lose schemas.
     const policy = async () =>
       (await stage.client.admin.describeConfig({ type: 'topic', name: '_schemas' })).find(
         ({ key }) => key === 'cleanup.policy',

@@ -1,10 +1,10 @@
-/** Schemas for the tests of the registry, and a way to ask one certain broker. */
+/** Fixtures for the registry tests: Avro schemas, and a way to send a request to a specific broker. */
 import { type Client } from '../../../../src/app/sdk/index.ts'
 import { type Apis } from '../../../../src/core/api/apis.ts'
 import { type RegistryApi } from '../../../../src/core/api/schemas.ts'
 import { askAnyBroker } from '../../../../src/engine/client/ask-any-broker.ts'
 
-/** A record with these fields, each an int with a default: any two of them are compatible. */
+/** An Avro record whose fields are all ints with a default, so any two such schemas are compatible. */
 export function recordOf(...names: readonly string[]): { readonly text: string } {
   const fields = names.map((name) => ({ name, type: 'int', default: 0 }))
   return { text: JSON.stringify({ type: 'record', name: 'Order', fields }) }
@@ -23,7 +23,7 @@ export async function askBroker<A extends RegistryApi>(
   })
 }
 
-/** The bytes of a record with the id of a schema. */
+/** A record value that starts with a schema ID. */
 export function withId(id: number): Uint8Array {
   return Uint8Array.of(0, id >>> 24, id >>> 16, id >>> 8, id, 2)
 }
