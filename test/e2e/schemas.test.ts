@@ -38,7 +38,7 @@ test('schemas are added, checked and shown, and their records go in and out as J
   expect(await run('schema check orders-value new.json')).toMatchObject({
     status: 1,
     stdout:
-      'The new schema cannot read records of version 1: Order.item is read but not written, and has no default.\n',
+      'The new schema cannot read records of version 1: Order.item is missing from the writer schema and has no default in the reader schema.\n',
   })
   expect((await run('schema config orders-value --compatibility FORWARD')).stdout).toMatch(
     /compatibility +FORWARD +orders-value/,

@@ -119,8 +119,12 @@ test.each<[string, Serde<unknown>, unknown]>([
   ['field is a Date', protobuf('google.protobuf.Timestamp'), { field: new Date(7) }],
   ['field is a Map', protobuf('google.protobuf.Struct'), { field: lost }],
   ['the value is a Map', order, lost],
-  ['order_id is called orderId', order, { order_id: '7' }],
-  ["card is given as paid: { case: 'card', value }", order, { card: '7' }],
+  ['order_id must be named orderId', order, { order_id: '7' }],
+  [
+    "card belongs to a oneof and must be passed as paid: { case: 'card', value }",
+    order,
+    { card: '7' },
+  ],
   ['paid is string 7', order, { paid: '7' }],
   ['paid.value is number 7', order, { paid: { case: 'card', value: 7 } }],
 ])('a value is refused whose %s', (sentence, of, value) => {

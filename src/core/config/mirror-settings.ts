@@ -1,6 +1,7 @@
 /**
- * Settings that restrict which files and environment variables a mirror's credentials may reference. They are static: whoever may
- * create a mirror chooses the host that receives the credentials, and must not be able to widen them.
+ * Settings that restrict which files and environment variables a mirror's credentials may reference. They are static,
+ * because a user who may create a mirror chooses the host that receives the credentials and must not be able to widen
+ * these limits.
  */
 import { list, text } from './define.ts'
 

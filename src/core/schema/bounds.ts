@@ -34,14 +34,14 @@ export class Effort {
   spend(count = 1): void {
     this.#leftCount -= count
     if (this.#leftCount < 0)
-      throw new SchemaError(`it takes more than ${this.#countMax} steps to check: simplify it`)
+      throw new SchemaError(`checking it takes more than ${this.#countMax} steps: simplify it`)
   }
 
   /** Runs `step` one recursion level deeper. */
   descend<T>(step: () => T): T {
     this.spend()
     if (this.#depth >= walkDepthMax)
-      throw new SchemaError(`its types are nested more than ${walkDepthMax} deep`)
+      throw new SchemaError(`its types are nested more than ${walkDepthMax} levels deep`)
     this.#depth += 1
     try {
       return step()

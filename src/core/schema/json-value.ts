@@ -79,12 +79,13 @@ class JsonParser {
 
   whole(): Json {
     const json = this.#value(0)
-    if (this.#peek() !== undefined) throw this.#expected('the end')
+    if (this.#peek() !== undefined) throw this.#expected('the end of the input')
     return json
   }
 
   #value(depth: number): Json {
-    if (depth > depthMax) throw new SchemaError(`it is nested more than ${depthMax} deep`)
+    if (depth > depthMax)
+      throw new SchemaError(`the JSON is nested more than ${depthMax} levels deep`)
     this.#effort?.spend()
     const first = this.#peek()
     if (first === '"') return this.#string()
@@ -145,7 +146,7 @@ class JsonParser {
     const rest = this.#text.slice(this.#at, this.#at + 20)
     const found = rest === '' ? 'the end of the input' : quoted(rest)
     return new SchemaError(
-      `it is not JSON: expected ${what} at ${placeIn(this.#text, this.#at)}, but found ${found}`,
+      `invalid JSON at ${placeIn(this.#text, this.#at)}: expected ${what}, but found ${found}`,
     )
   }
 }

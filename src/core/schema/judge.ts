@@ -31,8 +31,8 @@ export function judge(question: Question): Outcome<Verdict> {
     return { ok: true, value: { forms: [], texts: [], problems: [], ...answer(question) } }
   } catch (cause) {
     if (!(cause instanceof SchemaError)) throw cause
-    const of = 'schema' in question ? ` as ${question.schema.type}` : ''
-    return refuse('INVALID_SCHEMA', `The schema is invalid${of}: ${cause.message}.`)
+    const of = 'schema' in question ? `${question.schema.type} ` : ''
+    return refuse('INVALID_SCHEMA', `The ${of}schema is invalid: ${cause.message}.`)
   }
 }
 

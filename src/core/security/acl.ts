@@ -41,8 +41,11 @@ export const permissions = ['allow', 'deny'] as const
 
 /** The resources that an ACL applies to. */
 export interface ResourcePattern {
+  /** The type of resource: `topic`, `group`, `cluster` or `transactional-id`. */
   readonly resourceType: ResourceType
+  /** How `name` is matched: `literal` for that exact name, or `prefixed` for every name that starts with it. */
   readonly patternType: PatternType
+  /** The resource name or prefix. The literal name `*` matches every resource. The cluster is named `kafka-cluster`. */
   readonly name: string
 }
 
@@ -52,7 +55,12 @@ export interface Acl extends ResourcePattern {
   readonly principal: string
   /** The IP address that the client must connect from, or `*` for any. */
   readonly host: string
+  /**
+   * The operation to allow or deny, or `all` for every operation. Allowing `read`, `write`, `delete` or `alter` also
+   * allows `describe`, and allowing `alter-configs` also allows `describe-configs`.
+   */
   readonly operation: AclOperation
+  /** Whether the ACL allows or denies the operation. A matching `deny` overrides every `allow`. */
   readonly permission: (typeof permissions)[number]
 }
 
@@ -72,12 +80,22 @@ export const everybody = 'User:*'
 
 /** Selects ACLs. An ACL must match every field that is set, and an absent field matches any value. */
 export interface AclFilter {
+  /** Selects the ACLs for this type of resource. */
   readonly resourceType?: ResourceType
+  /** Selects the ACLs with exactly this resource name or prefix, unless `patternType` is `match`. */
   readonly name?: string
+  /**
+   * `literal` or `prefixed` selects the ACLs with that pattern type. `match` selects every ACL that applies to the
+   * resource `name`: by its exact name, by a prefix of it, or by the wildcard `*`.
+   */
   readonly patternType?: PatternType | 'match'
+  /** Selects the ACLs with exactly this principal. `User:*` selects only the ACLs that are defined for all users. */
   readonly principal?: string
+  /** Selects the ACLs with exactly this host. `*` selects only the ACLs that are defined for any host. */
   readonly host?: string
+  /** Selects the ACLs with exactly this operation. `all` selects only the ACLs whose operation is `all`. */
   readonly operation?: AclOperation
+  /** Selects only `allow` ACLs or only `deny` ACLs. */
   readonly permission?: Acl['permission']
 }
 

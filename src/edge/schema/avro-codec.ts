@@ -76,7 +76,7 @@ function reader(
     } catch (cause) {
       if (!String(cause).includes('precision loss')) throw cause
       throw new Error(
-        "a long is beyond 2^53: read it with serde.avro(schema, { longs: 'bigint' })",
+        "a long is too large for a JavaScript number (2^53): read it with serde.avro(schema, { longs: 'bigint' })",
         { cause },
       )
     }
@@ -165,7 +165,7 @@ const scalarChecks = new Map<unknown, (value: unknown) => Misfit | undefined>([
 function floatMisfit(value: unknown): Misfit | undefined {
   const isTooLarge =
     typeof value === 'number' && Number.isFinite(value) && !Number.isFinite(Math.fround(value))
-  return isTooLarge ? misfitOf(value, '"float", which ends at 3.4e38') : undefined
+  return isTooLarge ? misfitOf(value, '"float" (at most 3.4e38)') : undefined
 }
 
 /** Wraps a scalar type so that it checks each value while writing it, which avoids a second pass over the record. */
@@ -246,7 +246,7 @@ function uncheckedPartOf(type: Composite, value: unknown): Misfit | undefined {
   if (valuesType !== undefined)
     return holdsFields(value)
       ? misfitAmong(value, (item) => uncheckedPartOf(valuesType, item))
-      : misfitOf(value, 'a map, which is a plain object')
+      : misfitOf(value, 'a map (a plain object)')
   if (fields === undefined) return scalarChecks.get(type.typeName)?.(value)
   if (!holdsFields(value) && takesAnyObject(type)) return misfitOf(value, type.branchName ?? '')
   for (const field of fields) {

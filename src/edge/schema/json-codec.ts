@@ -64,5 +64,5 @@ export function jsonCheck(
 function sentenceOf(error: ErrorObject | undefined): string {
   const path = error?.instancePath.slice(1).replaceAll('/', '.') ?? ''
   const stranger: unknown = error?.params['additionalProperty']
-  return `${path === '' ? 'the value' : path} ${error?.message ?? 'does not fit'}${typeof stranger === 'string' ? `: ${stranger}` : ''}`
+  return `${path === '' ? 'the value' : path} ${error?.message ?? 'does not match the schema'}${typeof stranger === 'string' ? `: ${stranger}` : ''}`
 }

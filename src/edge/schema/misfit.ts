@@ -21,7 +21,7 @@ export function holdsFields(value: unknown): value is Readonly<Record<string, un
 
 /** The mismatch for a value where the schema expects `expected`. */
 export function misfitOf(value: unknown, wanted: string): Misfit {
-  return { path: '', what: `${describe(value)}, and its schema says ${wanted.slice(0, 100)}` }
+  return { path: '', what: `${describe(value)}, but the schema expects ${wanted.slice(0, 100)}` }
 }
 
 /** The mismatch for a string with a lone surrogate, which UTF-8 cannot encode. Undefined for any other value. */

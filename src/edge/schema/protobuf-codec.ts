@@ -50,8 +50,10 @@ export function textCodec<T>(
       if (isBuiltIn(next)) return []
       const imported = ownEntry(texts, next)
       if (imported === undefined)
-        throw new Error(`it imports ${next}: give its text, { imports: { '${next}': text } }`)
-      if (path.includes(next)) throw new Error(`${next} imports itself`)
+        throw new Error(
+          `the schema imports ${next}: pass its text with { imports: { '${next}': text } }`,
+        )
+      if (path.includes(next)) throw new Error(`${next} has a circular import`)
       const file = fileOf(imported, [...path, next])
       if (!imports.some((one) => one.name === next)) imports.push({ name: next, text: imported })
       return [{ name: next, ...file }]
@@ -77,7 +79,9 @@ function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
     file,
     write: (value, id) => {
       if (typeof value !== 'object' || value === null)
-        throw new Error(`a ${message.typeName} is an object, not ${String(value)}`)
+        throw new Error(
+          `a value of type ${message.typeName} must be an object, not ${String(value)}`,
+        )
       const misfit = messageMisfit(message, value)
       if (misfit !== undefined) throw new Error(sentenceOf(misfit))
       const body = toBinary(message, create(message, value as Record<string, unknown>))
@@ -96,7 +100,7 @@ function codecOf<T>(message: DescMessage, file: SchemaFile): SchemaCodec<T> {
         const { message: written, at } = messageAt(bytes, nested)
         if (written?.name === message.name) return fromBinary(message, bytes.subarray(at)) as T
         throw new Error(
-          `the record is a ${written?.name ?? 'message that its schema lacks'}, and this serde reads ${message.name}`,
+          `the record’s message type is ${written?.name ?? 'not in its schema'}, but this serde reads ${message.name}`,
         )
       }
     },

@@ -44,7 +44,7 @@ class RecordWalk {
     this.#message(type, reader)
     // A merge could combine the value of one `Any` with the type URL of another.
     if (this.#hasAny && this.#hasMerge)
-      throw new MalformedBytesError('a record with an Any has a message field twice')
+      throw new MalformedBytesError('a record that contains an Any has a duplicate message field')
   }
 
   /** Reads to the end of `reader`, or to the end of a group. */

@@ -44,11 +44,11 @@ export function messageMisfit(message: DescMessage, value: unknown): Misfit | un
 function misnamed(member: DescField | DescOneof, value: object): Misfit | undefined {
   const { name, localName } = member
   if (name !== localName && isGiven(value, name) && !(localName in value))
-    return { path: `.${name}`, what: `is called ${localName} in a value` }
+    return { path: `.${name}`, what: `must be named ${localName}` }
   if (member.kind !== 'oneof') return undefined
   for (const field of member.fields) {
     if (!isGiven(value, field.localName) && !isGiven(value, field.name)) continue
-    const what = `is given as ${localName}: { case: '${field.localName}', value }`
+    const what = `belongs to a oneof and must be passed as ${localName}: { case: '${field.localName}', value }`
     return { path: `.${field.localName}`, what }
   }
   return undefined
@@ -60,9 +60,9 @@ function isGiven(value: object, name: string): boolean {
 
 function memberMisfit(member: DescField | DescOneof, value: unknown): Misfit | undefined {
   if (member.kind === 'oneof') return oneofMisfit(member, value)
-  if (member.fieldKind === 'list' && !Array.isArray(value)) return misfitOf(value, 'a list')
+  if (member.fieldKind === 'list' && !Array.isArray(value)) return misfitOf(value, 'an array')
   if (member.fieldKind === 'map' && !holdsFields(value))
-    return misfitOf(value, 'a map, which is a plain object')
+    return misfitOf(value, 'a map (a plain object)')
   if (member.fieldKind === 'list' || member.fieldKind === 'map')
     return misfitAmong(value as object, (item) => itemMisfit(member, item))
   // Outside repeated fields, maps and oneofs, a type of wrappers.proto is represented by its bare value.
@@ -84,7 +84,7 @@ function oneofMisfit({ fields }: DescOneof, value: unknown): Misfit | undefined 
 /** Checks one value of a field: its only value, or one item of a repeated field or map. */
 function itemMisfit({ message, scalar, parent }: DescField, value: unknown): Misfit | undefined {
   if (message === undefined) {
-    const name = scalar === undefined ? 'the number of an enum' : (scalarNames[scalar] ?? '')
+    const name = scalar === undefined ? 'an enum number' : (scalarNames[scalar] ?? '')
     return fitsScalar(name, value) ? textMisfit(value) : misfitOf(value, name)
   }
   const isJson =

@@ -125,7 +125,7 @@ export class RegistryDesk {
     if (!verdict.ok) return verdict
     const { problems } = verdict.value
     if (problems.length > 0) {
-      const rule = `${quoted(request.subject)}, whose compatibility is ${plan.value.compatibility}`
+      const rule = `${quoted(request.subject)}, whose compatibility level is ${plan.value.compatibility}`
       return refuse(
         'INCOMPATIBLE_SCHEMA',
         `The schema is incompatible with ${rule}. ${problems.join(' ')}`,

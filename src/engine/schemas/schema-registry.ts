@@ -144,7 +144,7 @@ export class SchemaRegistry {
     if (leader === undefined || request.isPassedOn === true)
       return refuse(
         'COORDINATOR_NOT_AVAILABLE',
-        `${schemasTopic} has no leader: sluice topic describe ${schemasTopic}`,
+        `${schemasTopic} has no leader. For details, run: sluice topic describe ${schemasTopic}`,
       )
     const { leaderCalls, ports } = this.#parts
     const call = { api, request: { ...request, isPassedOn: true } }

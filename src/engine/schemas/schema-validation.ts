@@ -88,7 +88,7 @@ export class SchemaValidation {
       if (before === undefined || strangers.size > 0)
         return refuse(
           'NOT_READY',
-          `waits for the schemas of ${subject} (${setting}): ${asked.message}`,
+          `cannot be validated until the schemas of ${subject} are available (${setting}): ${asked.message}`,
         )
       this.#known.set(subject, { ...before, atMs: nowMs })
       return undefined
@@ -99,9 +99,9 @@ export class SchemaValidation {
     const [first] = wrong
     if (first === undefined) return undefined
     const [index, id] = first
-    const what = id === undefined ? 'without a schema ID' : `with the schema ${id}`
+    const what = id === undefined ? 'without a schema ID' : `with schema ID ${id}`
     const rule = `the topic accepts only schemas of the subject ${subject} (${setting})`
-    const message = `has a ${side} ${what} in record ${index}, and ${rule}${asked.ok ? '' : `. ${asked.message}`}`
+    const message = `has a ${side} ${what} in record ${index}, but ${rule}${asked.ok ? '' : `. ${asked.message}`}`
     return { ...refuseClaim('INVALID_RECORD', message), wrongRecords: [...wrong.keys()] }
   }
 

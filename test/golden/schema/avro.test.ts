@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { avroPairs, ourVerdict } from './avro-pairs.ts'
 
-test("every generated pair gets the same verdict as from Avro’s SchemaCompatibility", () => {
+test('every generated pair gets the same verdict as from Avro’s SchemaCompatibility', () => {
   const text = readFileSync(new URL('avro-verdicts.txt', import.meta.url), 'utf8')
   const verdicts = text.replaceAll(/^#.*|\n/gm, '')
   const pairs = avroPairs('golden', verdicts.length)

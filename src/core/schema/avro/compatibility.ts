@@ -46,7 +46,7 @@ function compare(reader: AvroType, writer: AvroType, walk: AvroWalk): readonly B
   const renamed = isNamedAlike(reader, writer)
     ? []
     : here(
-        `is written as ${writer.name} and read as ${reader.name}: give it the alias ${writer.name}`,
+        `is named ${writer.name} in the writer schema but ${reader.name} in the reader schema: add the alias ${writer.name}`,
       )
   if (reader.type === 'record' && writer.type === 'record')
     return [...renamed, ...fields(reader, writer, walk)]
@@ -54,7 +54,10 @@ function compare(reader: AvroType, writer: AvroType, walk: AvroWalk): readonly B
     return [...renamed, ...symbols(reader, writer)]
   if (reader.type !== 'fixed' || writer.type !== 'fixed' || reader.size === writer.size)
     return renamed
-  return [...renamed, ...here(`is written with ${writer.size} bytes and read with ${reader.size}`)]
+  return [
+    ...renamed,
+    ...here(`has size ${writer.size} in the writer schema but ${reader.size} in the reader schema`),
+  ]
 }
 
 /**
@@ -87,10 +90,12 @@ function fields(reader: AvroRecord, writer: AvroRecord, walk: AvroWalk): readonl
     const names = [field.name, ...new Set(field.aliases)]
     const [match, second] = names.flatMap((name) => written.get(name) ?? [])
     if (match !== undefined && second !== undefined)
-      return here(`matches both ${match.name} and ${second.name} of the writer: remove an alias`)
+      return here(
+        `matches both ${match.name} and ${second.name} in the writer schema: remove an alias`,
+      )
     if (match !== undefined) return walk.compare(field.schema, match.schema)
     if (field.default !== undefined) return []
-    return here('is read but not written, and has no default')
+    return here('is missing from the writer schema and has no default in the reader schema')
   }
   return reader.fields.flatMap((field) => within(`.${field.name}`, ofField(field)))
 }
@@ -100,9 +105,11 @@ function symbols(reader: AvroEnum, writer: AvroEnum): readonly Breakage[] {
   const missing = writer.symbols.filter((symbol) => !known.has(symbol))
   if (missing.length === 0 || reader.default !== undefined) return []
   const names = missing.slice(0, 8).join(', ')
-  return here(`may be written as ${names}, which the reader's enum lacks, and it has no default`)
+  return here(`has symbols that are missing from the reader’s enum, which has no default: ${names}`)
 }
 
 function mismatch(reader: AvroType, writer: AvroType): readonly Breakage[] {
-  return here(`is written as ${shownType(writer)} and read as ${shownType(reader)}`)
+  return here(
+    `is ${shownType(writer)} in the writer schema but ${shownType(reader)} in the reader schema`,
+  )
 }

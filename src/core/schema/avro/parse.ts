@@ -66,7 +66,10 @@ class AvroParser {
     if (isList(json)) return this.#union(json, place)
     const type = isObject(json) ? json.get('type') : undefined
     if (!isObject(json) || typeof type !== 'string')
-      throw wrong(place, `has no type such as "string" or {"type":"record",…}: ${shownJson(json)}`)
+      throw wrong(
+        place,
+        `needs a type such as "string" or {"type":"record",…}, but has ${shownJson(json)}`,
+      )
     if (type === 'array') return { type, of: this.#type(json.get('items'), place) }
     if (type === 'map') return { type, of: this.#type(json.get('values'), place) }
     if (type === 'record' || type === 'error') return this.#record(json, place)
@@ -93,7 +96,7 @@ class AvroParser {
   #union(items: readonly Json[], place: ParserPosition): AvroType {
     const branches = items.map((item) => this.#type(item, place))
     if (branches.some(({ type }) => type === 'union'))
-      throw wrong(place, 'has a union directly within a union')
+      throw wrong(place, 'has a union that directly contains another union')
     refuseTwice(branches.map(branchName), place, 'branch')
     return { type: 'union', branches }
   }
@@ -173,7 +176,10 @@ function checkDefaults(record: AvroRecord, effort: Effort): void {
   for (const { name, schema, default: value } of record.fields) {
     if (value === undefined || isDefaultOf(schema, value, effort)) continue
     const path = `${shortName(record.name)}.${name}`
-    throw wrong({ path }, `is ${shownType(schema)}, but its default is ${shownJson(value)}`)
+    throw wrong(
+      { path },
+      `has the type ${shownType(schema)}, but its default is ${shownJson(value)}`,
+    )
   }
 }
 
@@ -223,7 +229,7 @@ export function isWholeOf(type: 'int' | 'long', value: Json | undefined): value 
 function refuseTwice(names: readonly string[], place: ParserPosition, what: string): void {
   const seen = new Set<string>()
   for (const name of names) {
-    if (seen.has(name)) throw wrong(place, `has the ${what} ${quoted(name)} twice`)
+    if (seen.has(name)) throw wrong(place, `has the duplicate ${what} ${quoted(name)}`)
     seen.add(name)
   }
 }

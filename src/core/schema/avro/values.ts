@@ -81,7 +81,8 @@ function read(schema: AvroType, reader: ByteReader, effort: Effort): Json {
 
 function chosen<T>(items: readonly T[], reader: ByteReader): T {
   const item = items[reader.varint()]
-  if (item === undefined) throw new MalformedBytesError('a symbol or branch that the schema lacks')
+  if (item === undefined)
+    throw new MalformedBytesError('an enum or union index that is out of range')
   return item
 }
 

@@ -48,7 +48,8 @@ class JsonRules {
 
   compare(reader: JsonSchema, given: JsonSchema, walk: JsonWalk): readonly Breakage[] {
     if (reader === true || given === false) return []
-    if (reader === false) return here('is written, but the reader accepts no value there')
+    if (reader === false)
+      return here('is allowed by the writer schema, but the reader schema allows no value there')
     if (this.#isSame(reader, given, { walk, open: new Map() })) return []
     const writer = given === true ? anything : given
     const target = this.#targets.get(writer)
@@ -78,7 +79,7 @@ class JsonRules {
       ...anyAlternative(reader, writer, walk),
       ...negation(reader, writer, walk),
       ...changed.flatMap((key) =>
-        unsure(`has a different ${key}, for which there is no compatibility rule`),
+        unsure(`has a different "${key}" keyword, for which there is no compatibility rule`),
       ),
       ...ownRules(reader, writer, walk),
     ]
@@ -137,7 +138,9 @@ function anyAlternative(
       const meant = tries.find((found) => found.every(({ path }) => path !== ''))
       return (
         meant ??
-        here(`may be written as ${shownJson(one)}, which nothing in the reader’s ${key} accepts`)
+        here(
+          `can be ${shownJson(one)} in the writer schema, which no alternative in the reader’s ${key} accepts`,
+        )
       )
     })
   })
@@ -146,10 +149,10 @@ function anyAlternative(
 function negation(reader: JsonObject, writer: JsonObject, walk: JsonWalk): readonly Breakage[] {
   const [read, written] = [reader.get('not'), writer.get('not')]
   if (!isSchema(read)) return []
-  if (!isSchema(written)) return unsure('has a `not` only in the reader')
+  if (!isSchema(written)) return unsure('has a "not" keyword only in the reader schema')
   return walk.compare(written, read).length === 0
     ? []
-    : here('has a `not` that excludes more in the reader')
+    : here('has a "not" keyword that excludes more values in the reader schema')
 }
 
 function ownRules(reader: JsonObject, writer: JsonObject, walk: JsonWalk): readonly Breakage[] {
@@ -158,7 +161,8 @@ function ownRules(reader: JsonObject, writer: JsonObject, walk: JsonWalk): reado
     read.includes(type) || (type === 'integer' && read.includes('number'))
   const lost = written.filter((type) => !isRead(type))
   const shown = lost.length > 3 ? 'anything' : lost.join(' or ')
-  if (lost.length > 0) return here(`is written as ${shown} and read as ${read.join(' or ')}`)
+  if (lost.length > 0)
+    return here(`is ${shown} in the writer schema but ${read.join(' or ')} in the reader schema`)
   const pair = { reader, writer }
   return [
     ...choices(reader, writer),
@@ -193,10 +197,12 @@ function choices(reader: JsonObject, writer: JsonObject): readonly Breakage[] {
   const [read, written] = [choicesOf(reader), choicesOf(writer)]
   if (read === undefined) return []
   if (written === undefined)
-    return here(`is read only as ${shownJson(read)}, but is unrestricted in the writer`)
+    return here(
+      `is restricted to ${shownJson(read)} in the reader schema, but not in the writer schema`,
+    )
   const known = new Set(read.map((value) => printJson(value, true)))
   const lost = written.filter((value) => !known.has(printJson(value, true)))
   return lost.length === 0
     ? []
-    : here(`may be written as ${shownJson(lost)}, which the reader lacks`)
+    : here(`allows values in the writer schema that the reader schema does not: ${shownJson(lost)}`)
 }

@@ -41,7 +41,7 @@ function property({ reader, writer }: Pair, name: string, walk: JsonWalk): reado
       'is defined only by the reader, and the writer has an open content model that allows any value there. To be able to add properties, set additionalProperties to false from the first version',
     )
   return read.includes(false)
-    ? here('is written, but the reader’s closed content model does not allow it')
+    ? here('is allowed by the writer schema, but not by the reader’s closed content model')
     : found
 }
 
@@ -68,10 +68,7 @@ function required({ reader, writer }: Pair): readonly Breakage[] {
   return textsOf(reader.get('required')).flatMap((name) => {
     const schema = mapAt(reader, 'properties').get(name)
     if (written.has(name) || (isObject(schema) && schema.has('default'))) return []
-    return within(
-      `.${name}`,
-      here('is required by the reader, not by the writer, and has no default'),
-    )
+    return within(`.${name}`, here('is required only by the reader schema and has no default'))
   })
 }
 
@@ -86,11 +83,14 @@ function otherProperties({ reader, writer }: Pair, walk: JsonWalk): readonly Bre
       schemaOr(written.get(pattern), writtenRest),
     )
     const isReplaced = !read.has(pattern) && [...read.keys()].some((one) => !written.has(one))
-    const why = 'has a different pattern in the reader, which may not match the same names'
+    const why = 'has a different pattern in the reader schema, which may not match the same names'
     return within(`./${pattern}/`, isReplaced && found.length > 0 ? unsure(why) : found)
   })
   if (readRest === false && writtenRest !== false)
-    return [...patterns, ...here('is written with additionalProperties and read without')]
+    return [
+      ...patterns,
+      ...here('allows additionalProperties in the writer schema but not in the reader schema'),
+    ]
   return [...patterns, ...within('.*', walk.compare(readRest, writtenRest))]
 }
 
@@ -104,7 +104,7 @@ function dependencies({ reader, writer }: Pair, walk: JsonWalk): readonly Breaka
     const given = new Set(textsOf(written.get(name)))
     const missing = textsOf(needed).filter((other) => !given.has(other))
     if (missing.length === 0) return []
-    return within(`.${name}`, here(`depends on ${missing.join(', ')} only in the reader`))
+    return within(`.${name}`, here(`depends on ${missing.join(', ')} only in the reader schema`))
   })
 }
 

@@ -57,8 +57,10 @@ function boundOf(
 
 /** The incompatibility for a keyword that is stricter in the reader's schema. */
 export function tighter({ reader, writer }: Pair, key: string): readonly Breakage[] {
-  const written = writer.has(key) ? `with ${shownJson(writer.get(key))}` : 'without'
-  return here(`is read with ${key} ${shownJson(reader.get(key))} and written ${written}`)
+  const written = writer.has(key) ? shownJson(writer.get(key)) : 'none'
+  return here(
+    `has ${key} ${shownJson(reader.get(key))} in the reader schema but ${written} in the writer schema`,
+  )
 }
 
 function numberAt(schema: JsonObject, key: string): number | undefined {

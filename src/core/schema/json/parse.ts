@@ -129,7 +129,7 @@ function wantedOf(key: string, value: Json): string | undefined {
   if (schemaMaps.includes(key)) return isObject(value) ? undefined : 'an object'
   if (key === 'pattern' || key === '$ref') return typeof value === 'string' ? undefined : 'a string'
   if (key === 'required' || key === 'enum' || schemaLists.includes(key))
-    return isList(value) ? undefined : 'a list'
+    return isList(value) ? undefined : 'an array'
   return undefined
 }
 

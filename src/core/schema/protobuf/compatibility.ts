@@ -26,7 +26,10 @@ export function protoBreakages(files: Pair<LinkedFile>, effort: Effort): readonl
     const [read, written] = [reader, writer].map(({ file }) =>
       file.package === '' ? 'none' : file.package,
     )
-    return within('package', here(`is ${written} for the writer and ${read} for the reader`))
+    return within(
+      'package',
+      here(`is ${written} in the writer schema but ${read} in the reader schema`),
+    )
   }
   // The set grows during iteration, as fields refer to imported messages.
   const names = new Set(declared(writer.file, writer.file.package).map(([name]) => name))
@@ -37,7 +40,7 @@ export function protoBreakages(files: Pair<LinkedFile>, effort: Effort): readonl
     effort.spend(written.fields.length)
     const breakages =
       read === undefined || !('fields' in read)
-        ? here('is a message that the reader lacks')
+        ? here('is a message that is missing from the reader schema')
         : message({ reader: read, writer: written }, { files, name, names })
     for (const breakage of within(name, breakages)) found.push(breakage)
   }
@@ -62,14 +65,15 @@ function message(
   })
   const added = pair.reader.fields
     .filter(({ number, label }) => label === 'required' && written.get(number)?.label !== label)
-    .flatMap((one) => within(`.${one.name}`, here('is required only by the reader')))
+    .flatMap((one) => within(`.${one.name}`, here('is required only by the reader schema')))
   return [...ofWriter, ...added, ...oneofs(pair.reader, written), ...extensions(pair)]
 }
 
 function removed({ label, oneof }: ProtoField, reader: ProtoMessage): readonly Breakage[] {
-  if (label === 'required') return here('is required by the writer, and the reader lacks it')
+  if (label === 'required')
+    return here('is required by the writer schema but missing from the reader schema')
   if (oneof === undefined || !reader.fields.some((one) => one.oneof === oneof)) return []
-  return here(`is missing in the reader’s oneof ${oneof}, which would appear unset`)
+  return here(`is missing from the reader’s oneof ${oneof}, which would appear unset`)
 }
 
 function field({ reader, writer }: Pair<ProtoField>, types: Pair<FieldType>): readonly Breakage[] {
@@ -85,7 +89,7 @@ function field({ reader, writer }: Pair<ProtoField>, types: Pair<FieldType>): re
     areAlike(reader.keyType ?? '', writer.keyType ?? '') &&
     (isSameCount || !isNumber) // repeated numeric fields are packed
   if (isReadable) return []
-  const how = `is written as ${shown(writer, types.writer)} and read as ${shown(reader, types.reader)}`
+  const how = `is ${shown(writer, types.writer)} in the writer schema but ${shown(reader, types.reader)} in the reader schema`
   return here(`(number ${reader.number}) ${how}`)
 }
 
@@ -110,7 +114,7 @@ function oneofs(
     if (first === undefined) firsts.set(oneof, before)
     if (first === undefined || (first.oneof !== undefined && first.oneof === before.oneof))
       return []
-    const why = `may be written together with ${first.name}, and the reader’s oneof ${oneof} keeps only one`
+    const why = `can be set together with ${first.name} in the writer schema, but the reader’s oneof ${oneof} keeps only one of them`
     return within(`.${name}`, here(why))
   })
 }
@@ -121,5 +125,5 @@ function extensions(pair: Pair<ProtoScope>): readonly Breakage[] {
     !statement.startsWith('extend ') || read.has(statement)
   return pair.writer.others.every(isKept)
     ? []
-    : unsure('has a different extend, for which there is no compatibility rule')
+    : unsure('has a different extend block, for which there is no compatibility rule')
 }

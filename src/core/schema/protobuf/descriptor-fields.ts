@@ -41,7 +41,7 @@ export class WireFields {
       const tag = readVarint(reader)
       const fixedBytes = { 1: 8, 5: 4 }[tag & 7]
       if (fixedBytes === undefined && (tag & 5) !== 0)
-        throw new MalformedBytesError('no descriptor')
+        throw new MalformedBytesError('an invalid wire type in a descriptor')
       const value =
         (tag & 7) === 0 ? readVarint(reader) : reader.bytes(fixedBytes ?? readVarint(reader))
       const values = this.#values.get(tag >>> 3) ?? []

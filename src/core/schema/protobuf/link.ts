@@ -103,16 +103,17 @@ function checkFields({ file, types }: LinkedFile, scope: string, message: ProtoM
     const other = taken.get(number)
     if (taken.has(name)) return 'is defined twice'
     if (other !== undefined) return `has the number ${number}, which ${other} already uses`
-    if (number < 1 || number > numberMax) return `has the number ${number}, not 1 to ${numberMax}`
+    if (number < 1 || number > numberMax)
+      return `has the number ${number}, but field numbers must be from 1 to ${numberMax}`
     if (reserved(name) || reserved(number)) return 'has a name or number that is reserved'
     if (typeOf(types, scope, type) === undefined) return `has the unknown type ${type}`
     if (keyType !== undefined && !/^(bool|string|\w*(32|64))$/.test(keyType))
-      return `has keys of the type ${keyType}`
+      return `has the invalid map key type ${keyType}`
     if (label === 'required' && file.syntax === 'proto3')
       return 'is required, which proto3 does not support'
     const needsLabel = file.syntax === 'proto2' && (keyType ?? oneof) === undefined
     if (needsLabel && label === undefined)
-      return 'has no label: begin the file with syntax = "proto3";'
+      return 'has no label, which proto2 requires: add one, or start the file with syntax = "proto3";'
     return undefined
   }
   for (const field of message.fields) {

@@ -34,7 +34,7 @@ export function parseProto(text: string): ProtoFile {
       const isPublic = !tokens.takes('weak') && tokens.takes('public')
       imports.push({ path: tokens.string(), isPublic })
     } else if (tokens.peek() === 'edition')
-      throw tokens.wrong('it declares an edition, but only proto2 and proto3 are supported')
+      throw tokens.wrong('editions are not supported: use proto2 or proto3')
     else throw tokens.expected('syntax, package, import, option, message, enum or service')
     tokens.expect(';')
   }
@@ -73,7 +73,7 @@ function takeRemark(tokens: Tokens, scope: Pick<OpenScope, 'options' | 'others'>
 }
 
 function message(tokens: Tokens, depth: number): ProtoMessage {
-  if (depth > depthMax) throw tokens.wrong(`messages are nested more than ${depthMax} deep`)
+  if (depth > depthMax) throw tokens.wrong(`messages are nested more than ${depthMax} levels deep`)
   const name = tokens.name()
   const scope = newScope()
   const fields: ProtoField[] = []
@@ -96,7 +96,7 @@ function field(tokens: Tokens, oneof: string | undefined): ProtoField {
   const label = labels.find((each) => tokens.takes(each))
   let type = tokens.path()
   let keyType: string | undefined
-  if (type === 'group') throw tokens.wrong('it has a group, which is not supported: use a message')
+  if (type === 'group') throw tokens.wrong('groups are not supported: use a message')
   if (type === 'map' && tokens.takes('<')) {
     keyType = tokens.name()
     tokens.expect(',')

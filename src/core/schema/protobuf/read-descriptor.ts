@@ -29,13 +29,13 @@ export function protoText(given: string): string {
     return printProto(fileOf(new WireFields(bytes)))
   } catch (cause) {
     if (!(cause instanceof MalformedBytesError)) throw cause
-    throw new SchemaError('it is neither the text of a .proto file nor its descriptor in base64')
+    throw new SchemaError('it is neither .proto text nor a base64-encoded file descriptor')
   }
 }
 
 function fileOf(fields: WireFields): ProtoFile {
   if (fields.text(12) === 'editions')
-    throw new SchemaError('it declares an edition, but only proto2 and proto3 are supported')
+    throw new SchemaError('editions are not supported: use proto2 or proto3')
   const syntax = fields.text(12) === 'proto3' ? 'proto3' : 'proto2'
   const open = new Set(fields.numbers(10))
   return {
@@ -50,7 +50,8 @@ function fileOf(fields: WireFields): ProtoFile {
 }
 
 function messageOf(fields: WireFields, syntax: ProtoFile['syntax'], depth: number): ProtoMessage {
-  if (depth > depthMax) throw new SchemaError(`messages are nested more than ${depthMax} deep`)
+  if (depth > depthMax)
+    throw new SchemaError(`messages are nested more than ${depthMax} levels deep`)
   const name = fields.text(1) ?? ''
   const isEntry = (nested: WireFields): boolean => nested.message(7).number(7) === 1
   const nested = fields.messages(3)
@@ -85,8 +86,7 @@ function messageOf(fields: WireFields, syntax: ProtoFile['syntax'], depth: numbe
 }
 
 function typeName(field: WireFields): string {
-  if (field.number(5) === 10)
-    throw new SchemaError('it has a group, which is not supported: use a message')
+  if (field.number(5) === 10) throw new SchemaError('groups are not supported: use a message')
   return scalarNames.get(field.number(5) ?? 0) ?? field.text(6) ?? ''
 }
 

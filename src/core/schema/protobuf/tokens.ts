@@ -22,7 +22,7 @@ export class Tokens {
 
   take(): string {
     const word = this.#next
-    if (word === undefined) throw this.expected('more')
+    if (word === undefined) throw this.expected('a token')
     this.#advance()
     return word
   }

@@ -41,7 +41,7 @@ export function decideDelete(
   // A soft-deleted version can still be read, so the versions that it references must not be deleted permanently.
   const user = referringTo(registry, doomed).find(({ isDeleted }) => isPermanent || !isDeleted)
   if (user !== undefined) {
-    const advice = `delete that first${isPermanent ? ', permanently' : ''}`
+    const advice = `${isPermanent ? 'permanently ' : ''}delete that version first`
     const message = `Version ${user.version} of ${quoted(user.subject)} refers to ${quoted(subject)}: ${advice}.`
     return refuse('SCHEMA_IS_REFERENCED', message)
   }

@@ -43,7 +43,7 @@ export function versionIn(
     (one) => version === latestVersion || one.version === version,
   )
   if (value !== undefined) return { ok: true, value }
-  const latest = `its latest is ${versions.value.at(-1)?.version}`
+  const latest = `its latest version is ${versions.value.at(-1)?.version}`
   return refuse(
     'SCHEMA_VERSION_NOT_FOUND',
     `The subject ${quoted(subject)} has no version ${version}: ${latest}.`,
@@ -221,8 +221,8 @@ export function findingsOf(registry: Registry): readonly string[] {
   })
   const more = ambiguous.length - conflicts.length
   const reasons = {
-    unreadable: 'are not schema registry records',
-    context: 'belong to contexts, which are not supported',
+    unreadable: 'that are not schema registry records',
+    context: 'that belong to unsupported schema contexts',
   }
   return [
     ...conflicts,
@@ -230,7 +230,7 @@ export function findingsOf(registry: Registry): readonly string[] {
     ...Array.from(
       registry.leftOut(),
       ([why, { count, first }]) =>
-        `Records that ${reasons[why]} are skipped: ${count}, the first at offset ${first}.`,
+        `Skipped records ${reasons[why]}: ${count}, the first at offset ${first}.`,
     ),
   ]
 }

@@ -196,12 +196,12 @@ function versionOf(value: JsonFields): Omit<StoredVersion, 'subject' | 'version'
 
 function fieldsOf(value: unknown): JsonFields {
   if (typeof value === 'object' && value !== null) return value as JsonFields // decoder
-  throw new MalformedBytesError('no object')
+  throw new MalformedBytesError('expected an object')
 }
 
 function text(value: unknown): string {
   if (typeof value === 'string') return value
-  throw new MalformedBytesError('no text')
+  throw new MalformedBytesError('expected a string')
 }
 
 function whole(value: unknown): number {

@@ -199,10 +199,10 @@ test('an invalid value is rejected with the field name, and with register: false
   })
   await producer.send(strict, { value })
   await expect(producer.send(strict, { value: { ...value, count: 1.5 } })).rejects.toThrow(
-    'count is number 1.5, and its schema says "long"',
+    'count is number 1.5, but the schema expects "long"',
   )
   await expect(producer.sendMany(orders, [{ value }])).rejects.toThrow(
-    'Order.count is written as long and read as int',
+    'Order.count is long in the writer schema but int in the reader schema',
   )
   expect(() => serde.avro(first).serialize(value)).toThrow('gets its schema IDs from a cluster')
   expect(() => serde.avro(first, { registry: 'http://localhost:8081' as never })).toThrow(
@@ -257,7 +257,7 @@ test('Protobuf encodes the message index, registers imports, and is readable as 
     { unitPrice: { cents: 5n }, note: '' },
   ])
   expect(await valuesOf(client, of('', 'Bill'), 1)).toEqual([
-    expect.stringContaining('is a Order, and this serde reads Bill'),
+    expect.stringContaining('message type is Order, but this serde reads Bill'),
   ])
   const [bytes] = await valuesOf(client, topic('orders', { value: serde.bytes }), 1)
   expect(bytes).toEqual(Uint8Array.of(0, 0, 0, 0, 2, 4, 2, 0, 10, 2, 8, 5))
@@ -354,7 +354,7 @@ test('a changelog uses schemas: a new version reads the old rows, or fails at st
   const third = serde.avro({ ...second, fields: [...second.fields, { name: 'rank', type: 'int' }] })
   await expect(
     runWith(summing(third, { item: '', count: 0, note: null, rank: 0 }), 3),
-  ).rejects.toThrow('Order.rank is read but not written')
+  ).rejects.toThrow('Order.rank is missing from the writer schema')
 })
 
 test('the test driver runs a topology with schema serdes without a cluster', () => {

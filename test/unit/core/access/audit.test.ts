@@ -45,7 +45,7 @@ function withItems(response: object, change: (item: object) => object): object {
   return Object.fromEntries(fields) as object
 }
 
-test.each(changing)("%s produces audit events for its changes", (api) => {
+test.each(changing)('%s produces audit events for its changes', (api) => {
   const events = samplesOf(api).flatMap(([request, response]) =>
     eventsOf(
       api,
@@ -58,7 +58,7 @@ test.each(changing)("%s produces audit events for its changes", (api) => {
 })
 
 test.each(apisOfBrokers())(
-  "%s produces an audit event for a denied request and for each denied item",
+  '%s produces an audit event for a denied request and for each denied item',
   (api) => {
     for (const [request, response] of samplesOf(api).slice(0, 5)) {
       const outcome = { ok: false, ...error } as const
@@ -118,9 +118,12 @@ test.each<[ApiName, object, object, readonly string[]]>([
     { changes: [{ isDone: false }] },
     [],
   ],
-])("%s audits only the part of a request that succeeded (%#)", (api, request, response, details) => {
-  expect(eventsOf(api, request, response).map(({ detail }) => detail)).toEqual(details)
-})
+])(
+  '%s audits only the part of a request that succeeded (%#)',
+  (api, request, response, details) => {
+    expect(eventsOf(api, request, response).map(({ detail }) => detail)).toEqual(details)
+  },
+)
 
 test('the audit of transaction markers reads each failed partition once', () => {
   const partitions = Array.from({ length: 500 }, (_, index) => index)

@@ -27,7 +27,7 @@ function accessOf(operation: Acl['operation']): Parameters<(typeof guards)['get-
 
 const schema = { type: 'AVRO', text: '"int"', references: [] } as const
 
-test("Write on a topic allows registering its schemas and shared schemas, and nothing else", () => {
+test('Write on a topic allows registering its schemas and shared schemas, and nothing else', () => {
   const register = (operation: Acl['operation'], subject: string, more = {}): unknown =>
     guards['register-schema'](accessOf(operation), { subject, schema, normalize: false, ...more })
   for (const subject of ['orders-value', 'orders-key', 'shop/money.proto'])
@@ -54,7 +54,7 @@ test("Write on a topic allows registering its schemas and shared schemas, and no
   expect(guards['take-over-schemas'](accessOf('all'), { isUndone: true })).toMatchObject(refused)
 })
 
-test("Read on a topic allows getting any schema by ID, but listing only visible subjects", () => {
+test('Read on a topic allows getting any schema by ID, but listing only visible subjects', () => {
   const reader = accessOf('read')
   expect(guards['get-schema'](reader, { id: 1, asDescriptors: false })).toBeUndefined()
   expect(guards['list-schemas'](reader, { subject: 'bills-value' })).toMatchObject({ ok: false })

@@ -18,6 +18,6 @@ const names: readonly (readonly [der: string, name: string])[] = [
   ],
 ]
 
-test("distinguished names are formatted as in Java, which Kafka ACLs rely on", () => {
+test('distinguished names are formatted as in Java, which Kafka ACLs rely on', () => {
   for (const [der, name] of names) expect(distinguishedName(Buffer.from(der, 'hex'))).toBe(name)
 })

@@ -17,13 +17,13 @@ test.each<[rules: string, subject: string, name: string | undefined]>([
   ['RULE:(?i)cn\\=([^,]*).*/$1$2$10/', duke, 'Duke$2Duke0'],
   ['RULE:^CN=(.*?),.*$/a\\/b$1/', duke, 'a/bDuke'],
   [',,RULE:^CN=(.*?),.*$/$1/ ,, DEFAULT,', duke, 'Duke'],
-])("%s maps %s to %s", (rules, subject, name) => {
+])('%s maps %s to %s', (rules, subject, name) => {
   expect(readPrincipalRules(rules)?.(subject)).toBe(name)
 })
 
 test.each([
   ...['default', 'DEFAULT/L', 'RULE:a/b', 'rule:a/b/', 'RULE:a/b/L/U', 'RULE:a/b/LU'],
   ...['RULE:(/b/', 'RULE:\\Aa/b/'],
-])("%s is an invalid rule", (rules) => {
+])('%s is an invalid rule', (rules) => {
   expect(readPrincipalRules(rules)).toBeUndefined()
 })

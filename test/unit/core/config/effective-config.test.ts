@@ -15,7 +15,7 @@ function layers(configs: Readonly<Record<string, Readonly<Record<string, string>
   return { configs: new Map(Object.entries(configs)) }
 }
 
-test("without dynamic configs the static settings apply, and each value reports its source", () => {
+test('without dynamic configs the static settings apply, and each value reports its source', () => {
   const viewer = { nodeId: 1, settings: settingsWith({ 'fetch.max.bytes': 4096 }) }
   expect(dynamicSetting(layers({}), viewer, 'fetch.max.bytes')).toBe(4096)
   const described = describeNodeConfig(layers({ 'broker/1': { 'num.partitions': '3' } }), viewer)
@@ -25,7 +25,7 @@ test("without dynamic configs the static settings apply, and each value reports 
   expect(entry('node.id')).toMatchObject({ source: 'default', isReadOnly: true })
 })
 
-test("a broker config applies only to that broker", () => {
+test('a broker config applies only to that broker', () => {
   const two = layers({ 'broker/2': { 'fetch.max.bytes': '9000' } })
   const of = (nodeId: number): number =>
     dynamicSetting(two, { nodeId, settings: settingsWith() }, 'fetch.max.bytes')
@@ -33,7 +33,7 @@ test("a broker config applies only to that broker", () => {
   expect(of(1)).toBe(settingsWith()['fetch.max.bytes'])
 })
 
-test("min.insync.replicas never comes from a node’s config file, so all nodes agree on it", () => {
+test('min.insync.replicas never comes from a node’s config file, so all nodes agree on it', () => {
   const viewer = { nodeId: 1, settings: settingsWith({ 'min.insync.replicas': 1 }) }
   expect(minInsyncReplicas(layers({}), { name: 't', replicaCount: 3 })).toBe(2)
   expect(topicConfig(layers({}), viewer, 't')['min.insync.replicas']).toBe(-1)
@@ -46,7 +46,7 @@ test("min.insync.replicas never comes from a node’s config file, so all nodes 
   })
 })
 
-test("a stored value that this release rejects falls back to the default", () => {
+test('a stored value that this release rejects falls back to the default', () => {
   const odd = layers({ 'topic/t': { 'segment.bytes': 'many' } })
   const viewer = { nodeId: 1, settings: settingsWith() }
   expect(topicConfig(odd, viewer, 't')['segment.bytes']).toBe(settingsWith()['log.segment.bytes'])

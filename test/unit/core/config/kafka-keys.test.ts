@@ -37,7 +37,7 @@ function fate(key: string, value: string, others: Readonly<Record<string, string
   return isIdle ? 'ignored' : 'applied'
 }
 
-test("without security, only the policy classes prevent startup", () => {
+test('without security, only the policy classes prevent startup', () => {
   const fates = kafkas.map(({ key, value }) => [key, fate(key, value)])
   expect(fates.filter(([, one]) => one !== 'applied' && one !== 'ignored')).toEqual([
     ['alter.config.policy.class.name', 'fails startup'],
@@ -48,13 +48,12 @@ test("without security, only the policy classes prevent startup", () => {
 const mayStop = /^(ssl|sasl|authorizer)\.|^principal\.builder\.class$|\.policy\.class\.name$/
 
 test.each(['', 'listener.name.client.', 'listener.name.client.plain.'])(
-  "with SASL and ACLs, only security settings prevent startup (prefix \"%s\")",
+  'with SASL and ACLs, only security settings prevent startup (prefix "%s")',
   (prefix) => {
     const wrong = kafkas.flatMap(({ key, value }) => {
       const one = fate(prefix + key, value, secured)
       const isRight =
-        ['applied', 'ignored'].includes(one) ||
-        (one === 'fails startup' && mayStop.test(key))
+        ['applied', 'ignored'].includes(one) || (one === 'fails startup' && mayStop.test(key))
       return isRight ? [] : [`${key}: ${one}`]
     })
     expect(wrong).toEqual([])
@@ -64,7 +63,7 @@ test.each(['', 'listener.name.client.', 'listener.name.client.plain.'])(
 /** These are rejected by name: storage reads the first only at startup, and config providers are not supported. */
 const fixed = ['log.flush.interval.ms', 'config.providers']
 
-test("Kafka’s cluster-wide dynamic configs are accepted", () => {
+test('Kafka’s cluster-wide dynamic configs are accepted', () => {
   const refused = kafkas.flatMap(({ key, changed, value }) => {
     if (changed !== 'cluster-wide' || fixed.includes(key)) return []
     const config = fromKafka('cluster', { name: key, value })
@@ -74,7 +73,7 @@ test("Kafka’s cluster-wide dynamic configs are accepted", () => {
   expect(refused).toEqual([])
 })
 
-test("no per-broker Kafka config is reported as unknown, and passwords are not stored", () => {
+test('no per-broker Kafka config is reported as unknown, and passwords are not stored', () => {
   const refusalOf = (name: string): string => {
     const config = fromKafka('broker', { name, value: '1' })
     const checked = checkConfig({ type: 'broker', name: '1' }, config.name, config.value)

@@ -24,11 +24,11 @@ test.each([
   [2048, [160, 96, 32, 128, 256]],
   [1024, [124, 48, 16, 64, 128]],
   [512, [124, 24, 8, 32, 64]],
-])("with %d MiB of memory, the buffers have %j MiB", (totalMib, buffersMib) => {
+])('with %d MiB of memory, the buffers have %j MiB', (totalMib, buffersMib) => {
   expect(plan(totalMib).buffersMib).toEqual(buffersMib)
 })
 
-test("an explicitly configured size is kept, even if it equals the default", () => {
+test('an explicitly configured size is kept, even if it equals the default', () => {
   expect(plan(512, { 'log.tail.cache.bytes': String(32 * mib) }).buffersMib).toEqual([
     124, 24, 32, 32, 64,
   ])
@@ -39,7 +39,7 @@ test('the broker processes of a node share its memory', () => {
   expect(plan(65_536, { 'broker.processes': '2' }).brokerHeapMib).toBe(4096)
 })
 
-test("the container’s memory limit applies if it is below the host’s memory", () => {
+test('the container’s memory limit applies if it is below the host’s memory', () => {
   expect(memoryLimits(512 * mib).totalBytes).toBe(512 * mib)
   // No cgroup, `max` in cgroup v2, and no limit in cgroup v1.
   for (const none of [0, 2 ** 64, 2 ** 63]) expect(memoryLimits(none).totalBytes).toBe(totalmem())
@@ -51,7 +51,7 @@ test.each([
   [1024, 250_000, 65_536],
   [4096, 250_000, 798_576],
 ])(
-  "a heap of %d MiB allows %d items per request and %d in flight",
+  'a heap of %d MiB allows %d items per request and %d in flight',
   (heapMib, request, inFlight) => {
     expect(itemLimitsOf(heapMib * mib)).toEqual({
       requestCountMax: request,

@@ -20,7 +20,7 @@ function messageOf(parsed: ParsedSettings): string {
   return parsed.ok ? 'ok' : parsed.message
 }
 
-test("precedence is flag, environment, file, default", () => {
+test('precedence is flag, environment, file, default', () => {
   const { layer: environment } = environmentLayer(
     { SLUICE_LOG_SEGMENT_BYTES: '30000', SLUICE_NODE_ID: '2', PATH: 'x' },
     [],
@@ -44,7 +44,7 @@ test("precedence is flag, environment, file, default", () => {
   expect(from('num.partitions')).toMatchObject({ source: 'default' })
 })
 
-test("an unknown key is rejected, with the nearest known key as a suggestion", () => {
+test('an unknown key is rejected, with the nearest known key as a suggestion', () => {
   expect(messageOf(parseSettings([file({ 'log.segment.byte': '1' })]))).toBe(
     'Setting log.segment.byte in node.properties is unknown: did you mean log.segment.bytes? To list all settings, run: sluice config show',
   )
@@ -53,12 +53,12 @@ test("an unknown key is rejected, with the nearest known key as a suggestion", (
   )
 })
 
-test("a reserved environment variable is not read as a setting", () => {
+test('a reserved environment variable is not read as a setting', () => {
   const read = environmentLayer({ SLUICE_BOOTSTRAP: 'a:1' }, ['SLUICE_BOOTSTRAP'])
   expect(read).toMatchObject({ layer: { values: {} }, strangers: [] })
 })
 
-test("a value out of range is rejected, and the error states the range", () => {
+test('a value out of range is rejected, and the error states the range', () => {
   expect(messageOf(parseSettings([file({ 'num.partitions': '0' })]))).toBe(
     "Setting num.partitions in node.properties must be an integer from 1 to 100000, not '0'.",
   )
@@ -67,7 +67,7 @@ test("a value out of range is rejected, and the error states the range", () => {
   )
 })
 
-test("an invalid integer, boolean or choice is rejected", () => {
+test('an invalid integer, boolean or choice is rejected', () => {
   expect(messageOf(parseSettings([file({ 'node.id': '1.5' })]))).toContain('an integer from 0')
   expect(messageOf(parseSettings([file({ 'node.id': '' })]))).toContain("not ''")
   expect(messageOf(parseSettings([file({ 'auto.leader.rebalance.enable': 'yes' })]))).toContain(
@@ -83,7 +83,7 @@ test('a list is split at commas and trimmed', () => {
   expect(parsed.ok && parsed.settings['process.roles']).toEqual(['broker', 'controller'])
 })
 
-test("Kubernetes service variables are skipped, and other unknown variables are reported", () => {
+test('Kubernetes service variables are skipped, and other unknown variables are reported', () => {
   const ofKubernetes = {
     SLUICE_SERVICE_HOST: '10.0.0.1',
     SLUICE_SERVICE_PORT: '7092',
@@ -101,7 +101,7 @@ test("Kubernetes service variables are skipped, and other unknown variables are 
   expect(parseSettings([read.layer])).toMatchObject({ ok: true, remarks: [] })
 })
 
-test("Kafka aliases are converted, and Kafka settings without effect produce a warning", () => {
+test('Kafka aliases are converted, and Kafka settings without effect produce a warning', () => {
   const parsed = parseSettings([
     file({
       'broker.id': '3',
@@ -139,7 +139,7 @@ test("Kafka aliases are converted, and Kafka settings without effect produce a w
   expect(messageOf(parseSettings([file({ 'num.io.thread': '1' })]))).toContain('num.io.threads?')
 })
 
-test("a listener can override TLS settings, and inherits the others from the node", () => {
+test('a listener can override TLS settings, and inherits the others from the node', () => {
   const listeners = file({ listeners: 'CLIENT://h:1,INSIDE://h:2' })
   const parsed = parseSettings([
     file({ 'ssl.client.auth': 'requested', 'listener.name.Inside.ssl.client.auth': 'REQUIRED' }),
@@ -160,7 +160,7 @@ test("a listener can override TLS settings, and inherits the others from the nod
   )
 })
 
-test("passwords are read literally and never shown", () => {
+test('passwords are read literally and never shown', () => {
   const parsed = parseSettings([file({ 'ssl.key.password': 'a"' })])
   if (!parsed.ok) throw new Error(parsed.message)
   expect(parsed.settings['ssl.key.password']).toBe('a"')
@@ -168,7 +168,7 @@ test("passwords are read literally and never shown", () => {
   expect(shownSettingValue(declarationOf('ssl.key.password'), '')).toBe('')
 })
 
-test("quotes around a value are removed, and an unbalanced quote is rejected", () => {
+test('quotes around a value are removed, and an unbalanced quote is rejected', () => {
   const dirsOf = (text: string): unknown => {
     const parsed = parseSettings([file({ 'log.dirs': text })])
     return parsed.ok ? parsed.settings['log.dirs'] : 'refused'

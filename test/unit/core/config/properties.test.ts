@@ -3,7 +3,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { readProperties, writeProperties } from '../../../../src/core/config/properties.ts'
 
-test("keys and values are split at =, : or whitespace", () => {
+test('keys and values are split at =, : or whitespace', () => {
   expect(readProperties('a=1\nb: 2\nc 3\nd = 4\n e=5\nf\n')).toEqual({
     a: '1',
     b: '2',
@@ -14,11 +14,11 @@ test("keys and values are split at =, : or whitespace", () => {
   })
 })
 
-test("comments and empty lines are skipped, and the last entry for a key wins", () => {
+test('comments and empty lines are skipped, and the last entry for a key wins', () => {
   expect(readProperties('# a=1\n! b=2\n\n   \na=3\na=4')).toEqual({ a: '4' })
 })
 
-test("a backslash continues a line or escapes a character", () => {
+test('a backslash continues a line or escapes a character', () => {
   expect(readProperties('a=1,\\\n   2\nb=\\u0041\\t\\\\c\nd\\=e=f')).toEqual({
     a: '1,2',
     b: 'A\t\\c',
@@ -26,7 +26,7 @@ test("a backslash continues a line or escapes a character", () => {
   })
 })
 
-test("a value can contain = and :", () => {
+test('a value can contain = and :', () => {
   expect(readProperties('listeners=CLIENT://127.0.0.1:7092,X://[::1]:1=2')).toEqual({
     listeners: 'CLIENT://127.0.0.1:7092,X://[::1]:1=2',
   })
@@ -44,7 +44,7 @@ test.each([
   expect({ ...readProperties(text) }).toEqual(values)
 })
 
-test("any keys and values survive a round trip", () => {
+test('any keys and values survive a round trip', () => {
   const text = fc.string({
     unit: fc.oneof(
       fc.constantFrom('\\', '=', ':', ' ', '#', '!', '\n', '\r', '\t', '\f', '\u00a0', 'u'),

@@ -74,7 +74,7 @@ test.each(
       value,
     })),
   ),
-)("$key is enforced or rejected", ({ key, value }) => {
+)('$key is enforced or rejected', ({ key, value }) => {
   const fates = [
     fate(file({ [key]: value }), key, value),
     fate(variables({ [variable(key)]: value }), key, value),
@@ -82,7 +82,7 @@ test.each(
   expect(fates).toEqual([expect.stringMatching(/^(works|refused)$/), fates[0]])
 })
 
-test("a JAAS config with a listener and mechanism prefix is rejected unless it equals the node’s", () => {
+test('a JAAS config with a listener and mechanism prefix is rejected unless it equals the node’s', () => {
   const login = 'X required username="a" password="b";'
   const key = 'listener.name.my_net.scram-sha-256.sasl.jaas.config'
   expect(fate(file({ [key]: login }), key, login)).toBe('refused')
@@ -91,7 +91,7 @@ test("a JAAS config with a listener and mechanism prefix is rejected unless it e
   expect(parseSettings([file({ ...secured, ...same })])).toMatchObject({ ok: true })
 })
 
-test("the SASL session lifetime comes from the mechanism, then the listener, then the node", () => {
+test('the SASL session lifetime comes from the mechanism, then the listener, then the node', () => {
   const key = 'connections.max.reauth.ms'
   const listener = `listener.name.my-net.${key}`
   const plain = `listener.name.my-net.plain.${key}`
@@ -116,13 +116,13 @@ test.each([
   ['sasl.oauthbearer.expected.audiance', 'sasl.oauthbearer.expected.audience'],
   ['listener.name.my_nett.ssl.client.auth', 'my_net'],
   ['listener.name.client.ssl.client.auht', ''],
-])("a misspelled security key is rejected: %s", (key, meant) => {
+])('a misspelled security key is rejected: %s', (key, meant) => {
   const parsed = parseSettings([file({ ...secured, [key]: 'required' })])
   expect(parsed.ok || parsed.message).toContain(key)
   expect(parsed.ok || parsed.message).toContain(meant)
 })
 
-test("a key for an unknown listener is rejected unless the protocol map has that listener", () => {
+test('a key for an unknown listener is rejected unless the protocol map has that listener', () => {
   const key = 'listener.name.elsewhere.ssl.client.auth'
   expect(fate(variables({ [variable(key)]: 'required' }), key, 'required')).toBe('refused')
   const stray = parseSettings([file({ ...secured, [key]: 'required' })])
@@ -141,7 +141,7 @@ test.each([
   ['SSL', 'SASL_SSL', true],
   ['SSLL', 'PLAINTEXT', false],
   ['ssl', 'SSL', true],
-])("inter-broker protocol %s on a %s listener is accepted: %s", (asked, mapped, isTaken) => {
+])('inter-broker protocol %s on a %s listener is accepted: %s', (asked, mapped, isTaken) => {
   const key = 'security.inter.broker.protocol'
   const values = {
     'inter.broker.listener.name': 'CLIENT',
@@ -152,13 +152,13 @@ test.each([
   expect(parsed.ok || parsed.message).toEqual(isTaken || expect.stringContaining(key))
 })
 
-test("an inter-broker protocol that a higher layer overrides does not prevent startup", () => {
+test('an inter-broker protocol that a higher layer overrides does not prevent startup', () => {
   const key = 'security.inter.broker.protocol'
   const layers = [variables({ [variable(key)]: 'SSL' }), file({ [key]: 'PLAINTEXT' })]
   expect(parseSettings(layers)).toMatchObject({ settings: { 'inter.broker.listener.name': 'SSL' } })
 })
 
-test("a security key with its default value, or for an unused feature, does not prevent startup", () => {
+test('a security key with its default value, or for an unused feature, does not prevent startup', () => {
   const plain = {
     'connections.max.reauth.ms': '1000',
     'principal.builder.class': 'com.example.Names',
@@ -178,6 +178,6 @@ test.each([
   ['https://sluice.example.com', false],
   ['sluice.example.com:7080', false],
   ['*.example.com', false],
-])("http.host.names accepts only bare host names: %s", (names, isTaken) => {
+])('http.host.names accepts only bare host names: %s', (names, isTaken) => {
   expect(parseSettings([file({ 'http.host.names': names })]).ok).toBe(isTaken)
 })

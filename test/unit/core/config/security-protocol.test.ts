@@ -10,7 +10,7 @@ const mapped = (...entries: readonly string[]): Mapped => ({
   'controller.listener.names': ['SSL'],
 })
 
-test("a listener’s protocol comes from the map, then from its name, and defaults to PLAINTEXT", () => {
+test('a listener’s protocol comes from the map, then from its name, and defaults to PLAINTEXT', () => {
   const settings = mapped('INSIDE:SSL', 'outside:sasl_ssl', 'SSL:PLAINTEXT')
   const protocols = ['INSIDE', 'Outside', 'SSL', 'SASL_PLAINTEXT', 'CLIENT'].map((name) =>
     protocolOf(settings, name),
@@ -18,7 +18,7 @@ test("a listener’s protocol comes from the map, then from its name, and defaul
   expect(protocols).toEqual(['SSL', 'SASL_SSL', 'PLAINTEXT', 'SASL_PLAINTEXT', 'PLAINTEXT'])
 })
 
-test("a map with an invalid, duplicate or missing entry is rejected", () => {
+test('a map with an invalid, duplicate or missing entry is rejected', () => {
   expect(wrongProtocolMap(mapped(), ['CLIENT', 'CONTROLLER'])).toBe(undefined)
   expect(wrongProtocolMap(mapped('client:SSL', 'SSL:SSL'), ['CLIENT', 'SSL'])).toBe(undefined)
   expect(wrongProtocolMap(mapped('CLIENT:TLS'), ['CLIENT'])).toContain("not 'CLIENT:TLS'")
@@ -29,7 +29,7 @@ test("a map with an invalid, duplicate or missing entry is rejected", () => {
   expect(wrongProtocolMap(controllers, ['CLIENT'])).toContain('the listener CONTROLLER')
 })
 
-test("a map entry is split at its last colon, as in Kafka, or is rejected", () => {
+test('a map entry is split at its last colon, as in Kafka, or is rejected', () => {
   const unit = fc.constantFrom('a', 'B', ':', ':', ' ', 'SSL', 'plaintext', 'SASL_')
   fc.assert(
     fc.property(

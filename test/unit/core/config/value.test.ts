@@ -6,7 +6,7 @@ import { settings } from '../../../../src/core/config/settings.ts'
 import { isSettingKey } from '../../../../src/core/config/topic-settings.ts'
 import { parseSettingValue, printSettingValue } from '../../../../src/core/config/value.ts'
 
-test("every default is valid for its own declaration", () => {
+test('every default is valid for its own declaration', () => {
   for (const key of Object.keys(settings).filter(isSettingKey)) {
     const setting = settings[key]
     const parsed = parseSettingValue(setting, printSettingValue(setting.default))
@@ -14,7 +14,7 @@ test("every default is valid for its own declaration", () => {
   }
 })
 
-test("an invalid value is rejected with a description of the valid values", () => {
+test('an invalid value is rejected with a description of the valid values', () => {
   const expected = (key: keyof typeof settings, text: string): string => {
     const parsed = parseSettingValue(settings[key], text)
     return parsed.ok ? 'accepted' : parsed.expected
@@ -33,7 +33,7 @@ test('lists are split at commas and trimmed', () => {
   expect(parseSettingValue(settings['log.dirs'], '')).toEqual({ ok: true, value: [] })
 })
 
-test("any list survives a round trip, regardless of whitespace around its commas", () => {
+test('any list survives a round trip, regardless of whitespace around its commas', () => {
   const unit = fc.oneof(
     fc.constantFrom(' ', ';', ':', '=', '\\', '#', '[', ']'),
     fc.string({ unit: 'grapheme', maxLength: 1 }),

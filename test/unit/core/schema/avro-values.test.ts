@@ -27,7 +27,7 @@ const order = {
   ],
 }
 
-test("avsc’s output survives a round trip through JSON byte for byte", () => {
+test('avsc’s output survives a round trip through JSON byte for byte', () => {
   const [ours, theirs] = [parsed(order), avsc.Type.forSchema(order as avsc.Schema)]
   for (let count = 0; count < 300; count++) {
     const bytes = theirs.toBuffer(theirs.random())
@@ -36,7 +36,7 @@ test("avsc’s output survives a round trip through JSON byte for byte", () => {
   }
 })
 
-test("a long keeps its digits, defaults are filled in, and a union is unwrapped if unambiguous", () => {
+test('a long keeps its digits, defaults are filled in, and a union is unwrapped if unambiguous', () => {
   const json = '{"id":-9223372036854775808,"reals":[0.1,1e+39,{"int":2}],"tags":{"a":null,"b":"ü"}'
   const bytes = avroFromJson(parsed(order), parseJson(`${json}}`))
   expect(printJson(avroToJson(parsed(order), bytes))).toBe(`${json},"kind":"B","hash":"ab"}`)
@@ -53,11 +53,11 @@ test.each([
   ],
   ['{"id":1,"reals":[],"tags":{"a":"\\ud83d"}}', 'value.tags.a contains a lone surrogate'],
   ['{"id":1,"reals":[],"knd":"A"}', 'value has "knd", which is not a field of Order'],
-])("%s is rejected with the path of the field", (json, message) => {
+])('%s is rejected with the path of the field', (json, message) => {
   expect(() => avroFromJson(parsed(order), parseJson(json))).toThrow(message)
 })
 
-test("a short record that declares a huge item count exhausts the step budget", () => {
+test('a short record that declares a huge item count exhausts the step budget', () => {
   const bytes = Uint8Array.of(0xfe, 0xff, 0xff, 0xff, 0xff, 0x7f)
   expect(() => avroToJson(parsed({ type: 'array', items: 'null' }), bytes)).toThrow('steps')
 })

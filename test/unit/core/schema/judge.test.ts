@@ -38,7 +38,7 @@ const proto = (body: string, rest = ''): string =>
   `syntax = "proto3"; ${rest} message Order { ${body} }`
 const [text, whole, number] = [{ type: 'string' }, { type: 'integer' }, { type: 'number' }]
 
-test("an Avro incompatibility names the field at any depth", () => {
+test('an Avro incompatibility names the field at any depth', () => {
   const order = (price: string): object =>
     record({
       name: 'items',
@@ -51,7 +51,7 @@ test("an Avro incompatibility names the field at any depth", () => {
       ],
     })
   expect(verdict('AVRO', order('int'), order('double'))).toBe(
-    'The new schema cannot read records of version 1: Order.items[].price is written as double and read as int.',
+    'The new schema cannot read records of version 1: Order.items[].price is double in the writer schema but int in the reader schema.',
   )
   expect(
     verdict(
@@ -59,10 +59,10 @@ test("an Avro incompatibility names the field at any depth", () => {
       record({ name: 'title', type: 'string' }),
       record({ name: 'name', type: 'string' }),
     ),
-  ).toContain('Order.title is read but not written, and has no default')
+  ).toContain('Order.title is missing from the writer schema and has no default')
 })
 
-describe("JSON Schema: the wider schema can read the narrower one, but not vice versa", () => {
+describe('JSON Schema: the wider schema can read the narrower one, but not vice versa', () => {
   const tree = (value: object): object => ({
     $ref: '#/$defs/node',
     $defs: { node: closed({ value, next: { $ref: '#/$defs/node' } }) },
@@ -73,10 +73,20 @@ describe("JSON Schema: the wider schema can read the narrower one, but not vice 
     additionalItems,
   })
   test.each<[string, object, object, string]>([
-    ['integer to number', whole, number, '$ is written as number and read as integer'],
-    ['an added type', text, { type: ['string', 'null'] }, 'written as null'],
+    [
+      'integer to number',
+      whole,
+      number,
+      '$ is number in the writer schema but integer in the reader schema',
+    ],
+    ['an added type', text, { type: ['string', 'null'] }, 'is null in the writer schema'],
     ['a lower minLength', { ...text, minLength: 2 }, { ...text, minLength: 1 }, 'minLength 2'],
-    ['no maxLength', { ...text, maxLength: 2 }, text, 'maxLength 2 and written without'],
+    [
+      'no maxLength',
+      { ...text, maxLength: 2 },
+      text,
+      'maxLength 2 in the reader schema but none in the writer schema',
+    ],
     ['no pattern', { ...text, pattern: '^a' }, text, 'pattern'],
     ['a lower minimum', { ...number, minimum: 2 }, { ...number, minimum: 1 }, 'minimum 2'],
     [
@@ -103,7 +113,7 @@ describe("JSON Schema: the wider schema can read the narrower one, but not vice 
       'a property added to a closed object',
       closed({ a: text }),
       closed({ a: text, b: text }),
-      '$.b is written, but',
+      '$.b is allowed by the writer schema, but not',
     ],
     [
       'a property removed from an open object',
@@ -141,7 +151,12 @@ describe("JSON Schema: the wider schema can read the narrower one, but not vice 
       open({}, { maxProperties: 2 }),
       'maxProperties',
     ],
-    ['a removed dependency', open({}, { dependencies: { a: ['b'] } }), open({}), '$.a depends on b'],
+    [
+      'a removed dependency',
+      open({}, { dependencies: { a: ['b'] } }),
+      open({}),
+      '$.a depends on b',
+    ],
     ['wider items', { type: 'array', items: whole }, { type: 'array', items: number }, '$[]'],
     ['no uniqueItems', { type: 'array', uniqueItems: true }, { type: 'array' }, 'uniqueItems'],
     ['a lower minItems', { type: 'array', minItems: 1 }, { type: 'array' }, 'minItems'],
@@ -154,13 +169,18 @@ describe("JSON Schema: the wider schema can read the narrower one, but not vice 
       'null',
     ],
     ['a schema wrapped in anyOf', text, { anyOf: [whole, text] }, 'integer'],
-    ['a part removed from allOf', { allOf: [text, { maxLength: 2 }] }, { allOf: [text] }, 'maxLength'],
+    [
+      'a part removed from allOf',
+      { allOf: [text, { maxLength: 2 }] },
+      { allOf: [text] },
+      'maxLength',
+    ],
     ['a not that excludes less', { not: number }, { not: whole }, 'excludes more'],
     [
       'within a recursive type',
       tree(whole),
       tree(number),
-      '$.value is written as number',
+      '$.value is number in the writer schema',
     ],
     [
       'no if',
@@ -186,11 +206,11 @@ describe("JSON Schema: the wider schema can read the narrower one, but not vice 
     expect(verdict('JSON', withB(text), closed({}))).toContain('$.b is required')
   })
 
-  test("a $ref resolves to a referenced schema", () => {
+  test('a $ref resolves to a referenced schema', () => {
     const imports = [{ name: 'money.json', text: textOf({ $defs: { cents: whole } }) }]
     const price = closed({ price: { $ref: 'money.json#/$defs/cents' } })
     expect(verdict('JSON', price, closed({ price: number }), imports)).toContain(
-      '$.price is written as number',
+      '$.price is number in the writer schema',
     )
   })
 })
@@ -222,14 +242,14 @@ describe('Protobuf', () => {
       'a field number changes its type',
       proto('int32 a = 1;'),
       proto('string b = 1;'),
-      'Order.b (number 1) is written as int32 and read as string',
+      'Order.b (number 1) is int32 in the writer schema but string in the reader schema',
     ],
     ['int32 to sint32', proto('int32 a = 1;'), proto('sint32 a = 1;'), 'Order.a'],
     [
       'a repeated number becomes singular',
       proto('repeated int32 a = 1;'),
       proto('int32 a = 1;'),
-      'written as repeated int32',
+      'is repeated int32 in the writer schema',
     ],
     [
       'the key type of a map changes',
@@ -241,19 +261,19 @@ describe('Protobuf', () => {
       'the message type of a field changes',
       proto('A a = 1;', 'message A {} message B {}'),
       proto('B a = 1;', 'message A {} message B {}'),
-      'written as A and read as B',
+      'is A in the writer schema but B in the reader schema',
     ],
     [
       'a message is removed',
       proto('message Item {}'),
       proto(''),
-      'Order.Item is a message that the reader lacks',
+      'Order.Item is a message that is missing from the reader schema',
     ],
     [
       'the package changes',
       proto('', 'package a;'),
       proto('', 'package b;'),
-      'package is a for the writer',
+      'package is a in the writer schema',
     ],
     [
       'a field leaves a oneof',
@@ -296,7 +316,7 @@ describe('Protobuf', () => {
     else expect(verdict('PROTOBUF', after, before)).toContain(problem)
   })
 
-  test("an incompatible field in an imported file is reported", () => {
+  test('an incompatible field in an imported file is reported', () => {
     const source = (type: string) => ({
       type: 'PROTOBUF' as const,
       text: proto('Money price = 1;', 'import "money.proto";'),
@@ -315,7 +335,7 @@ describe('Protobuf', () => {
   })
 })
 
-describe("schema equality: always, only with normalize, or never", () => {
+describe('schema equality: always, only with normalize, or never', () => {
   const file = `syntax = "proto3"; package shop; import "google/protobuf/timestamp.proto"; option java_package = "com.shop";
     message Order { message Item { string unit_name = 1 [json_name = "unit"]; } enum Kind { A = 0; B = -1; }
       repeated Item items = 1; map<string, Kind> kinds = 2; optional int64 total = 3; oneof pay { string card = 4; bool cash = 5; }
@@ -421,11 +441,11 @@ test.each<[SchemaType, unknown, string]>([
   [
     'AVRO',
     record({ name: 'a', type: 'string', default: null }),
-    'Order.a is string, but its default is null',
+    'Order.a has the type string, but its default is null',
   ],
   ['AVRO', record({ name: 'a-b', type: 'int' }), '"a-b"'],
-  ['AVRO', record({ name: 'a', type: 'Order', default: {} }), 'more than 400 deep'],
-  ['AVRO', '['.repeat(100_000), 'nested more than 128 deep'],
+  ['AVRO', record({ name: 'a', type: 'Order', default: {} }), 'more than 400 levels deep'],
+  ['AVRO', '['.repeat(100_000), 'nested more than 128 levels deep'],
   ['JSON', { type: 'text' }, '#/type is "text"'],
   ['JSON', open({ a: 5 }), '#/properties/a is 5'],
   ['JSON', { $ref: 'http://127.0.0.1:1/order.json' }, 'are not fetched'],
@@ -439,15 +459,18 @@ test.each<[SchemaType, unknown, string]>([
   ['PROTOBUF', proto('reserved 1 to 3; int32 a = 2;'), 'reserved'],
   ['PROTOBUF', proto('Money a = 1;'), 'unknown type Money'],
   ['PROTOBUF', proto('', 'import "money.proto";'), 'list it in the references'],
-  ['PROTOBUF', 'edition = "2023";', 'only proto2 and proto3'],
-  ['PROTOBUF', 'message A {'.repeat(50_000), 'more than 128 deep'],
+  ['PROTOBUF', 'edition = "2023";', 'use proto2 or proto3'],
+  ['PROTOBUF', 'message A {'.repeat(50_000), 'more than 128 levels deep'],
   ['PROTOBUF', '/* '.repeat(100_000), 'not valid Protobuf'],
-  ['PROTOBUF', 'order', 'The schema is invalid'],
-])("an invalid %s schema is rejected with the location of the error: case %#", (type, schema, message) => {
-  expect(verdict(type, schema)).toContain(message)
-})
+  ['PROTOBUF', 'order', 'The PROTOBUF schema is invalid'],
+])(
+  'an invalid %s schema is rejected with the location of the error: case %#',
+  (type, schema, message) => {
+    expect(verdict(type, schema)).toContain(message)
+  },
+)
 
-test("a comparison that exceeds the step budget is reported as undetermined", () => {
+test('a comparison that exceeds the step budget is reported as undetermined', () => {
   const union = (type: string): object[] =>
     Array.from({ length: 1500 }, (_, index) => ({
       type: 'fixed',
@@ -455,6 +478,6 @@ test("a comparison that exceeds the step budget is reported as undetermined", ()
       size: 1,
     }))
   expect(verdict('AVRO', union('A'), union('B'))).toContain(
-    'Cannot determine compatibility with version 1: it takes more than',
+    'Cannot determine compatibility with version 1: checking it takes more than',
   )
 })

@@ -90,7 +90,7 @@ function run(random: Random): number {
   return meanings.size
 }
 
-test("an ID is never assigned to a second schema, and a compacted log replays to the same state", () => {
+test('an ID is never assigned to a second schema, and a compacted log replays to the same state', () => {
   const seedCount = Number(process.env['SCHEMA_SEEDS'] ?? 40)
   const counts = Array.from({ length: seedCount }, (_, seed) => run(seededRandom(seed)))
   expect(Math.min(...counts)).toBeGreaterThan(10)

@@ -26,7 +26,7 @@ function decide(acls: readonly Acl[], operation: AskedOperation, caller: Caller 
   return new AclIndex(acls).decide(caller, operation, orders)
 }
 
-test("Read, Write, Delete and Alter imply Describe", () => {
+test('Read, Write, Delete and Alter imply Describe', () => {
   expect(decide([allowed], 'describe')).toBe('allowed')
   expect(decide([allowed], 'write')).toBe('denied')
   expect(decide([{ ...allowed, operation: 'alter-configs' }], 'describe-configs')).toBe('allowed')
@@ -34,19 +34,19 @@ test("Read, Write, Delete and Alter imply Describe", () => {
   expect(decide([{ ...allowed, operation: 'all' }], 'delete')).toBe('allowed')
 })
 
-test("a deny ACL overrides an allow ACL, but denies only its own operation", () => {
+test('a deny ACL overrides an allow ACL, but denies only its own operation', () => {
   const denied: Acl = { ...allowed, principal: 'User:*', permission: 'deny' }
   expect(decide([allowed, denied], 'read')).toBe('denied')
   expect(decide([{ ...allowed, operation: 'all' }, denied], 'describe')).toBe('allowed')
 })
 
-test("a resource with an ACL for another principal is denied by default", () => {
+test('a resource with an ACL for another principal is denied by default', () => {
   expect(decide([], 'read')).toBe('none')
   expect(decide([allowed], 'read', bob)).toBe('denied')
   expect(decide([{ ...allowed, name: 'other' }], 'read', bob)).toBe('none')
 })
 
-test("an operation is allowed on some topic unless deny ACLs cover every allowed topic", () => {
+test('an operation is allowed on some topic unless deny ACLs cover every allowed topic', () => {
   const write: Acl = { ...allowed, operation: 'write' }
   const some = (...acls: readonly Acl[]): boolean =>
     new AclIndex(acls).allowsSome(ann, 'write', 'topic')
@@ -91,7 +91,7 @@ function decideNaively(
   return about.length === 0 ? 'none' : 'denied'
 }
 
-test("the index agrees with the naive model on random ACLs", () => {
+test('the index agrees with the naive model on random ACLs', () => {
   const random = seededRandom('acl-index')
   const one = <T>(items: readonly T[]): T => items[random.below(items.length)] as T
   const names = ['a', 'ab', 'abc', 'b', 'ba', '*']

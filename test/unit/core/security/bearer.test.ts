@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { bearerMessage, readBearer } from '../../../../src/core/security/bearer.ts'
 
-test("the token is read from every valid form of the client message", () => {
+test('the token is read from every valid form of the client message', () => {
   expect(readBearer(bearerMessage('abc.d-e_f.~+/='))).toEqual({ token: 'abc.d-e_f.~+/=' })
   const read = (text: string): unknown => readBearer(utf8(text))
   expect(read('n,a=,\u0001auth=Bearer abc\u0001\u0001')).toEqual({ token: 'abc' })
@@ -14,7 +14,7 @@ test("the token is read from every valid form of the client message", () => {
   })
 })
 
-test("a malformed message is rejected", () => {
+test('a malformed message is rejected', () => {
   const others = [
     '',
     'abc',

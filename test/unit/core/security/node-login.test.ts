@@ -39,7 +39,7 @@ test.each([
   )
 })
 
-test("any quoted password with escaped quotes and backslashes is read unchanged", () => {
+test('any quoted password with escaped quotes and backslashes is read unchanged', () => {
   const password = fc.string({ unit: 'grapheme' }).filter((text) => !/[\r\n]/.test(text))
   fc.assert(
     fc.property(password, fc.constantFrom('"', "'"), (secret, quote) => {

@@ -24,7 +24,7 @@ async function credential(
   return credentialOf(systemPasswords, mechanism, { ...salting, saltedPassword })
 }
 
-test("the example exchange of RFC 7677 is reproduced exactly", async () => {
+test('the example exchange of RFC 7677 is reproduced exactly', async () => {
   const mechanism = 'SCRAM-SHA-256'
   const salt = present(fromBase64('W22ZaJ0SNY7soEsUEjb6gQ=='), 'the salt')
   const known = await credential(mechanism, 'pencil', salt)
@@ -53,7 +53,7 @@ test("the example exchange of RFC 7677 is reproduced exactly", async () => {
   expect(client.isGenuine(utf8('v=7rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4='))).toBe(false)
 })
 
-test.each(scramMechanisms)("%s accepts only the correct password", async (mechanism) => {
+test.each(scramMechanisms)('%s accepts only the correct password', async (mechanism) => {
   const known = await credential(mechanism, 'gehe,im=ß', utf8('salt'))
   const login = async (password: string): Promise<boolean> => {
     const client = new ScramClient(systemPasswords, { mechanism, username: 'a,b=c', nonce: 'abc' })
@@ -74,7 +74,7 @@ test.each(scramMechanisms)("%s accepts only the correct password", async (mechan
   expect(await login('')).toBe(false)
 })
 
-test("malformed or unsupported SCRAM messages are rejected", () => {
+test('malformed or unsupported SCRAM messages are rejected', () => {
   const read = (text: string): unknown => readClientFirst(utf8(text))
   expect(read('p=tls-unique,,n=user,r=abc')).toBeUndefined()
   expect(read('n,,n=us=er,r=abc')).toBeUndefined()
@@ -90,7 +90,7 @@ test("malformed or unsupported SCRAM messages are rejected", () => {
   expect(client.salting(utf8('r=abc,s=c2FsdA==,i=4096'))).toBeUndefined()
 })
 
-test("base64 matches that of Node.js", () => {
+test('base64 matches that of Node.js', () => {
   for (let length = 0; length < 50; length++) {
     const bytes = Uint8Array.from({ length }, (_, index) => (index * 77 + length * 31) & 255)
     const text = Buffer.from(bytes).toString('base64')

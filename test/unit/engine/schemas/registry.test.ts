@@ -37,7 +37,7 @@ async function recordsOfLog(
   return records
 }
 
-test("after a takeover, another registry’s schemas are served and only the cluster may write _schemas", async () => {
+test('after a takeover, another registry’s schemas are served and only the cluster may write _schemas', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -74,10 +74,8 @@ test("after a takeover, another registry’s schemas are served and only the clu
     inForce: { compatibility: 'FULL' },
     findings: [
       expect.stringContaining('ID 8 is used by different schemas: version 1 of a, version 1 of b'),
-      expect.stringContaining(
-        'contexts, which are not supported are skipped: 1, the first at offset 4',
-      ),
-      expect.stringContaining('skipped: 1, the first at offset 7'),
+      expect.stringContaining('unsupported schema contexts: 1, the first at offset 4'),
+      expect.stringContaining('not schema registry records: 1, the first at offset 7'),
     ],
   })
   await expect(producer.send(log, { key: 'k', value: 'v' })).rejects.toMatchObject(
@@ -114,7 +112,7 @@ test("after a takeover, another registry’s schemas are served and only the clu
   expect((await admin.schemas.register('e', { text: '"float"' })).id).toBeGreaterThan(100_000)
 })
 
-test("_schemas must have one partition and stay compacted", async () => {
+test('_schemas must have one partition and stay compacted', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -138,7 +136,7 @@ test("_schemas must have one partition and stay compacted", async () => {
   ).rejects.toMatchObject(failing('INVALID_CONFIG'))
 })
 
-test("takeover and validation require metadata.version 4, and a takeover blocks a downgrade", async () => {
+test('takeover and validation require metadata.version 4, and a takeover blocks a downgrade', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { admin } = client
@@ -156,7 +154,7 @@ test("takeover and validation require metadata.version 4, and a takeover blocks 
 })
 
 test.each(Array.from({ length: Number(process.env['SCHEMA_SEEDS'] ?? 2) }, (_, seed) => seed))(
-  "a registration is visible on every broker at once, and IDs are stable across failovers: seed %i",
+  'a registration is visible on every broker at once, and IDs are stable across failovers: seed %i',
   async (seed) => {
     await using cluster = await startCluster(3, { seed: `schemas ${seed}` })
     await using client = cluster.client()
@@ -204,7 +202,7 @@ test.each(Array.from({ length: Number(process.env['SCHEMA_SEEDS'] ?? 2) }, (_, s
   },
 )
 
-test("of two concurrent registrations that are incompatible with each other, one is rejected", async () => {
+test('of two concurrent registrations that are incompatible with each other, one is rejected', async () => {
   await using cluster = await startCluster(1)
   await using client = cluster.client()
   const { schemas } = client.admin
@@ -218,7 +216,7 @@ test("of two concurrent registrations that are incompatible with each other, one
   expect(both.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected'])
 })
 
-test("a topic with validation accepts tombstones, and its subject’s IDs as soon as they are registered", async () => {
+test('a topic with validation accepts tombstones, and its subject’s IDs as soon as they are registered', async () => {
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   const { admin } = client
@@ -244,7 +242,7 @@ test("a topic with validation accepts tombstones, and its subject’s IDs as soo
   }
   await send(undefined)
   await expect(send(withId(other.id))).rejects.toMatchObject(
-    failing('INVALID_RECORD', `the schema ${other.id} in record 0`),
+    failing('INVALID_RECORD', `schema ID ${other.id} in record 0`),
   )
   await expect(send('plain')).rejects.toMatchObject(
     failing('INVALID_RECORD', 'without a schema ID'),
@@ -260,7 +258,7 @@ test("a topic with validation accepts tombstones, and its subject’s IDs as soo
   await expect(send(withId(id))).rejects.toMatchObject(failing('INVALID_RECORD'))
 })
 
-test("while the registry has no leader, records with cached IDs are accepted and others wait", async () => {
+test('while the registry has no leader, records with cached IDs are accepted and others wait', async () => {
   await using cluster = await startCluster(3, {
     settings: { 'offsets.topic.replication.factor': 1 },
   })
@@ -285,7 +283,7 @@ test("while the registry has no leader, records with cached IDs are accepted and
   expect(await waiting).toMatchObject({ offset: 2 })
 })
 
-test("while _schemas is a mirror topic the registry is read-only, and after promotion it accepts writes", async () => {
+test('while _schemas is a mirror topic the registry is read-only, and after promotion it accepts writes', async () => {
   await besideKafka(1, async (stage) => {
     const { schemas } = stage.client.admin
     const write = (id: number): void => {

@@ -102,7 +102,7 @@ test('subjects, versions and IDs', async () => {
     [
       'POST /subjects/s/versions',
       asText,
-      /^409 409 .*Order\.a is written as int and read as string/,
+      /^409 409 .*Order\.a is int in the writer schema but string in the reader schema/,
     ],
     [
       'POST /subjects/s/versions',
