@@ -1,7 +1,8 @@
 /**
- * Commands say who is missing. A step that concerns a broker which is old, not in sync or down is refused or names it, and while a
- * coordinator or the active controller is away no command shows the past, or a part, as the whole present. Each test names the
- * cluster state that it needs. In file order they share one cluster.
+ * CLI commands report unavailable nodes. An operation that involves an old, out-of-sync or stopped broker is rejected
+ * or names that broker. While a coordinator or the active controller is down, no command presents stale or partial
+ * state as current and complete. Each test names the cluster state that it needs. In file order, the tests share one
+ * cluster.
  */
 import { Command } from 'commander'
 import { afterAll, expect, test } from 'vitest'
@@ -14,10 +15,16 @@ import { untilBrokersKnow } from '../processes/brokers-know.ts'
 import { type Ended, sluice } from '../processes/command.ts'
 import { clientBehind, warningsTo } from '../unit/engine/client/start-cluster.ts'
 
-/** A step names broker 3, is refused until all nodes are upgraded, is done since the state does not concern it, or is not tried (-). */
+/**
+ * The expected result of a command: it names broker 3, is rejected until all nodes are upgraded, succeeds because the
+ * state does not affect it, or is not run (`-`).
+ */
 type Answer = 'names' | 'refused' | 'done' | '-'
 
-/** Each step, and its answer while broker 3 may be old, is not in sync, or is down. They leave the cluster as they found it. */
+/**
+ * Each command, with its expected result when broker 3 may run an old version, is out of sync, or is down. Together the
+ * commands leave the cluster unchanged.
+ */
 // prettier-ignore
 const steps: readonly (readonly [line: string, old: Answer, behind: Answer, down: Answer])[] = [
   ['elect preferred --topic all',                      'done',    'names', 'names'],
@@ -31,7 +38,7 @@ const steps: readonly (readonly [line: string, old: Answer, behind: Answer, down
   ['reassign cancel',                                  'done',    'done',  'done'],
   ['broker drain 2 --no-wait',                         'refused', 'names', 'names'],
   ['broker decommission 2 --timeout 500ms',            'refused', 'names', 'names'],
-  ['broker drain 1',                                   '-',       '-',     'names'], // too few are left
+  ['broker drain 1',                                   '-',       '-',     'names'], // too few brokers would remain
   ['broker undrain 2',                                 'done',    'done',  'done'],
   ['reassign cancel',                                  'done',    'done',  'done'],
   ['topic create new --replication-factor 4',          'done',    'done',  'names'],
@@ -48,7 +55,7 @@ const steps: readonly (readonly [line: string, old: Answer, behind: Answer, down
   ['consume all --share --group workers',              'refused', '-',     '-'],
 ]
 
-/** Commands that show what a coordinator keeps, each with the topic in which that is kept. */
+/** Commands that show coordinator state, grouped by the internal topic that stores that state. */
 const ofCoordinators = Object.entries({
   __consumer_offsets: [
     'group list',
@@ -72,7 +79,7 @@ const ofCoordinators = Object.entries({
   ],
 }).flatMap(([topic, lines]) => lines.map((line) => ({ line, topic })))
 
-/** The other commands that show the state of the cluster. */
+/** The other commands that show cluster state. */
 const ofController = [
   ...['broker list', 'broker describe 2', 'broker safe-to-stop 1', 'logdirs list'],
   ...['topic list', 'topic describe all', 'config get topic all', 'features describe'],
@@ -83,9 +90,9 @@ const ofController = [
   ...['metadata ls', 'metadata cat /brokers/1', 'metadata tree', 'metadata find'],
 ]
 
-/** Commands without a row above, by the reason for that. A name stands for its subcommands too. */
+/** Commands without a row above, grouped by the reason. A name also covers its subcommands. */
 const withoutRow = Object.values({
-  'they ask no cluster': [
+  'they do not contact a cluster': [
     'dev',
     'start',
     'format',
@@ -97,12 +104,12 @@ const withoutRow = Object.values({
     'backup list',
     'quorum recover',
   ],
-  'they ask each address themselves, and name those that fail': [
+  'they contact each address directly, and report those that fail': [
     'console',
     'doctor connect',
     'doctor migrate',
   ],
-  'one leader or the active controller does them, or they fail': [
+  'they run on one leader or on the active controller, or they fail': [
     ...['bench', 'backup restore', 'topic delete-records', 'transaction abort', 'streams reset'],
     ...[
       'group reset-offsets',
@@ -115,7 +122,7 @@ const withoutRow = Object.values({
     ...['schema add', 'schema delete', 'user remove', 'acl add', 'acl remove', 'quota unset'],
     ...['mirror start', 'mirror promote', 'mirror restart', 'mirror stop'],
   ],
-  'the tests of core/controller/feature and core/raft/voter-change.ts have their rows': [
+  'the tests of core/controller/feature and core/raft/voter-change.ts cover them': [
     'features upgrade',
     'features downgrade',
     'quorum add-voter',
@@ -127,7 +134,7 @@ const patience = { timeout: 60_000 }
 let cluster: TestCluster
 let client: Client
 
-/** Each state of the cluster, and how it is reached from the previous one. */
+/** The states of the cluster, each with the transition from the previous state. */
 const transitions = [
   ['healthy', startCluster],
   ['broker 3 out of sync', throttleBroker3],
@@ -162,7 +169,7 @@ async function closeCluster(): Promise<void> {
 
 afterAll(closeCluster)
 
-/** A plan that gives up broker 2 and keeps broker 3. */
+/** A reassignment plan that removes broker 2 and keeps broker 3. */
 const move = JSON.stringify({ partitions: [{ topic: 'all', partition: 0, replicas: [3, 4, 1] }] })
 
 async function run(line: string): Promise<Ended> {
@@ -170,7 +177,10 @@ async function run(line: string): Promise<Ended> {
   return sluice([...line.split(' '), '--bootstrap', first], { input: `${move}\n` })
 }
 
-/** Runs a command until it says what is expected: on a busy machine a short `--timeout` may end it before it has heard anything. */
+/**
+ * Checks the output of a command. A command with a short `--timeout` is retried, because on a busy host it may time out
+ * before its first response.
+ */
 async function expectSaid(line: string, said: RegExp): Promise<void> {
   const outputOf = async (): Promise<string> => {
     const { status, stdout, stderr } = await run(line)
@@ -199,7 +209,7 @@ async function killBroker3(): Promise<void> {
   await expect.poll(async () => (await run('broker list')).stdout, patience).toContain('fenced')
 }
 
-test('each command has a row here, or a reason to have none', async () => {
+test("every command has a row in this file, or a reason for having none", async () => {
   const program = new Command('sluice')
   for (const { load } of Object.values(commands)) (await load()).addCommand(program)
   const names = program.commands.flatMap((one) =>
@@ -218,7 +228,7 @@ test('each command has a row here, or a reason to have none', async () => {
   expect(names.filter((name) => !hasRow(name))).toEqual([])
 })
 
-test('while nodes may be old, each step that they would not understand is refused', async () => {
+test("while old nodes may be running, operations that they do not support are rejected", async () => {
   await reach('healthy')
   await client.admin.updateFeatures({ 'metadata.version': 1 }, { mayLower: true })
   await expectSteps(1)
@@ -227,7 +237,7 @@ test('while nodes may be old, each step that they would not understand is refuse
 
 async function throttleBroker3(): Promise<void> {
   await killBroker3()
-  // At this rate the broker needs most of an hour for the records that it has missed.
+  // At this rate, the broker needs most of an hour to catch up.
   await expectSaid('reassign throttle 1kB', /^status 0/)
   await client.admin.alterConfig(
     { type: 'topic', name: 'all' },
@@ -239,7 +249,7 @@ async function throttleBroker3(): Promise<void> {
   await cluster.start(3)
 }
 
-test('with broker 3 not in sync, each step that depends on it names it', async () => {
+test("with broker 3 out of sync, every operation that depends on it names it", async () => {
   await reach('broker 3 out of sync')
   await expectSteps(2)
 })
@@ -250,12 +260,12 @@ async function stopBroker3WithCoordinators(): Promise<void> {
   await killBroker3()
 }
 
-test('with broker 3 down, each step that depends on it names it', async () => {
+test("with broker 3 down, every operation that depends on it names it", async () => {
   await reach('broker 3 down')
   await expectSteps(3)
 })
 
-/** Has the topics of all coordinators made, and moves them to broker 3 alone. */
+/** Creates the internal topics of all coordinators, with broker 3 as their only replica. */
 async function giveCoordinatorsTo3(): Promise<void> {
   const { admin } = client
   await admin.createTopic('_schemas', {
@@ -282,12 +292,12 @@ async function giveCoordinatorsTo3(): Promise<void> {
   await cluster.waitUntil(async () => (await admin.reassignments.list()).length === 0)
 }
 
-test('a topic that has nothing on that broker is made without a word of it', async () => {
+test("creating a topic with no replica on the stopped broker prints no warning", async () => {
   await reach('broker 3 down')
   expect(await run('topic create own --replication-factor 1')).toMatchObject({ stderr: '' })
 })
 
-test('while a coordinator is away, each command that shows what it keeps fails, and names its topic', async () => {
+test("while a coordinator is down, commands that show its state fail and name its topic", async () => {
   await reach('broker 3 down')
   await mapBounded(5, ofCoordinators, async ({ line, topic }) =>
     expectSaid(
@@ -305,11 +315,11 @@ async function stopController(): Promise<void> {
   await expect.poll(async () => (await run('broker list')).stderr, patience).toMatch(saysSo)
 }
 
-test('without an active controller, each command that shows state says so', async () => {
+test("without an active controller, every command that shows state reports that", async () => {
   await reach('no controller')
   const lines = [...ofController, ...ofCoordinators.map(({ line }) => line)]
   await mapBounded(5, lines, async (line) => expectSaid(`${line} --timeout 400ms`, saysSo))
-  // Programs find stdout as always, and one JSON value on stderr, also when the command fails.
+  // With --json, stdout is unchanged and stderr holds one JSON value, even when the command fails.
   const warning = { code: 'NO_ACTIVE_CONTROLLER', message: expect.stringMatching(saysSo) as string }
   const [listed, failed] = await Promise.all([
     run('topic list --json'),
@@ -322,7 +332,7 @@ test('without an active controller, each command that shows state says so', asyn
   expect(stdout.split('\n').filter((line) => line.startsWith('ok'))).toEqual([])
 })
 
-test('without an active controller, a call says so although the refusal of its broker comes too late', async () => {
+test("a call reports the missing controller even if its request to the broker times out", async () => {
   await reach('no controller')
   await using behind = clientBehind(
     cluster,

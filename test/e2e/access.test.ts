@@ -1,6 +1,6 @@
 /**
- * Logins and access control on a cluster of real processes: who has rights on one topic can do exactly that, by the SDK and by
- * kafkajs, and rights that are taken away end at once, also after the controller has gone.
+ * Authentication and authorization on a cluster of real processes. A user can do exactly what its ACLs allow, through
+ * the SDK, HTTP and KafkaJS. Removing an ACL takes effect at once, including after a controller failover.
  */
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -54,7 +54,7 @@ function clientOf(username: keyof typeof passwords, password = passwords[usernam
   return new Client({ bootstrap: running.bootstrap, sasl: { username, password } })
 }
 
-/** The code with which a call fails. */
+/** Returns the error code of a call, or `done` if it succeeds. */
 async function codeOf(call: Promise<unknown>): Promise<string> {
   return call.then(
     () => 'done',
@@ -62,7 +62,7 @@ async function codeOf(call: Promise<unknown>): Promise<string> {
   )
 }
 
-test('a user with rights on one topic can do exactly that', async () => {
+test("a user with ACLs on one topic can do only what they allow", async () => {
   await using ann = clientOf('ann')
   await using producer = ann.producer()
   expect(await codeOf(producer.send('orders', { value: 'one' }))).toBe('done')
@@ -74,7 +74,7 @@ test('a user with rights on one topic can do exactly that', async () => {
   expect(await codeOf(ann.admin.users.set('ann', 'x'))).toBe('CLUSTER_AUTHORIZATION_FAILED')
 })
 
-test('over HTTP a user may do exactly the same, whichever node leads or coordinates', async () => {
+test("the same ACLs apply over HTTP, whichever node is the leader or coordinator", async () => {
   const address = running.status.nodes[0]?.http ?? ''
   const [ann, root] = [
     new WebApi(address, `ann:${passwords.ann}`),
@@ -131,7 +131,7 @@ test('over HTTP a user may do exactly the same, whichever node leads or coordina
   for (const ask of refused)
     await expect(ask(), String(ask)).rejects.toThrow(/^403 \w+_AUTHORIZATION_FAILED/)
 
-  // Records for later are checked by the leader of their partition, whichever node is asked.
+  // The partition leader authorizes access to scheduled records, whichever node receives the request.
   await using sender = admin.producer()
   await sender.send('bills', { value: 'later', delayMs: 3_600_000 })
   const { scheduleId: id } = await sender.send('orders', { value: 'later', delayMs: 3_600_000 })
@@ -162,7 +162,7 @@ test('over HTTP a user may do exactly the same, whichever node leads or coordina
   for (const name of ['readers', 'others']) await root.ask('DELETE /groups/{group}', { name })
 })
 
-test('the audit has what was refused over HTTP, with its address, and nothing that a list left out', async () => {
+test("the audit log records HTTP denials with the client address, but not items filtered from lists", async () => {
   const address = running.status.nodes[0]?.http ?? ''
   await admin.admin.users.set('cy', 'own')
   await admin.admin.groups.resetOffsets('unseen', 'earliest', { topic: 'orders' })
@@ -193,7 +193,7 @@ test('the audit has what was refused over HTTP, with its address, and nothing th
 })
 
 test.runIf(hasBrowser)(
-  'the console asks for a login, which the link of sluice console has, once',
+  "the console requires a login, and the link from sluice console logs in only once",
   async () => {
     await using browser = await launchBrowser()
     const page = await browser.newPage()
@@ -215,7 +215,7 @@ test.runIf(hasBrowser)(
   },
 )
 
-test('the start of a run names every right that it lacks, with a command that grants it', async () => {
+test("consumer.run reports every missing ACL at startup, with a command that grants it", async () => {
   await admin.admin.users.set('bob', passwords.bob)
   await untilBrokersKnow(admin)
   await using bob = clientOf('bob')
@@ -241,7 +241,7 @@ test('the start of a run names every right that it lacks, with a command that gr
     const args = [...String(command).split(' '), '--bootstrap', running.bootstrap]
     expect(await sluice(args, { env })).toMatchObject({ status: 0 })
   }
-  // Each broker hears of the last right by itself, and the run may ask any.
+  // Each broker learns of the last ACL separately, and the consumer may contact any broker.
   for (const { http } of running.status.nodes) {
     const there = new WebApi(http, `bob:${passwords.bob}`)
     await expect.poll(async () => there.ask('GET /topics'), { timeout: 60_000 }).toHaveLength(2)
@@ -256,7 +256,7 @@ test('the start of a run names every right that it lacks, with a command that gr
 
 const settling = ['read', 'write', 'create'].map((right) => `${right} --topic lost.settled`)
 
-/** A command line or a call of the SDK, and the rights that it is to name. */
+/** A command line or an SDK call, followed by the missing ACLs that its error must list. */
 // prettier-ignore
 const beginnings: readonly (readonly [string | ((client: Client) => Promise<unknown>), ...string[]])[] = [
   ['consume closed',                       'read --topic closed'],
@@ -280,7 +280,7 @@ const beginnings: readonly (readonly [string | ((client: Client) => Promise<unkn
   [async (client) => client.consumer({ group: 'h' }).batches('closed').next(),      'read --topic closed', 'read --group h'],
 ]
 
-test('a first refusal names all rights that the work takes, and no weaker ones', async () => {
+test("the first denial lists all ACLs that the operation needs, and no weaker ones", async () => {
   const login = { username: 'dee', password: 'own' }
   await admin.admin.users.set(login.username, login.password)
   await admin.admin.createTopic('lost', { partitions: 1 })
@@ -307,13 +307,13 @@ test('a first refusal names all rights that the work takes, and no weaker ones',
       expect.soft(named, `${when}: ${String(work)}`).toEqual(rights)
     }
   }
-  await expectNamed('without any right')
+  await expectNamed('without any ACL')
   const seeing = { principal: 'User:dee', operation: 'describe', resourceType: 'topic' } as const
   await admin.admin.acls.add(['closed', 'vault'].map((name) => ({ ...seeing, name })))
-  await expectNamed('with the right to describe')
+  await expectNamed('with a describe ACL')
 })
 
-test('the rights that were refused and are still missing are suggested', async () => {
+test("acl suggest lists the ACLs that denied requests still lack", async () => {
   const env = {
     SLUICE_BOOTSTRAP: running.bootstrap,
     SLUICE_USER: 'admin',
@@ -328,7 +328,7 @@ test('the rights that were refused and are still missing are suggested', async (
     .toContain('sluice acl add --principal User:ann --operation create --topic wanted\n')
 })
 
-test('who does not log in, or with a wrong password, is told so at once', async () => {
+test("a client with missing or wrong credentials fails immediately", async () => {
   await using wrong = clientOf('ann', 'a guess')
   expect(await codeOf(wrong.admin.listTopics())).toBe('SASL_AUTHENTICATION_FAILED')
   await using nobody = new Client({ bootstrap: running.bootstrap })
@@ -339,7 +339,7 @@ test('who does not log in, or with a wrong password, is told so at once', async 
 })
 
 test.each(['scram-sha-256', 'scram-sha-512', 'plain'] as const)(
-  'kafkajs logs in by %s, with the same rights',
+  "KafkaJS authenticates with %s, and the same ACLs apply",
   async (mechanism) => {
     const kafka = (password: string): Kafka =>
       new Kafka({
@@ -359,7 +359,7 @@ test.each(['scram-sha-256', 'scram-sha-512', 'plain'] as const)(
   },
 )
 
-test('clients log in again while they work, until their user is removed', async () => {
+test("clients re-authenticate under load until their user is removed", async () => {
   const user = { username: 'bob', password: 'bob’s own' }
   await admin.admin.users.set(user.username, user.password)
   await admin.admin.acls.add([
@@ -388,7 +388,7 @@ test('clients log in again while they work, until their user is removed', async 
   await other.disconnect()
 })
 
-test('a topic that a Kafka client may not know of is refused whether it exists or not', async () => {
+test("a Kafka client is denied a topic that it may not describe, whether or not the topic exists", async () => {
   await using peer = await KafkaPeer.connect(Number(/:(\d+)/.exec(running.bootstrap)?.[1]))
   peer.send(saslHandshakeApi, 1, 1, { mechanism: 'PLAIN' })
   await peer.next()
@@ -405,14 +405,14 @@ test('a topic that a Kafka client may not know of is refused whether it exists o
   expect(codes).toEqual([29, 29]) // TOPIC_AUTHORIZATION_FAILED
 })
 
-test('every change and every refusal is a line in the audit topic', async () => {
+test("every change and every denial is recorded in the audit topic", async () => {
   await using ann = clientOf('ann')
   expect(await codeOf(ann.admin.deleteTopic('bills'))).toBe('TOPIC_AUTHORIZATION_FAILED')
   await admin.admin.createTopic('traced', { partitions: 1 })
   await admin.admin.acls.add([
     { principal: 'User:ann', resourceType: 'topic', name: 'traced', operation: 'delete' },
   ])
-  // Ann's broker may learn of the entry later than the one that answered the admin.
+  // Ann's broker may learn of the ACL later than the broker that responded to the admin.
   await expect
     .poll(async () => codeOf(ann.admin.deleteTopic('traced')), { timeout: 30_000 })
     .toBe('done')
@@ -438,7 +438,7 @@ test('every change and every refusal is a line in the audit topic', async () => 
   ]
   const audit = admin.topic('audit', { value: serde.json<Record<string, unknown>>() })
   const reading = { from: 'beginning', signal: AbortSignal.timeout(60_000) } as const
-  // Each broker writes its own lines, and nothing orders those of two brokers.
+  // Each broker writes its own audit records, so those of different brokers have no defined order.
   for await (const { value } of admin.consumer().subscribe(audit, reading)) {
     expect(value).toMatchObject({
       time: expect.any(String) as string,
@@ -453,7 +453,7 @@ test('every change and every refusal is a line in the audit topic', async () => 
   expect(wanted).toEqual([])
 })
 
-test('rights that are taken away end while a consumer reads, whichever controller is active', async () => {
+test("removing an ACL stops a running consumer, even after a controller failover", async () => {
   await using ann = clientOf('ann')
   await using consumer = ann.consumer({ group: 'readers', from: 'earliest' })
   const values: unknown[] = []
@@ -464,7 +464,7 @@ test('rights that are taken away end while a consumer reads, whichever controlle
   await expect.poll(() => values.length, { timeout: 60_000 }).toBeGreaterThan(0)
   const { leaderId } = await admin.admin.describeQuorum()
   await running.cluster.kill(leaderId)
-  // A change that meets the dying node ends as unknown, and rightly so: the next controller has to be there first.
+  // A change that is sent to the dying controller has an unknown outcome, so wait for the next controller.
   await expect
     .poll(async () => (await admin.admin.describeQuorum()).leaderId, { timeout: 60_000 })
     .not.toBe(leaderId)

@@ -1,4 +1,4 @@
-/** A program that awaits a call of the SDK or of streams lives until the call has ended, whatever else it holds. */
+/** An awaited SDK or Streams call keeps the process alive until the call completes, even if nothing else does. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -19,7 +19,7 @@ let client: Client
 let ticking: NodeJS.Timeout
 
 beforeAll(async () => {
-  // A broker that misses heartbeats on a busy machine would be fenced, and the programs would warn of that.
+  // On a busy host the broker could miss heartbeats and be fenced, and the programs would print warnings.
   const settings = {
     'broker.session.timeout.ms': 600_000,
     'controller.quorum.fetch.timeout.ms': 10_000,
@@ -30,9 +30,9 @@ beforeAll(async () => {
     await client.admin.createTopic(name, { partitions: 1 })
   }
   const producer = client.producer()
-  // Late enough for a program that nothing holds to end first.
+  // The interval is long enough for a program with an empty event loop to exit before the next record.
   ticking = setInterval(() => {
-    producer.send('ticks', { key: 'tick', value: 'tick' }).catch(() => undefined) // the last one meets the end
+    producer.send('ticks', { key: 'tick', value: 'tick' }).catch(() => undefined) // the last send fails at shutdown
   }, 500)
 })
 
@@ -53,7 +53,7 @@ ticks.leftJoin(places, (tick) => tick, { key: (tick) => tick }).to(text('written
 const app = new StreamsApp(client, builder.build(), { applicationId: 'NAME' })
 `
 
-/** Each program ends with the call that it awaits. */
+/** Each program ends with the awaited call under test. */
 const programs: Readonly<Record<string, string>> = {
   'producer.send': `await client.producer().send('written', { value: '1' })`,
   'producer.sendMany': `await client.producer().sendMany('written', [{ value: '1' }])`,
@@ -83,7 +83,7 @@ const programs: Readonly<Record<string, string>> = {
     await consumer.close()`,
   'queue.run': `const queue = client.queue('ticks', { group: 'NAME', from: 'latest' })
     await queue.run(() => queue.close())`,
-  'records for later, schemas and mirrors': `await client.admin.createTopic('NAME')
+  'scheduled records, schemas and mirrors': `await client.admin.createTopic('NAME')
     await client.admin.schemas.takeOver()
     const notes = topic('NAME', { value: serde.avro('string') })
     const { scheduleId } = await client.producer().send(notes, { value: '1', delayMs: 60_000 })
@@ -104,13 +104,13 @@ const programs: Readonly<Record<string, string>> = {
     await client.admin.mirrors.promote()`,
   'client.close': `void client.producer({ lingerMs: 300 }).send('written', { value: '1' })
     await client.close()`,
-  'admin of topics': `await client.admin.createTopic('NAME')
+  'topic administration': `await client.admin.createTopic('NAME')
     await client.admin.listTopics()
     await client.admin.describeTopic('NAME')
     await client.admin.createPartitions('NAME', 2)
     await client.admin.listOffsets('NAME', { type: 'latest' })
     await client.admin.deleteTopic('NAME')`,
-  'admin of the cluster': `await client.admin.describeCluster()
+  'cluster administration': `await client.admin.describeCluster()
     await client.admin.describeQuorum()
     await client.admin.groups.list()
     await client.admin.transactions.list()`,
@@ -125,7 +125,7 @@ const programs: Readonly<Record<string, string>> = {
     await app.store('counts').all()`,
 }
 
-/** The SDK warns when it retries a request that timed out. A busy machine causes that: a metadata request gets 2 s. */
+/** The SDK warns when it retries after a timeout. A busy host causes that, because a metadata request gets only 2 s. */
 const slowResponseWarning =
   /^\(node:\d+\) SluiceWarning: .*(did not respond in time|is not responding).*\n(\(Use `node --trace-warnings .*\n)?/gm
 

@@ -1,4 +1,7 @@
-/** An object store in a folder, with a real node: Kafka's clients read from it, and the commands bring a topic back. */
+/**
+ * Tiered storage and `sluice backup` on a real node, with a directory as the object store. Kafka clients read remote
+ * data, and the commands list and restore backups.
+ */
 import { mkdtemp, readdir, rm, truncate } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -35,7 +38,7 @@ afterAll(async () => {
   await rm(folder, { recursive: true, force: true })
 })
 
-/** The committed values that kafkajs reads, up to `last`. */
+/** Consumes committed records with KafkaJS up to the value `last`, and returns their values. */
 async function readByKafka(kafka: Kafka, name: string): Promise<readonly string[]> {
   const consumer = kafka.consumer({ groupId: `reader of ${name}`, maxWaitTimeInMs: 100 })
   const values: string[] = []
@@ -47,14 +50,14 @@ async function readByKafka(kafka: Kafka, name: string): Promise<readonly string[
       return Promise.resolve()
     },
   })
-  await until('kafkajs has read all', 60_000, async () =>
+  await until('KafkaJS has read all records', 60_000, async () =>
     Promise.resolve(values.includes('last') || undefined),
   )
   await consumer.disconnect()
   return values
 }
 
-test('Kafka’s client reads committed records from the store, and from the topic that was restored after its deletion', async () => {
+test("a Kafka client reads committed records from tiered storage, and from a topic restored after deletion", async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const config = ['--config', 'remote.storage.enable=true', '--config', 'local.retention.bytes=0']
   config.push('--config', 'leader.replication.throttled.replicas=0:1')
@@ -106,7 +109,7 @@ test('Kafka’s client reads committed records from the store, and from the topi
   })
 })
 
-test('list and restore name the partitions that a copy lacks, and restore says which of two topics of a name it took', async () => {
+test("list and restore report partitions without a backup, and restore says which topic of that name it chose", async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const createCopied = async (): Promise<string> => {
     await client.admin.createTopic('halved', {
@@ -131,7 +134,7 @@ test('list and restore name the partitions that a copy lacks, and restore says w
   expect(stderr).toMatch(/several topics named halved\. Restored .*, which was deleted/)
 })
 
-test('list says how old the newest records of the partitions are, however recent their upload is', async () => {
+test("list shows the age of the newest records, however recently they were uploaded", async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('behind', {
     partitions: 2,
@@ -152,7 +155,7 @@ test('list says how old the newest records of the partitions are, however recent
   await client.admin.deleteTopic('behind')
 })
 
-test('list shows a future timestamp as such, and list and restore warn of expired records before they are copied', async () => {
+test("list flags future timestamps, and list and restore warn of expired records before the restore", async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const config = { 'remote.storage.enable': 'true', 'retention.ms': '-1' }
   await client.admin.createTopic('aged', { partitions: 2, config })
@@ -166,7 +169,7 @@ test('list shows a future timestamp as such, and list and restore warn of expire
       return pattern.exec(stdout)?.[0]
     })
   await listed(/aged .* 2 +2 .* [1-9]\d* s to 3 hours ago/)
-  // The broker applies it at its next retention check, minutes from now.
+  // The broker applies this only at its next retention check, minutes from now.
   await client.admin.alterConfig({ type: 'topic', name: 'aged' }, { 'retention.ms': '3600000' })
   const row = await listed(/aged .*expired.*/)
   expect(row).toMatch(/has timestamps in the future, \d+ bytes expired: restore with --config/)
@@ -174,7 +177,7 @@ test('list shows a future timestamp as such, and list and restore warn of expire
   expect(stderr).toMatch(/^\d+ bytes of aged-again are older .* run the command again with/)
 })
 
-test('a damaged topic does not keep the next from its restore, and is finished with --skip-damaged', async () => {
+test("a corrupt backup does not block other topics, and --skip-damaged completes its restore", async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const objectOf = async (name: string): Promise<string> => {
     await client.admin.createTopic(name, {
@@ -213,13 +216,13 @@ test('a damaged topic does not keep the next from its restore, and is finished w
   })
 })
 
-test('a new cluster gets the schemas with the topic, and a registry with other ids keeps the topic out', async () => {
+test("a restore includes the topic’s schemas, and is rejected if the registry has conflicting IDs", async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.schemas.takeOver()
   const config = { 'remote.storage.enable': 'true' }
   await client.admin.createTopic('counts', { partitions: 1, config })
   await client.producer().send(topic('counts', { value: serde.avro('int') }), { value: 42 })
-  await until('the store has record and schema', 60_000, async () => {
+  await until('the store has the record and the schema', 60_000, async () => {
     const keys = await readdir(folder, { recursive: true }).catch(() => [])
     const hasSchemas = keys.some((key) => key.endsWith('.jsonl'))
     const { stdout } = await sluice(['backup', 'list', '--store', url])
@@ -279,13 +282,13 @@ test.each([
   [['restore', '--store', 'URL'], 2, /Specify either the topics to restore or --all/],
   [['restore', '--all', '--as', 'x', '--store', 'URL'], 2, /--as needs exactly one topic/],
   [['restore', 'absent', '--store', 'URL'], 1, /The store has no topic absent/],
-])('sluice backup %j is refused', async (args, status, said) => {
+])("sluice backup %j is rejected", async (args, status, said) => {
   const ended = await on('backup', ...args.map((word) => (word === 'URL' ? url : word)))
   expect(ended).toMatchObject({ status, stderr: expect.stringMatching(said) as unknown })
 })
 
-test('the first steps of backup-restore.md run as they are written', async () => {
-  // The first line starts a cluster like this one.
+test("the first steps of backup-restore.md run as written", async () => {
+  // Skip the first line, which starts a cluster like the one that is already running.
   const [, ...lines] = shellLinesOf('docs/operations/backup-restore.md', 'cluster up').map((line) =>
     line.replace('file://$PWD/store', url).replace('orders', 'guide'),
   )

@@ -1,7 +1,7 @@
 /**
- * Sends broken batches to real nodes without the SDK, which would not make them. Each is refused by name,
- * with a sentence that says which batch is wrong, why, and how to mend it. Nothing of it is stored; sound
- * batches in the same request are.
+ * Sends invalid record batches to a real node, bypassing the SDK, which would never build them. Each is rejected with a
+ * specific error code and a message that says which batch is invalid, why, and how to fix it. Nothing of an invalid
+ * batch is stored, but valid batches in the same request are.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
@@ -49,12 +49,12 @@ function batchOf(values: readonly string[], timestampMs = Date.now()): Uint8Arra
   return encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
 }
 
-/** The batch with other plain records under its header, its CRC right. */
+/** Replaces the records of a batch with these uncompressed bytes, and recomputes the CRC. */
 function withRecords(batch: Uint8Array, records: Uint8Array): Uint8Array {
   return header.repackBatch(batch, 0, { codec: 'none', records })
 }
 
-/** The batch with some bytes of its header changed, its CRC right. */
+/** Overwrites header bytes of a batch, and recomputes the CRC. */
 function withBytes(batch: Uint8Array, at: number, bytes: readonly number[]): Uint8Array {
   const changed = batch.slice()
   changed.set(bytes, at)
@@ -62,7 +62,7 @@ function withBytes(batch: Uint8Array, at: number, bytes: readonly number[]): Uin
   return changed
 }
 
-/** The batch packed by each codec. */
+/** Returns the batch compressed with each codec. */
 async function bombsOf(batch: Uint8Array): Promise<readonly Uint8Array[]> {
   const codecs = ['gzip', 'snappy', 'lz4', 'zstd'] as const
   return Promise.all(codecs.map(async (codec) => packedWith(codec, batch)))
@@ -73,7 +73,7 @@ async function packedWith(codec: CompressionName, batch: Uint8Array): Promise<Ui
   return header.repackBatch(batch, 0, { codec, records })
 }
 
-/** Makes a topic of one partition, and sends the entries to it in one request. */
+/** Creates a topic with one partition, and produces all entries to it in one request. */
 async function send(
   topic: string,
   config: readonly string[],
@@ -101,7 +101,7 @@ function expectSentences(topic: string, answers: readonly PartitionProduced[]): 
   for (const { error } of answers) if (error) expect(error.message).toMatch(sentence)
 }
 
-test('wrong CRC, count, offsets, codec and marks are refused one by one, the rest is stored', async () => {
+test("batches with a bad CRC, count, offset, codec or attribute are rejected individually, and the rest are stored", async () => {
   const sound = batchOf(['sound'])
   const two = batchOf(['one', 'two'])
   const wrongCrc = sound.slice()
@@ -109,12 +109,12 @@ test('wrong CRC, count, offsets, codec and marks are refused one by one, the res
   const answers = await send('headers', ['max.message.bytes=2000'], [
     batchOf(['before']),
     wrongCrc,
-    withBytes(two, 57, [0, 0, 0, 1]), // one record over two offsets
-    withBytes(two, 57, [0, 0, 0, 9]), // nine records over two offsets
-    withBytes(two, 23, [0, 0, 0, 7]), // offsets that would overlap what comes next
+    withBytes(two, 57, [0, 0, 0, 1]), // one record that spans two offsets
+    withBytes(two, 57, [0, 0, 0, 9]), // nine records in two offsets
+    withBytes(two, 23, [0, 0, 0, 7]), // offsets that would overlap the next batch
     withBytes(sound, 22, [5]), // codec 5
     withBytes(sound, 22, [32]), // a control batch
-    withBytes(sound, 27, [0x7f]), // a time beyond what a number can say
+    withBytes(sound, 27, [0x7f]), // a timestamp beyond the safe integer range
     batchOf(['tomorrow'], Date.now() + 86_400_000),
     batchOf(['x'.repeat(3000)]),
     concatBytes([sound, sound.subarray(0, 40)]),
@@ -140,8 +140,8 @@ test('wrong CRC, count, offsets, codec and marks are refused one by one, the res
   expect(await onCluster('consume', 'headers')).toBe('before\nafter\n')
 })
 
-test('bombs of every codec are refused: where batches are opened, and where a topic keeps what is sent', async () => {
-  const bombs = await bombsOf(batchOf(['x'.repeat(140_000_000)])) // more than any reader inflates
+test("decompression bombs of every codec are rejected, whether or not the topic recompresses batches", async () => {
+  const bombs = await bombsOf(batchOf(['x'.repeat(140_000_000)])) // beyond the decompression limit
   const large = await packedWith('gzip', batchOf(['y'.repeat(120_000_000)]))
   const after = batchOf(['after'])
   const refused = bombs.map(() => 'MESSAGE_TOO_LARGE')
@@ -159,7 +159,7 @@ test('bombs of every codec are refused: where batches are opened, and where a to
   expect(lengths).toEqual([120_000_000, 5, 0])
 })
 
-test('records that are none are refused where batches are opened', async () => {
+test("malformed records are rejected when the topic recompresses batches", async () => {
   const two = batchOf(['one', 'two'])
   const records = two.slice(header.batchHeaderBytes)
   const overlapping = records.slice()
@@ -182,7 +182,7 @@ test('records that are none are refused where batches are opened', async () => {
   expect(await onCluster('consume', 'records')).toBe('one\ntwo\n')
 })
 
-test('a record that is too old is found wherever it stands in its batch', async () => {
+test("a record with a timestamp that is too old is detected anywhere in its batch", async () => {
   const nowMs = Date.now()
   const batch = (...timesMs: readonly number[]): Uint8Array => {
     const records = timesMs.map((timestampMs) => ({

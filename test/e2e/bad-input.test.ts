@@ -1,6 +1,6 @@
 /**
- * Gives bad input to commands and nodes: the answer is one clear sentence and the right exit status, and
- * nothing is lost. Every test ends with the same cluster still serving what it acknowledged.
+ * Invalid input to commands and nodes produces one clear error message and the right exit status, and loses no data.
+ * After every test, the shared cluster must still serve the records that it acknowledged.
  */
 import { createConnection } from 'node:net'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -38,18 +38,18 @@ async function on(args: readonly string[], input = ''): Promise<Ended> {
   return sluice([...args, '--bootstrap', running.bootstrap], { input })
 }
 
-/** One sentence on stderr that says `what`, nothing on stdout, and the status. */
+/** Expects the exit status, an empty stdout, and one line on stderr that matches `what`. */
 function expectRefusal(ended: Ended, status: number, what: RegExp): void {
   expect(ended.stderr).toMatch(what)
   expect(ended.stderr.trimEnd().split('\n')).toHaveLength(1)
-  // A sentence ends as one, but for a command at its end: whoever copies that must not get the full stop.
+  // A message ends with punctuation unless it ends with a command, which users must be able to copy without a period.
   expect(ended.stderr).toMatch(
     /^sluice: ([A-Z0-9'"/.-]|[a-z]+[.]).*([.!?)]|\bsluice [a-z]+[^.]*[^.\s])\n$/,
   )
   expect(ended).toMatchObject({ status, stdout: '' })
 }
 
-test('an unknown topic is named', async () => {
+test("an unknown topic is named in the error", async () => {
   expectRefusal(await on(['topic', 'describe', 'ghost']), 1, /ghost/)
   expectRefusal(await on(['topic', 'delete', 'ghost']), 1, /ghost/)
   expectRefusal(await on(['consume', 'ghost']), 1, /ghost/)
@@ -70,24 +70,24 @@ test('a failure with --json is one JSON error', async () => {
   })
 })
 
-test('a topic name with illegal characters is refused', async () => {
+test("a topic name with illegal characters is rejected", async () => {
   for (const name of ['bad/name', 'ö', '..', 'a'.repeat(250)])
     expectRefusal(await on(['topic', 'create', name]), 1, /name/i)
 })
 
-test('zero or a billion partitions are refused', async () => {
+test("zero or a billion partitions are rejected", async () => {
   expectRefusal(await on(['topic', 'create', 'none', '--partitions', '0']), 1, /partition/i)
   expectRefusal(await on(['topic', 'create', 'all', '--partitions', '1000000000']), 1, /partition/i)
   expectRefusal(await on(['topic', 'create', 'x', '--partitions', 'six']), 2, /--partitions.*six/)
 })
 
-test('more replicas than brokers are refused', async () => {
+test("a replication factor above the broker count is rejected", async () => {
   const refused = await on(['topic', 'create', 'wide', '--replication-factor', '4'])
   expectRefusal(refused, 1, /replica/i)
   expect((await on(['topic', 'list'])).stdout).not.toMatch(/wide/)
 })
 
-test('a record over max.message.bytes fails alone', async () => {
+test("a record over max.message.bytes fails without affecting other records", async () => {
   await on(['topic', 'create', 'small', '--partitions', '1', '--config', 'max.message.bytes=2000'])
   const produced = await on(['produce', 'small'], `one\n${'x'.repeat(5000)}\ntwo\n`)
   expect(produced.status).toBe(1)
@@ -96,7 +96,7 @@ test('a record over max.message.bytes fails alone', async () => {
   expect((await on(['consume', 'small'])).stdout).toBe('one\ntwo\n')
 })
 
-test('a topic may take larger records than the brokers do by default', async () => {
+test("a topic may accept larger records than the broker default", async () => {
   await on(['topic', 'create', 'big', '--config', 'max.message.bytes=3000000'])
   const line = 'x'.repeat(2_500_000)
   expect((await on(['produce', 'big'], `${line}\n`)).stderr).toMatch(/^1 acknowledged/)
@@ -112,7 +112,7 @@ test('min.insync.replicas is -1 or at least 1', async () => {
   expect((await on(['config', 'set', 'topic', 'kept', 'min.insync.replicas=-1'])).status).toBe(0)
 })
 
-test('a bootstrap that does not answer is named', async () => {
+test("an unreachable bootstrap server is named in the error", async () => {
   const closed = `127.0.0.1:${await freePort()}`
   const refused = await sluice(['topic', 'list', '--bootstrap', closed, '--timeout', '1s'])
   expectRefusal(refused, 1, new RegExp(`no broker responded at ${closed}`, 'i'))
@@ -121,7 +121,7 @@ test('a bootstrap that does not answer is named', async () => {
   expectRefusal(await on(['topic', 'list', '--timeout', '0']), 2, /--timeout/)
 })
 
-test('an unknown setting names the nearest known one', async () => {
+test("an unknown setting is reported with the closest known one", async () => {
   const file = join(scratch, 'typo.properties')
   writeFileSync(file, 'log.segment.byte=100000\n')
   expectRefusal(
@@ -133,7 +133,7 @@ test('an unknown setting names the nearest known one', async () => {
   expectRefusal(await sluice(['start', '--config', join(scratch, 'absent')]), 2, /absent/)
 })
 
-/** The settings of a broker that would join the running cluster from directories of its own. */
+/** Returns the arguments for a broker that would join the running cluster with separate directories. */
 function brokerArgs(name: string, set: Readonly<Record<string, string>> = {}): readonly string[] {
   const dir = join(scratch, name)
   mkdirSync(dir, { recursive: true })
@@ -152,7 +152,7 @@ function brokerArgs(name: string, set: Readonly<Record<string, string>> = {}): r
   return Object.entries(values).flatMap(([key, value]) => ['--set', `${key}=${value}`])
 }
 
-/** The node ends by itself: its sentence on stderr, whatever it logged before. */
+/** Expects the node to exit with status 1 and exactly one error message on stderr, whatever else it logs. */
 async function startRefused(args: readonly string[], what: RegExp): Promise<void> {
   const { status, stdout, stderr } = await sluice(['start', ...args], { limitMs: 30_000 })
   expect(stderr).toMatch(what)
@@ -160,11 +160,11 @@ async function startRefused(args: readonly string[], what: RegExp): Promise<void
   expect({ status, stdout }).toEqual({ status: 1, stdout: '' })
 }
 
-test('an unformatted directory is refused', async () => {
+test("an unformatted directory is rejected", async () => {
   await startRefused(brokerArgs('bare'), /not formatted.*sluice format/)
 })
 
-test('a directory that holds something else is refused, and left alone', async () => {
+test("a directory with unrelated files is rejected and left unchanged", async () => {
   const args = brokerArgs('stray')
   mkdirSync(join(scratch, 'stray', 'metadata'))
   writeFileSync(join(scratch, 'stray', 'metadata', 'mine.txt'), 'mine')
@@ -172,7 +172,7 @@ test('a directory that holds something else is refused, and left alone', async (
   await startRefused(args, /not formatted/)
 })
 
-test('a quorum that does not answer is named, and waited for as long as --timeout says', async () => {
+test("an unreachable quorum is reported after waiting for --timeout", async () => {
   const closed = `127.0.0.1:${await freePort()}`
   const args = brokerArgs('lonely', { 'controller.quorum.bootstrap.servers': closed })
   expect((await sluice(['format', ...args])).status).toBe(0)
@@ -182,7 +182,7 @@ test('a quorum that does not answer is named, and waited for as long as --timeou
   expect(status).toBe(3)
 })
 
-test('a directory of another node is refused, and formatting again too', async () => {
+test("a directory of another node is rejected, and so is formatting it again", async () => {
   const own = brokerArgs('foreign')
   const format = ['format', '--cluster-id', running.status.clusterId]
   expect((await sluice([...format, ...own])).status).toBe(0)
@@ -190,7 +190,7 @@ test('a directory of another node is refused, and formatting again too', async (
   expectRefusal(await sluice([...format, ...own]), 1, /formatted/)
 })
 
-test('a directory of a newer version is refused', async () => {
+test("a directory with a newer format is rejected", async () => {
   const args = brokerArgs('newer')
   const format = ['format', '--cluster-id', running.status.clusterId]
   expect((await sluice([...format, ...args])).status).toBe(0)
@@ -199,27 +199,27 @@ test('a directory of a newer version is refused', async () => {
   await startRefused(args, /newer\/data\/sluice\.properties has format 99, this version reads/)
 })
 
-test('a file in the place of a directory is named', async () => {
+test("a file in place of a directory is named in the error", async () => {
   const args = brokerArgs('file')
   writeFileSync(join(scratch, 'file', 'data'), 'mine')
   expectRefusal(await sluice(['format', ...args]), 1, /file\/data is a file/)
 })
 
-test('a node of another cluster is refused', async () => {
+test("a node of another cluster is rejected", async () => {
   const args = brokerArgs('stranger')
   expect((await sluice(['format', ...args])).status).toBe(0)
   await startRefused(args, /cluster/)
 })
 
-test('a second node with the same id is refused while the first is alive', async () => {
-  // A new node waits for so long whether the first one dies.
+test("a second node with the same ID is rejected while the first is alive", async () => {
+  // The new node waits for one session timeout, in case the first node has died.
   const args = brokerArgs('double', { 'node.id': '2', 'broker.session.timeout.ms': '1000' })
   const format = ['format', '--cluster-id', running.status.clusterId]
   expect((await sluice([...format, ...args])).status).toBe(0)
   await startRefused(args, /node 2|id 2|broker 2/i)
 })
 
-test('a port in use is named', async () => {
+test("a port that is in use is named in the error", async () => {
   const [first] = running.status.nodes
   const args = brokerArgs('busy', { listeners: `CLIENT://${first?.grpc ?? ''}` })
   const format = ['format', '--cluster-id', running.status.clusterId]
@@ -238,14 +238,14 @@ test('a port in use is named', async () => {
   expect(up.status).toBeGreaterThan(0)
 })
 
-test('a directory that another process holds is refused', async () => {
+test("a directory that another process has locked is rejected", async () => {
   const [first] = running.status.nodes
   const file = join(first?.dir ?? '', 'node.properties')
   const free = ['--set', 'listeners=CLIENT://127.0.0.1:0,CONTROLLER://127.0.0.1:0']
   await startRefused(['--config', file, ...free, '--set', 'http.listener='], /in use|holds|locked/i)
 })
 
-test('garbage and oversize frames on any port disturb nobody', async () => {
+test("garbage and oversized frames on any port do not affect other clients", async () => {
   const garbage = Uint8Array.from({ length: 300_000 }, (_, index) => (index * 7919) % 256)
   const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
   const oversize = Buffer.concat([preface, Buffer.from([255, 255, 255, 0, 0, 0, 0, 0, 1]), garbage])
@@ -258,7 +258,7 @@ test('garbage and oversize frames on any port disturb nobody', async () => {
   expect((await fetch(`http://${node?.http ?? ''}/readyz`)).status).toBe(200)
 })
 
-/** Resolves when the peer has closed the connection, or kept it for a second. */
+/** Resolves when the peer closes the connection, or after the connection has been idle for a second. */
 async function send(address: string, bytes: Uint8Array): Promise<void> {
   const [host = '', port = ''] = address.split(':')
   await new Promise<void>((resolve) => {

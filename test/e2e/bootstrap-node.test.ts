@@ -1,4 +1,4 @@
-/** `scripts/bootstrap-node` as an operator runs it, twice on each of two machines. */
+/** Runs `scripts/bootstrap-node` as an operator would, to set up two-node clusters with and without security. */
 import { execFile } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -27,10 +27,10 @@ async function start(id: number, port: number, ...more: readonly string[]): Prom
   return stdout
 }
 
-test('a node says what it does, joins by its seed, and is left alone when it runs', async () => {
+test("the script reports its actions, joins a node through a seed, and leaves a running node alone", async () => {
   const [first, second] = await planNodes({ nodeCount: 2, isSplit: false, ports: 'auto' })
   const [one, two] = [first?.ports.grpc ?? 0, second?.ports.grpc ?? 0]
-  // Any port of a node that speaks gRPC will do: the new one is told the addresses of all controllers.
+  // Any gRPC port of a node works as the seed, because the new node gets the addresses of all controllers from it.
   const seed = ['--seed', `127.0.0.1:${one}`]
   expect(await start(1, one, '--host', '127.0.0.1')).toMatch(/^Node 1 begins cluster .*is ready/s)
   expect(await start(2, two, ...seed, '--dry-run')).toMatch(/^Node 2 joins cluster/)
@@ -44,7 +44,7 @@ test('a node says what it does, joins by its seed, and is left alone when it run
   expect(JSON.parse(stdout)).toMatchObject([{ state: 'running' }, { state: 'running' }])
 }, 240_000)
 
-test('nodes of a cluster with encryption and logins are set up by its settings, with certificates of sluice cert', async () => {
+test("the script sets up a cluster with TLS and SASL from a settings file and certificates from sluice cert", async () => {
   const cert = async (...args: readonly string[]): Promise<Ended> =>
     sluice(['cert', ...args, '--dir', dir])
   expect((await cert('issue', 'first')).stderr).toContain('create them: sluice cert authority')

@@ -1,8 +1,8 @@
-/** A sample of `npm run broken-frames`. */
+/** Runs a sample of the fuzzing campaign of `npm run broken-frames`. */
 import { expect, test } from 'vitest'
 import { sendBrokenFrames } from '../broken-frames/campaign.ts'
 
-test('broken requests of Kafka clients end their own connections and nothing else', async () => {
+test("a malformed Kafka request affects only its own connection", async () => {
   const options = { seed: 'gate', roundCount: 2, stride: 5 }
   const { problems, answeredCount, neighbourCount } = await sendBrokenFrames(
     options,

@@ -1,7 +1,4 @@
-/**
- * The folder of a local cluster may be moved, and works at its new place; a copy of it never touches the
- * original.
- */
+/** The directory of a local cluster keeps working after it is moved, and a copy of it never affects the original. */
 import { cpSync, existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -33,7 +30,7 @@ afterAll(async () => {
   rmSync(scratch, { recursive: true, force: true })
 })
 
-test('commands that start nodes at once lose track of none', async () => {
+test("concurrent commands that start nodes keep track of every node", async () => {
   const dir = join(scratch, 'three')
   const cluster = new LocalCluster(dir)
   try {
@@ -48,7 +45,7 @@ test('commands that start nodes at once lose track of none', async () => {
   expect(existsSync(dir)).toBe(false)
 }, 100_000)
 
-test('a copy has records and processes of its own', async () => {
+test("a copied directory has separate records and processes", async () => {
   cpSync(original, copy, { recursive: true })
   expect(JSON.parse((await at(copy, 'status')).stdout)).toMatchObject({
     nodes: [{ state: 'stopped', pid: null, dir: join(copy, 'node-1') }],
@@ -68,7 +65,7 @@ test('a copy has records and processes of its own', async () => {
   expect(await topics()).toBe('kept\n')
 }, 100_000)
 
-test('a folder that was moved, or is reached through a link, is the same cluster', async () => {
+test("a directory that is moved, or reached through a symlink, is the same cluster", async () => {
   const link = join(scratch, 'link')
   symlinkSync(original, link)
   expect(JSON.parse((await at(link, 'status')).stdout)).toMatchObject({
@@ -83,7 +80,7 @@ test('a folder that was moved, or is reached through a link, is the same cluster
   renameSync(moved, original)
 }, 100_000)
 
-test('a folder whose name settings cannot hold is refused before anything is made', async () => {
+test("a directory name that a setting cannot represent is rejected before anything is created", async () => {
   const dir = join(scratch, 'a,b')
   for (const args of [
     ['cluster', 'up'],

@@ -1,6 +1,6 @@
 /**
- * The JSON API and the pages, in Chromium, on three real nodes: one node answers for all. The tests follow each other on one cluster, which
- * at the end loses a broker and gets it back with other settings.
+ * The JSON API and the console, in Chromium, against three real nodes. One node serves data for the whole cluster. The
+ * tests run in order on one cluster. The last ones kill a broker and restart it with other settings.
  */
 import { once } from 'node:events'
 import { appendFileSync, readdirSync, readFileSync } from 'node:fs'
@@ -22,7 +22,7 @@ import { WebApi } from '../processes/web-api.ts'
 
 const patiently = { timeout: 60_000, interval: 500 }
 const markup = '<img src=x onerror="document.title=1">'
-/** A group may have any name. */
+/** Group names may contain any character. */
 const group = `billing/eu ${markup}`
 const broken = '{"item":"tea","total":NaN}'
 const stop = new AbortController()
@@ -33,7 +33,7 @@ let api: WebApi
 let base: string
 let browser: Browser | undefined
 let page: Page
-/** Errors of the pages' scripts, and requests to anywhere else. */
+/** Script errors on the pages, and requests to other hosts. */
 const mishaps: string[] = []
 
 beforeAll(async () => {
@@ -64,7 +64,7 @@ beforeAll(async () => {
     .consumer({ group, from: 'earliest' })
     .run(orders, handle, { signal: stop.signal })
     .catch(() => undefined)
-  // Its standstill is counted from the first survey that sees it.
+  // The group counts as stuck from the first cluster status poll that sees it.
   await vi.waitUntil(async () => (await api.ask('GET /groups'))[0]?.lag === 3, patiently)
   if (!hasBrowser) return
   browser = await launchBrowser()
@@ -93,7 +93,7 @@ async function write(
   await producer.flush()
 }
 
-/** All steps of a search. */
+/** Follows the cursor of a search to its end, and returns all records. */
 async function readAll(
   name: string,
   asked: Takes<'POST /topics/{topic}/search'>,
@@ -111,7 +111,7 @@ async function readAll(
   return records
 }
 
-test('steps give each record once and in order, from either end, whatever lies between the records', async () => {
+test("paged search returns each record once and in order, in both directions, across transactions and large records", async () => {
   await client.admin.createTopic('mixed', { partitions: 3 })
   const startMs = Date.now() - 100_000
   const run = (
@@ -158,7 +158,7 @@ test('steps give each record once and in order, from either end, whatever lies b
   expect(await numbers({ where: 'value.n=5001', isolation: 'uncommitted' })).toEqual([5001])
 })
 
-test('following gives all records from a place on, or a sample with the number that it left out', async () => {
+test("a live tail returns all records after a cursor, or a sample and the number omitted", async () => {
   await client.admin.createTopic('busy', { partitions: 2 })
   await untilServed(client, 'busy')
   let [shownCount, cursor] = [0, '']
@@ -185,7 +185,7 @@ test('following gives all records from a place on, or a sample with the number t
   }
 })
 
-test('a trailing transaction marker does not make a group stuck, an open transaction can be aborted, and dead letters go back', async () => {
+test("a trailing transaction marker does not make a group stuck, an open transaction can be aborted, and dead letters can be retried", async () => {
   await expect(
     api.ask('POST /groups/{group}/reset', { name: group, asked: { to: '0' } }),
   ).rejects.toThrow('409 NON_EMPTY_GROUP')
@@ -236,7 +236,7 @@ test('a trailing transaction marker does not make a group stuck, an open transac
     .toEqual(['one', 'late', 'late'])
 })
 
-test('a share group tells what is in flight and what waits', async () => {
+test("a share group reports its lag and its in-flight records", async () => {
   await client.admin.createTopic('jobs', { partitions: 1 })
   await write(
     'jobs',
@@ -257,7 +257,7 @@ test('a share group tells what is in flight and what waits', async () => {
     .toMatchObject({ group: 'workers', lag: 10, standstill: null, shared: { inFlight, dead: 0 } })
 })
 
-test('every endpoint that needs no name answers as OpenAPI says, and the script is light', async () => {
+test("every endpoint without path parameters matches its OpenAPI schema, and the script bundle is small", async () => {
   const { paths } = (await api.ask('GET /openapi.json')) as { paths: Record<string, object> }
   const described = Object.entries(paths).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
@@ -278,7 +278,7 @@ test('every endpoint that needs no name answers as OpenAPI says, and the script 
 })
 
 test.runIf(hasBrowser)(
-  'a reader finds why a consumer stands still, and what the bad record looks like',
+  "a user can find why a consumer is stuck, and view the bad record",
   async () => {
     await page.goto(base)
     await page.getByText('is stuck at offset 1').waitFor(patiently)
@@ -287,7 +287,7 @@ test.runIf(hasBrowser)(
     expect(await page.locator('pre').allInnerTexts()).toEqual([markup, broken])
     expect(await page.locator('dd').allInnerTexts()).toEqual([markup, 'null'])
 
-    // A consumer that has crashed at a record has left its group.
+    // A consumer that crashed on a record has left its group.
     await page.goto(`${base}#/groups/careful`)
     await page.getByRole('link', { name: 'View the next record' }).click()
     await page.locator('pre').getByText('one').waitFor()
@@ -308,7 +308,7 @@ test.runIf(hasBrowser)(
 )
 
 test.runIf(hasBrowser)(
-  'by keyboard a topic is made, written live and, once its name is typed, deleted',
+  "by keyboard, a topic is created, produced to, tailed, and deleted after typing its name",
   async () => {
     const dialog = page.getByRole('dialog')
     await page.goto(`${base}#/topics`)
@@ -317,7 +317,7 @@ test.runIf(hasBrowser)(
     await dialog.getByText('sluice topic create fresh').waitFor()
     await page.keyboard.press('Enter')
     await page.getByRole('heading', { name: 'fresh' }).waitFor()
-    // The first stream breaks, and the page asks again by itself.
+    // The first event stream fails, and the page reconnects automatically.
     await page.route(/follow=true/, async (route) => route.abort(), { times: 1 })
     await Promise.all([
       page.waitForResponse(/follow=true/),
@@ -342,7 +342,7 @@ test.runIf(hasBrowser)(
 )
 
 test.runIf(hasBrowser)(
-  'every page fits a phone, names its controls, and shows what it is given as text',
+  "every page fits a phone screen, labels its controls, and escapes markup in data",
   async () => {
     await page.setViewportSize({ width: 360, height: 740 })
     await page.emulateMedia({ colorScheme: 'dark' })
@@ -388,7 +388,7 @@ test.runIf(hasBrowser)(
   },
 )
 
-test('with a broker down the rest is told, and what cannot be read is named', async () => {
+test("with a broker down, the API returns the available data and names what it cannot read", async () => {
   await client.admin.createTopic('alone', { assignments: [[1], [3]] })
   await write(
     'alone',
@@ -427,7 +427,7 @@ test('with a broker down the rest is told, and what cannot be read is named', as
     .waitFor()
 })
 
-test('settings hide records and forbid changes; behind a proxy the printed key opens the console once', async () => {
+test("settings can hide records and forbid changes; behind a proxy, the printed key opens the console once", async () => {
   const { dir = '', http = '' } = running.status.nodes[2] ?? {}
   const port = http.split(':')[1] ?? ''
   appendFileSync(

@@ -1,6 +1,6 @@
 /**
- * Cuts a file of a log directory and swaps bytes in it while its node is down. The node starts and serves
- * what is whole; the rest fails by name, and no reader gets records of another topic.
+ * Corrupts the files of a log directory while its node is down. The node starts and serves the intact data. Reads of
+ * corrupt data fail with an error that names the partition, and no consumer gets the records of another topic.
  */
 import {
   closeSync,
@@ -48,7 +48,7 @@ async function on(args: readonly string[], input = ''): Promise<Ended> {
   return sluice([...args, '--bootstrap', running.bootstrap], { input })
 }
 
-/** Where the records of each topic lie: small logs share a file. */
+/** Returns the extent that holds the records of each topic. Small logs share a segment file. */
 async function placesIn(directory: string): Promise<ReadonlyMap<string, Extent>> {
   const { owners, extents } = await readLogTables(directory)
   const names = await topicNamesIn(metadataBeside(directory))
@@ -57,22 +57,22 @@ async function placesIn(directory: string): Promise<ReadonlyMap<string, Extent>>
   )
 }
 
-test('records that were cut off or exchanged are told by name, and nobody gets those of others', async () => {
+test("truncated or swapped records are reported as corrupt, and never served for another topic", async () => {
   await running.cluster.stop(1)
   const directory = join(nodeDirOf(running.dir, 1), 'data')
   const places = await placesIn(directory)
-  const placeOf = (topic: string): Extent => present(places.get(topic), `the place of ${topic}`)
+  const placeOf = (topic: string): Extent => present(places.get(topic), `the extent of ${topic}`)
   const file = join(directory, 'segments', segmentFileName(placeOf('cut').fileId))
   const [one, two] = [placeOf('one'), placeOf('two')]
   const handle = openSync(file, 'r+')
-  const length = Math.min(one.length, two.length) // a producer may make more batches of the same records
+  const length = Math.min(one.length, two.length) // the lengths differ if batching did
   const bytes = [one, two].map(({ position }) => {
     const read = new Uint8Array(length)
     readSync(handle, read, 0, length, position)
     return read
   })
   for (const [index, { position }] of [two, one].entries())
-    writeSync(handle, present(bytes[index], 'what was read'), 0, length, position)
+    writeSync(handle, present(bytes[index], 'the bytes that were read'), 0, length, position)
   closeSync(handle)
   truncateSync(file, placeOf('cut').position + 10_000)
   const found = (await sluice(['log', 'verify', directory])).stdout
@@ -92,7 +92,7 @@ test('records that were cut off or exchanged are told by name, and nobody gets t
   expect((await on(['consume', 'cut', '--from', '400'])).stdout).toBe('after\n')
 })
 
-test('a damaged journal leaves the only replica without a leader, and people are told the way out', async () => {
+test("a corrupt journal leaves a single-replica partition leaderless, and the CLI shows how to recover", async () => {
   await on(['topic', 'create', 'held', '--partitions', '1'])
   for (const line of ['first', 'second', 'third', 'fourth'])
     await on(['produce', 'held'], `${line}\n`)
@@ -120,7 +120,7 @@ test('a damaged journal leaves the only replica without a leader, and people are
   expect((await on(['consume', 'held'])).stdout).toBe('first\nsecond\nfifth\n')
 })
 
-test('a segment table that lost rows is told by log verify, although all that is left fits together', async () => {
+test("log verify detects lost rows in the segment table, even if the remaining rows are consistent", async () => {
   await running.cluster.kill(1)
   const data = join(nodeDirOf(running.dir, 1), 'data')
   const copy = join(running.dir, 'damaged-copy')

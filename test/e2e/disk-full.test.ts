@@ -1,6 +1,6 @@
 /**
- * A full disk: the node says so, keeps serving reads, and takes writes again when space returns. The
- * disk is a small tmpfs, which only root may mount: elsewhere the simulator's disk has to do.
+ * On a full disk, a node reports the problem, keeps serving reads, and accepts writes again once space is freed. The
+ * disk is a small tmpfs, which only root can mount. Without root, only the simulator's disk covers this.
  */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -24,7 +24,7 @@ afterAll(async () => {
 })
 
 test.runIf(isMounted)(
-  'a full disk refuses writes, serves reads, and recovers when space returns',
+  "a node with a full disk rejects writes, serves reads, and recovers when space is freed",
   async () => {
     const shape = { nodeCount: 1, isSplit: false, ports: 'auto', set: [] } as const
     const { bootstrap } = await new LocalCluster(dir).up(shape)
@@ -69,7 +69,7 @@ interface Described {
 }
 
 test.runIf(isMounted)(
-  'a log directory that is full when its node starts joins by itself when space returns',
+  "a log directory that is full at startup comes online automatically when space is freed",
   async () => {
     const elsewhere = mkdtempSync(join(tmpdir(), 'sluice-elsewhere-'))
     const paths = [join(elsewhere, 'data'), join(disk, 'late')]
@@ -110,11 +110,11 @@ test.runIf(isMounted)(
   120_000,
 )
 
-test.runIf(!isMounted)('without a small disk nothing can be shown here', () => {
+test.runIf(!isMounted)("the full-disk tests are skipped because no tmpfs can be mounted", () => {
   expect(isMounted).toBe(false)
 })
 
-test('a full disk while formatting leaves a sentence', async () => {
+test("format prints a clear error when it cannot create a directory", async () => {
   writeFileSync(join(tmpdir(), `sluice-not-a-folder-${process.pid}`), '')
   const inFile = join(tmpdir(), `sluice-not-a-folder-${process.pid}`, 'data')
   const args = ['--set', `log.dirs=${inFile}`, '--set', `metadata.log.dir=${inFile}-m`]

@@ -1,4 +1,4 @@
-/** `sluice doctor` against several kinds of servers that may be found behind a port. */
+/** Runs `sluice doctor` against the different kinds of server that it may find behind a port. */
 import { createServer as createWebServer } from 'node:http'
 import { createServer, type Server } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
@@ -24,7 +24,7 @@ async function portOf(server: Server): Promise<number> {
   return typeof address === 'object' && address !== null ? address.port : 0
 }
 
-/** Answers a metadata request as a cluster whose only broker is elsewhere. */
+/** Creates a server whose Metadata response advertises a single broker at the given address. */
 function clusterAt(host: string, port: number): Server {
   return createServer((socket) => {
     socket.on('error', () => undefined)
@@ -44,7 +44,7 @@ function clusterAt(host: string, port: number): Server {
   })
 }
 
-/** Ends every connection that does not ask for its versions, of which it has these APIs. */
+/** Creates a server that lists these API keys in ApiVersions, and closes the connection on any other request. */
 function kafkaWith(...keys: readonly number[]): Server {
   return createServer((socket) => {
     socket.on('error', () => undefined)
@@ -65,8 +65,8 @@ function kafkaWith(...keys: readonly number[]): Server {
 }
 
 test.each<[string, () => Server, string]>([
-  ['a Kafka that wants a login', () => kafkaWith(3, 18), 'sasl'],
-  ['a controller of Kafka', () => kafkaWith(18, 52), 'controller'],
+  ['a Kafka broker that requires SASL', () => kafkaWith(3, 18), 'sasl'],
+  ['a Kafka controller', () => kafkaWith(18, 52), 'controller'],
   ['a web server', () => createWebServer(), 'http'],
   ['a port with TLS', () => createTlsServer(), 'tls'],
   [
@@ -74,14 +74,14 @@ test.each<[string, () => Server, string]>([
     () => createServer((socket) => socket.end('SSH-2.0-OpenSSH_9.2\r\n')),
     'stranger',
   ],
-  ['one that says nothing', () => createServer(), 'silent'],
+  ['a server that never responds', () => createServer(), 'silent'],
 ])('%s is recognised', async (_, serve, type) => {
   const port = await portOf(serve())
-  const timeoutMs = type === 'silent' ? 500 : 60_000 // only silence is known by its time
+  const timeoutMs = type === 'silent' ? 500 : 60_000 // only silence is detected by timeout
   expect(await askPort({ host: '127.0.0.1', port }, timeoutMs)).toMatchObject({ type })
 })
 
-test('an advertised address where nobody listens is explained, with status 1', async () => {
+test("an advertised address with no listener is explained, with exit status 1", async () => {
   const gone = createServer()
   const gonePort = await portOf(gone)
   gone.close()
@@ -93,7 +93,7 @@ test('an advertised address where nobody listens is explained, with status 1', a
   )
 })
 
-test('an entry of super.users that matches nobody lets the node start, and doctor and config show name it', async () => {
+test("a node starts with a super.users entry that matches no principal, and doctor and config show report it", async () => {
   const users = 'User:ANONYMOUS;User:ops*'
   const settings = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',

@@ -1,4 +1,7 @@
-/** A cluster of three processes that encrypt everything, clients of both protocols, and what those without the right certificate are told. */
+/**
+ * A three-node cluster with mutual TLS on every listener, used over gRPC, the Kafka protocol and HTTP. Also checks the
+ * errors that clients get without a valid certificate.
+ */
 import { readFileSync } from 'node:fs'
 import { get } from 'node:https'
 import { json } from 'node:stream/consumers'
@@ -47,7 +50,7 @@ async function trouble(tls: TlsOptions | undefined): Promise<string> {
   )
 }
 
-test('records pass between clients of both protocols, and nodes copy them', async () => {
+test("SDK and Kafka clients exchange replicated records over TLS", async () => {
   await using client = new Client({ bootstrap: running.bootstrap, tls: own })
   await client.admin.createTopic('orders', { partitions: 3, replicationFactor: 3 })
   await using producer = client.producer()
@@ -80,7 +83,7 @@ test('records pass between clients of both protocols, and nodes copy them', asyn
   expect(values).toEqual(['from the SDK', 'from kafkajs'])
 })
 
-test('the command line takes its certificates from options or the environment', async () => {
+test("the CLI takes its certificates from options or the environment", async () => {
   const { bootstrap } = running
   const options = ['--bootstrap', bootstrap, '--tls-ca', authority.file, '--tls-cert', alice]
   expect(await sluice([...options, 'broker', 'list'])).toMatchObject({ status: 0, stderr: '' })
@@ -95,7 +98,7 @@ test('the command line takes its certificates from options or the environment', 
   )
 })
 
-test('the HTTP port knows its callers by their certificates, and answers nobody else', async () => {
+test("the HTTP port identifies callers by certificate, and rejects all others", async () => {
   const place = `${running.status.nodes[0]?.http ?? ''}/api/v1`
   const ask = async (path: string, cert?: string): Promise<unknown> =>
     new Promise((resolve, reject) => {
@@ -119,7 +122,7 @@ test('the HTTP port knows its callers by their certificates, and answers nobody 
   await expect(ask('/node', untrusted)).rejects.toThrow(ended)
 })
 
-test('who cannot be trusted, or does not trust the cluster, is told why', async () => {
+test("a client that is untrusted, or does not trust the cluster, gets the reason in its error", async () => {
   const plaintext = await trouble(undefined)
   expect(plaintext).toMatch(/This port is encrypted: connect with TLS.*--tls-ca.*tls: \{ ca \}/)
   expect(plaintext).not.toContain('cluster up')

@@ -1,4 +1,6 @@
-/** Programs that never call `client.close()`, and commands in a pipe: they end when their work is done, and not before. */
+/**
+ * Programs that never call `client.close()`, and commands in a pipeline, exit when their work is done and no earlier.
+ */
 import { type ChildProcessByStdio, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -38,7 +40,7 @@ function start(name: string, lines: string): ChildProcessByStdio<null, Readable,
   })
 }
 
-test('whatever a program waits for comes, and then it ends by itself', async () => {
+test("a program completes every awaited call and then exits on its own", async () => {
   const program = start(
     'calls',
     `const producer = client.producer()
@@ -62,10 +64,10 @@ test('whatever a program waits for comes, and then it ends by itself', async () 
   expect(program.exitCode ?? (await once(program, 'close'))[0]).toBe(0)
   await using client = new Client({ bootstrap: running.bootstrap })
   const { partitions } = await client.admin.groups.describe('forgetful')
-  expect(partitions).toMatchObject([{ committed: 1 }]) // what was done was committed on the way out
+  expect(partitions).toMatchObject([{ committed: 1 }]) // the finished record was committed at exit
 })
 
-test('a record that nobody waited for is written', async () => {
+test("a send that is not awaited still completes before exit", async () => {
   const program = start('send', `void client.producer().send('tasks', { value: 'pending' })`)
   await once(program, 'close')
   await using client = new Client({ bootstrap: running.bootstrap })
@@ -77,7 +79,7 @@ test('a record that nobody waited for is written', async () => {
   expect(values.filter((value) => value === 'pending')).toHaveLength(1)
 })
 
-test('a loop that waits for records keeps its program alive', async () => {
+test("a loop that waits for records keeps the process alive", async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('rare', { partitions: 1 })
   const program = start(
@@ -94,13 +96,13 @@ test('a loop that waits for records keeps its program alive', async () => {
   for await (const piece of program.stdout) {
     seen += String(piece)
     if (seen !== 'one\n') continue
-    await client.admin.createTopic('meanwhile') // a program that nothing holds ends at once
+    await client.admin.createTopic('meanwhile') // an idle process would have exited by now
     await producer.send('rare', { value: '2' })
   }
   expect(seen).toBe('one\ntwo\n')
 })
 
-test('consume ends before an open transaction, and says so', async () => {
+test("consume stops at an open transaction, and reports it", async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('paid', { partitions: 1 })
   await client.producer().send('paid', { value: 'before' })
@@ -118,7 +120,7 @@ test('consume ends before an open transaction, and says so', async () => {
   })
 })
 
-test('consume --group that ends by itself blames no other member', async () => {
+test("consume --group does not report a revocation when it exits normally", async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('shared', { partitions: 1 })
   await client.producer().send('shared', { value: 'only' })
@@ -130,7 +132,7 @@ test('consume --group that ends by itself blames no other member', async () => {
 })
 
 test.each(['--follow', '--group pipe'])(
-  'consume %s ends with the reader of its pipe',
+  "consume %s exits when the reader of its pipe does",
   async (how) => {
     await using client = new Client({ bootstrap: running.bootstrap })
     const topic = how.replaceAll(/\W/g, '')
@@ -142,6 +144,6 @@ test.each(['--follow', '--group pipe'])(
       timeout: 60_000,
     })
     expect(await text(shell.stdout)).toBe('only\n')
-    expect(shell.exitCode ?? (await once(shell, 'close'))[0]).toBe(0) // not ended by the time-out
+    expect(shell.exitCode ?? (await once(shell, 'close'))[0]).toBe(0) // not killed by the timeout
   },
 )

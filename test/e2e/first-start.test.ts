@@ -1,4 +1,4 @@
-/** A node as a container starts it: it formats itself once, and has one listener for its network and one for others. */
+/** Starts a node as a container does: it formats its storage once, and has an internal and an external listener. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -16,7 +16,7 @@ afterEach(async () => {
   rmSync(dir, { recursive: true, force: true })
 })
 
-test('a new node formats itself once, and is reached by the listener through which it was asked', async () => {
+test("a new node formats itself once, and advertises the listener that the client connected to", async () => {
   const [near, far, quorum] = [await freePort(), await freePort(), await freePort()]
   const settings = {
     'log.dirs': join(dir, 'records'),
@@ -40,7 +40,7 @@ test('a new node formats itself once, and is reached by the listener through whi
   expect(await start()).not.toContain('Formatted')
   expect((await on(['consume', 'kept', '--from', 'beginning'])).stdout).toBe('before\n')
 
-  // In a container of its own a second node sees no process that holds the directory.
+  // Simulate a second node in another container, which cannot see the process that holds the lock.
   for (const name of ['records', 'metadata']) rmSync(join(dir, name, 'LOCK'))
   const free = ['--set=listeners=CLIENT://127.0.0.1:0,CONTROLLER://127.0.0.1:0']
   const second = await sluice(['start', ...set, ...free])
@@ -51,7 +51,7 @@ test('a new node formats itself once, and is reached by the listener through whi
   expect((await on(['produce', 'kept'], 'after\n')).stderr).toContain('1 acknowledged')
 }, 120_000)
 
-test('a broker that waits for its controllers says that it lives, and why it is not ready', async () => {
+test("a broker that waits for its controllers is live, and reports why it is not ready", async () => {
   const [http, nobody] = [await freePort(), await freePort()]
   const set = Object.entries({
     'process.roles': 'broker',
@@ -73,7 +73,7 @@ test('a broker that waits for its controllers says that it lives, and why it is 
     .toMatch(/^not ready: .*(quorum|controller)/i)
 }, 120_000)
 
-/** Resolves with what it wrote on stderr until it was ready. */
+/** Starts the node, and returns what it wrote to stderr before it became ready. */
 async function startNode(args: readonly string[]): Promise<string> {
   const child = spawn(process.execPath, [command, 'start', ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -1,6 +1,6 @@
 /**
- * No health check reports a hung process as healthy, on real processes. `test/rolling/upgrade.ts` has the case of a node that runs an old
- * version. Also: the signals that stop a node, and automatic ports that another program takes first.
+ * No health check reports a hung broker process as healthy. `test/rolling/upgrade.ts` covers nodes that run an old
+ * version. This file also tests shutdown by signal, and automatic ports that another program takes first.
  */
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -27,7 +27,7 @@ let running: TemporaryCluster
 const paused = new Set<number>()
 
 beforeAll(async () => {
-  // The metadata goes on listing a hung broker as healthy for the whole test.
+  // Long timeouts keep a hung broker listed as healthy in the metadata for the whole test.
   const slow = ['broker.session.timeout.ms', 'replica.lag.time.max.ms', hangTimeout]
   const set = ['broker.processes=3', 'broker.processes.port.step=0', patientQuorum]
   running = await startTemporaryCluster({
@@ -54,7 +54,7 @@ async function node(): Promise<LocalNodeStatus> {
   return found
 }
 
-/** The processes of brokers 1001 and 2001, in the order in which they were started. */
+/** Returns the PIDs of brokers 1001 and 2001, in start order. */
 function children(): readonly number[] {
   const rows = execFileSync('ps', ['-A', '-o', 'pid=,ppid='], { encoding: 'utf8' }).trim()
   return rows
@@ -89,7 +89,7 @@ async function succeeds(...args: readonly string[]): Promise<boolean> {
   return (await sluice([...args, '--bootstrap', running.bootstrap])).status === 0
 }
 
-/** Each resolves to true when it reports that all is well. */
+/** Each check resolves to true when it reports the node as healthy. */
 const checks: Readonly<Record<string, () => Promise<boolean>>> = {
   '/readyz': async () => (await get('/readyz')) === 'ready\n',
   'gRPC health': isServing,

@@ -1,6 +1,7 @@
 /**
- * The package as users install it, in an empty project beside nothing of ours. The gate packs a copy of the checkout, as
- * a publication does. `npm run interop` has npm make it from a git URL, which installs the build tools and runs the same script.
+ * Tests the package as users install it, in an empty project outside the repository. CI packs a copy of the checkout,
+ * as publishing does. `npm run interop` has npm build it from a git URL instead, which installs the build tools and
+ * runs the same script.
  */
 import { execFileSync } from 'node:child_process'
 import {
@@ -24,7 +25,7 @@ const isFromGit = process.env['INTEROP'] === 'all'
 const bundler = 'esbuild@0.28.2'
 const env = { ...process.env, PATH: `${dirname(process.execPath)}:${process.env['PATH'] ?? ''}` }
 
-/** Writes and reads in each format, whose library is to be loaded only then. */
+/** Produces and consumes in each schema format. The library for a format must not be loaded before its first use. */
 const bySchemas = `const { Client, serde, topic } = require('sluice')
   const loaded = Object.keys(require.cache).filter((path) => /node_modules.(avsc|ajv|@bufbuild)/.test(path))
   console.log('loaded at the start: ' + loaded.length)
@@ -69,7 +70,10 @@ beforeAll(() => {
   else borrowPackages()
 })
 
-/** Without `postpack`, which would make the link of the command anew while other tests use it. */
+/**
+ * Links the checkout's `node_modules` into the copy. Removes `postpack`, which would recreate the link to the `sluice`
+ * command while other tests use it.
+ */
 function borrowPackages(): void {
   const path = join(checkout, 'package.json')
   const fields = JSON.parse(readFileSync(path, 'utf8')) as { scripts: { postpack?: string } }
@@ -78,7 +82,10 @@ function borrowPackages(): void {
   symlinkSync(join(root, 'node_modules'), join(checkout, 'node_modules'))
 }
 
-/** Commits the copy to a new repository, with only the build tools as dependencies: the others take minutes to install. */
+/**
+ * Commits the copy to a new repository. Only the build tools stay as dev dependencies: the rest take minutes to
+ * install.
+ */
 function commit(): void {
   const path = join(checkout, 'package.json')
   const fields = JSON.parse(readFileSync(path, 'utf8')) as {
@@ -100,7 +107,7 @@ function commit(): void {
   run(checkout, 'git', [...author, 'commit', '--quiet', '--no-verify', '--message', 'as it is'])
 }
 
-/** Makes an empty project and runs `npm install` in it; returns its path. */
+/** Creates an empty project, runs `npm install` in it, and returns its path. */
 function projectWith(name: string, args: readonly string[]): string {
   const path = join(scratch, name)
   mkdirSync(path)
@@ -113,7 +120,7 @@ afterAll(() => {
   rmSync(scratch, { recursive: true, force: true })
 })
 
-test('installed without optional packages, the README’s program runs imported, required and bundled', async () => {
+test("without optional packages, the README’s program runs when imported, required and bundled", async () => {
   const origin = isFromGit ? `git+file://${checkout}` : checkout
   const tarball = run(scratch, 'npm', ['pack', '--silent', '--prefer-offline', origin]).trim()
   const project = projectWith('project', ['--omit=optional', join(scratch, tarball)])
@@ -141,14 +148,14 @@ test('installed without optional packages, the README’s program runs imported,
       console.log(one.SluiceError === createRequire(import.meta.url)('sluice').SluiceError)`
     const evaluated = run(project, process.execPath, ['--input-type=module', '--eval', oneLibrary])
     expect(evaluated).toBe('true\n')
-    // As in jest, whose `require` reads no ES modules.
+    // As in Jest, whose `require` cannot load ES modules.
     const onlyCommonJs = '--no-experimental-require-module'
     expect(run(project, process.execPath, [onlyCommonJs, 'requires.cts'])).toMatch(said)
-    // Installed into the project, the bundler would bring all optional packages along.
+    // Installing the bundler into the project would also install all optional packages.
     const esbuild = join(projectWith('tools', [bundler]), 'node_modules/.bin/esbuild')
     const bundle = join(scratch, 'bundle.cjs')
     const how = ['--bundle', '--platform=node', `--outfile=${bundle}`]
-    // It finds them in the checkout instead: a bundler that is led to a native package fails.
+    // NODE_PATH exposes the checkout's optional packages, so bundling fails if it reaches a native package.
     run(project, esbuild, ['requires.cts', ...how], { NODE_PATH: join(root, 'node_modules') })
     expect(run(scratch, process.execPath, [bundle])).toMatch(said)
     expect(sluice('consume', 'orders', '--bootstrap', bootstrap)).toBe('{"item":"tea"}\n'.repeat(3))
@@ -176,7 +183,7 @@ test('the package has no script that npm runs or warns about at installation', (
   expect(Object.keys(scripts).filter((name) => /install$|prepare$/.test(name))).toEqual([])
 })
 
-test('the package has the manual, and every link in it works', () => {
+test("the package includes the docs, and all their links resolve", () => {
   const installed = join(scratch, 'project/node_modules/sluice')
   expect(existsSync(join(installed, 'docs/reference/configuration.md'))).toBe(true)
   expect(brokenLinks(installed)).toEqual([])
@@ -198,7 +205,7 @@ test('the testkit runs in node:test and vitest, imported and required', () => {
     join(project, 'required.test.cjs'),
     `const { test } = require('node:test')\n${required}`,
   )
-  const onlyCommonJs = '--no-experimental-require-module' // as in jest
+  const onlyCommonJs = '--no-experimental-require-module' // as in Jest
   run(project, process.execPath, ['--test', 'imported.test.mjs'])
   run(project, process.execPath, [onlyCommonJs, '--test', 'required.test.cjs'])
   writeFileSync(join(project, 'imported.spec.mjs'), imported)
@@ -206,7 +213,7 @@ test('the testkit runs in node:test and vitest, imported and required', () => {
   run(project, process.execPath, [vitest, 'run', '--globals', 'imported.spec.mjs'])
 })
 
-// TypeScript 7 is much quicker, and has no node10.
+// TypeScript 7 is much faster, but does not support node10 resolution.
 test.each([
   ['node10', 'typescript'],
   ['node16', 'typescript-7'],

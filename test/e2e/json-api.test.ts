@@ -1,4 +1,7 @@
-/** The JSON API of one node: what it says to bad input, and that the command shown with a change does the same. */
+/**
+ * The JSON API of one node: its errors for invalid input, and that the CLI command shown for a change has the same
+ * effect.
+ */
 import { spawn, spawnSync } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -10,7 +13,7 @@ import { WebApi } from '../processes/web-api.ts'
 import { shellLinesOf } from '../snippets.ts'
 
 const patiently = { timeout: 60_000 }
-/** Stands for a password. */
+/** A marker that is used as a password, so that leaks can be found. */
 const mark = 'hUnTeR2x'
 
 let running: TemporaryCluster
@@ -34,12 +37,12 @@ afterAll(async () => {
   await running[Symbol.asyncDispose]()
 })
 
-/** Runs a command that a change has shown, as a shell takes it apart. */
+/** Runs the command that a dry run returned, parsed by a real shell. */
 async function runShown({ command }: { readonly command: string }): Promise<void> {
   await typed(command, running)
 }
 
-test('bad input is named, and looking at a topic does not make it', async () => {
+test("invalid input is named in the error, and reading a topic does not auto-create it", async () => {
   const records = 'GET /topics/{topic}/records'
   await expect(api.ask(records, { name: 'typo' })).rejects.toThrow('404 UNKNOWN_TOPIC_OR_PARTITION')
   await expect(api.ask('GET /topics/{topic}/config', { name: 'typo' })).rejects.toThrow('404')
@@ -70,7 +73,7 @@ test('bad input is named, and looking at a topic does not make it', async () => 
   expect((await api.ask('GET /topics')).map(({ name }) => name)).toEqual(['orders'])
 })
 
-test('a change that is only shown changes nothing, and its command does the same', async () => {
+test("a dry run changes nothing, and the command that it returns makes the change", async () => {
   const [name, dryRun] = ['-odd', true] as const
   const creation = await api.ask('POST /topics', {
     dryRun,
@@ -112,7 +115,7 @@ test('a change that is only shown changes nothing, and its command does the same
   await runShown(await api.ask('DELETE /topics/{topic}', { name, dryRun }))
 })
 
-test('a record of a registered schema is shown as JSON, and can be sent again as it was read', async () => {
+test("a record with a registered schema is shown as JSON, and can be produced again unchanged", async () => {
   expect((await sluice(['schema', 'takeover', '--bootstrap', running.bootstrap])).status).toBe(0)
   const schema = JSON.stringify({
     type: 'record',
@@ -125,7 +128,7 @@ test('a record of a registered schema is shown as JSON, and can be sent again as
   )
   expect(await registered.json()).toMatchObject({ id: 1 })
   const [name, value] = ['orders', '\0\0\0\0\u0001\u0006tea']
-  // The key only begins like one.
+  // The key only looks like schema-encoded data: its schema ID is unknown.
   await api.ask('POST /topics/{topic}/records', {
     name,
     asked: { records: [{ key: '\0\0\0\0\u0009', value }] },
@@ -139,7 +142,7 @@ test('a record of a registered schema is shown as JSON, and can be sent again as
   ).toHaveLength(2)
 })
 
-test('of a compacted topic what is left comes from either end, and odd records come as they are', async () => {
+test("a compacted topic is readable from either end, and unusual records are returned unchanged", async () => {
   const name = 'latest'
   const config = {
     'cleanup.policy': 'compact',
@@ -159,7 +162,7 @@ test('of a compacted topic what is left comes from either end, and odd records c
     const { records } = await api.ask('GET /topics/{topic}/records', { name, asked: { order } })
     return [...new Set(records.map(({ key }) => key))]
   }
-  // Only segments that were rolled are compacted.
+  // Only rolled segments are compacted, so keep producing.
   await expect
     .poll(
       async () => {
@@ -177,7 +180,7 @@ test('of a compacted topic what is left comes from either end, and odd records c
   expect(Object.entries(records[0]?.headers ?? {})).toEqual(Object.entries(odd.headers))
 })
 
-test('no answer of the HTTP port has a password: not of a setting, of a user, or of a request that is wrong', async () => {
+test("no HTTP response contains a password from a setting, a user or an invalid request", async () => {
   const answerTo = async (
     line: string,
     init: RequestInit = {},
@@ -228,7 +231,7 @@ test('no answer of the HTTP port has a password: not of a setting, of a user, or
 })
 
 test.runIf(spawnSync('curl', ['--version']).status === 0)(
-  'the calls of http-api.md run as they are written',
+  "the calls in http-api.md run as written",
   async () => {
     const [address = '', ...calls] = shellLinesOf('docs/reference/http-api.md', 'curl').map(
       (line) =>
@@ -238,7 +241,7 @@ test.runIf(spawnSync('curl', ['--version']).status === 0)(
     )
     const answers: string[] = []
     for (const call of calls) {
-      // One of them follows the topic for ever, so each is ended after its first line with JSON.
+      // One call tails the topic indefinitely, so stop each call after its first line of JSON.
       const curl = spawn('sh', ['-c', `${address}; exec ${call}`], {
         env: { ...process.env, no_proxy: '*' },
       })

@@ -1,4 +1,4 @@
-/** A server.properties that comes with Kafka starts a node, and topics are created by use where it says so. */
+/** A node starts from the server.properties that ships with Kafka, and auto-creates topics if that file enables it. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -17,7 +17,7 @@ afterAll(() => {
   rmSync(scratch, { recursive: true, force: true })
 })
 
-test('a pasted server.properties starts a node that creates topics by use', async () => {
+test("Kafka’s server.properties starts a node that auto-creates topics", async () => {
   const [plan] = await planNodes({ nodeCount: 1, isSplit: false, ports: 'auto' })
   const { grpc = 0, quorum = 0, http = 0 } = plan?.ports ?? {}
   const config = join(scratch, 'server.properties')

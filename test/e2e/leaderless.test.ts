@@ -1,4 +1,4 @@
-/** A partition whose only replica is down: commands read the others and tell people what is missing. */
+/** When the only replica of a partition is down, commands read the other partitions and report what is missing. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { type Ended, sluice } from '../processes/command.ts'

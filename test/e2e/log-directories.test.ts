@@ -1,4 +1,7 @@
-/** Several log directories of a real node: listed, moved between, added to, and refused by name when one is wrong. */
+/**
+ * A real node with several log directories (JBOD): listing them, moving a log, adding a directory, and rejecting an
+ * invalid one.
+ */
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -46,7 +49,7 @@ async function describe(...args: readonly string[]): Promise<Described['director
   return (JSON.parse(stdout) as readonly Described[]).flatMap(({ directories }) => directories)
 }
 
-/** The directory that has the log of `orders` alone; undefined while it is on its way. */
+/** Returns the directory that holds the log of `orders`, or undefined while the log is being moved. */
 async function home(): Promise<string | undefined> {
   const holders = (await describe('--topic', 'orders')).filter(({ logs }) => logs.length > 0)
   return holders.length === 1 ? holders[0]?.path : undefined
@@ -64,7 +67,7 @@ async function moved(to: string): Promise<void> {
   }
 }
 
-/** Starts the node with these directories in the foreground; for those that it is to refuse. */
+/** Starts the node in the foreground with log directories that it is expected to reject. */
 async function startWith(...paths: readonly string[]): Promise<Ended> {
   const config = configFileOf(nodeDirOf(running.dir, 1))
   return sluice(['start', '--config', config, '--set', `log.dirs=${paths.join(',')}`], {
@@ -72,7 +75,7 @@ async function startWith(...paths: readonly string[]): Promise<Ended> {
   })
 }
 
-test('a log moves between directories there and back, its records stay', async () => {
+test("a log moves to another directory and back, and keeps its records", async () => {
   expect((await on(['produce', 'orders'], lines)).status).toBe(0)
   expect((await describe()).map(({ path, state }) => [path, state])).toEqual([
     [first, 'online'],
@@ -111,14 +114,14 @@ test.each([
   { args: ['move', 'orders-7', '--broker', '1', '--to', first], status: 1, says: /no replica of orders-7/ }, // prettier-ignore
   { args: ['move', 'orders-99999999999', '--broker', '1', '--to', first], status: 2, says: /99999999999/ }, // prettier-ignore
   { args: ['move', 'orders', '--broker', '1', '--to', first], status: 2, says: /TOPIC-PARTITION, such as orders-0, not 'orders'/ }, // prettier-ignore
-])('logdirs $args is refused in a sentence', async ({ args, status, says }) => {
+])("logdirs $args is rejected with a one-line error", async ({ args, status, says }) => {
   const refused = await on(['logdirs', ...args])
   expect(refused).toMatchObject({ status, stdout: '' })
   expect(refused.stderr).toMatch(says)
   expect(refused.stderr.trimEnd().split('\n')).toHaveLength(1)
 })
 
-test('a directory is added; one not formatted, gone or copied is refused by name', async () => {
+test("a directory can be added, and an unformatted, missing or copied one is rejected by name", async () => {
   await running.cluster.stop(1)
   const unformatted = await startWith(first, second, third)
   expect(unformatted.status).toBe(1)

@@ -1,6 +1,7 @@
 /**
- * A controller loses its disk: the operator gives it an empty one, and its vote back, while the others go on. Then two of the three
- * are lost for good, and `sluice quorum recover` goes on with the third.
+ * A controller loses its disk, and the operator restores it as a voter with an empty disk while the cluster keeps
+ * running. Then two of the three controllers are lost permanently, and `sluice quorum recover` continues with the
+ * third.
  */
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -21,7 +22,7 @@ interface Quorum {
 
 const patience = { timeout: 60_000 }
 
-test('a controller whose disk is lost comes back with an empty one and gets its vote again; the last one left goes on alone', async () => {
+test("a controller rejoins the quorum with an empty disk, and the last surviving controller recovers the quorum alone", async () => {
   await using running = await startTemporaryCluster({
     set: ['offsets.topic.replication.factor=1', 'offsets.topic.num.partitions=3'],
   })
@@ -51,7 +52,7 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
   expect((await on('quorum', 'remove-voter', '3')).stdout).toContain('The voters are 1, 2.')
   expect((await on('quorum', 'add-voter', '3')).stdout).toContain('The voters are 1, 2, 3.')
 
-  // Each broker coordinates one of these groups, and no other can take its place.
+  // Each broker coordinates one of these groups. With a replication factor of 1, no other broker can take over.
   const http = running.status.nodes.find(({ id }) => id === 2)?.http ?? ''
   const api = new WebApi(http)
   await using client = new Client({ bootstrap: running.bootstrap })
@@ -64,13 +65,13 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
     (await api.ask('GET /groups')).map(({ state }) => state).toSorted()
   await expect.poll(states, patience).toEqual(['Empty', 'Empty', 'Empty'])
 
-  // With another controller gone nothing is decided without the new one.
+  // With another controller down, every commit needs the vote of the new one.
   await running.cluster.kill(1)
   const created = await on('topic', 'create', 'orders', '--replication-factor', '2')
   expect(created).toMatchObject({ status: 0 })
   expect((await quorum()).voters.map(({ id }) => id)).toEqual([1, 2, 3])
 
-  // The JSON API keeps the group of that broker as it was last seen, forgets one that is deleted, and names the broker.
+  // The JSON API keeps the last known entry for that broker's group, drops a deleted group, and names the broker.
   await expect.poll(async () => (await api.ask('GET /brokers'))[0]?.state, patience).toBe('fenced')
   await expect.poll(states, patience).toEqual(['Empty', 'Empty', 'Unknown'])
   const name = (await api.ask('GET /groups')).find(({ state }) => state === 'Empty')?.group ?? ''
@@ -79,7 +80,7 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
     .poll(async () => [await states(), (await api.ask('GET /node')).unheardBrokers], patience)
     .toEqual([['Empty', 'Unknown'], [1]])
 
-  // Without a majority the JSON API and the metrics say that their answers may be old.
+  // Without a majority, the JSON API and the metrics report that there is no active controller.
   await expect
     .poll(async () => api.ask('GET /node'), patience)
     .toMatchObject({ hasController: true })
@@ -96,11 +97,11 @@ test('a controller whose disk is lost comes back with an empty one and gets its 
   expect([doctor.ok, state.leaderId]).toEqual([false, null])
   expect(metrics).toMatch(/^kafka_server_raftmetrics_current_leader\S* -1$/m)
   expect(metrics).toMatch(/^kafka_controller_kafkacontroller_activecontrollercount\S* 0$/m)
-  // These would be the counts of the last active controller.
+  // These metrics would be stale counts from the last active controller.
   expect(metrics).not.toMatch(/offlinepartitionscount|activebrokercount/)
 
   const recover = ['quorum', 'recover', '--config', configFileOf(nodeDirOf(running.dir, 2))]
-  expect(await sluice([...recover, '--yes']), 'beside its running node').toMatchObject({
+  expect(await sluice([...recover, '--yes']), 'while the node is running').toMatchObject({
     status: 1,
   })
   await running.cluster.kill(2)

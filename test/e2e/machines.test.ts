@@ -1,4 +1,4 @@
-/** Nodes that run several brokers (`broker.processes`), on real processes. */
+/** A node that runs several brokers, each in a separate process (`broker.processes`). */
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -44,7 +44,7 @@ async function get(path: string): Promise<string> {
   return (await fetch(`http://${(await node())?.http}${path}`)).text()
 }
 
-/** The process of broker 1001. */
+/** Returns the PID of broker 1001. */
 async function furtherPid(): Promise<number> {
   const parent = (await node())?.pid
   const rows = execFileSync('ps', ['-A', '-o', 'pid=,ppid='], { encoding: 'utf8' })
@@ -52,11 +52,11 @@ async function furtherPid(): Promise<number> {
     .split('\n')
   const [pid] =
     rows.map((row) => row.trim().split(/ +/).map(Number)).find(([, of]) => of === parent) ?? []
-  if (pid === undefined) throw new Error('the node has no further process')
+  if (pid === undefined) throw new Error('the node has no additional broker process')
   return pid
 }
 
-/** A process that has ended, and whose end nobody has asked for yet, does not run. */
+/** A zombie process does not count as running. */
 function runs(pid: number): boolean {
   const rows = execFileSync('ps', ['-A', '-o', 'pid=,stat='], { encoding: 'utf8' })
   return new RegExp(`^ *${pid} +[^Z ]`, 'm').test(rows)
@@ -66,7 +66,7 @@ async function countRecords(): Promise<number> {
   return (await on('consume', 'orders')).stdout.trim().split('\n').length
 }
 
-test('both brokers lead partitions, and count as one machine', async () => {
+test("both brokers lead partitions, and count as one host", async () => {
   const listed = JSON.parse((await on('broker', 'list', '--json')).stdout) as unknown
   const two = [expect.any(String), expect.any(String)] as unknown
   expect(listed).toMatchObject([
@@ -78,14 +78,14 @@ test('both brokers lead partitions, and count as one machine', async () => {
   expect((await on('broker', 'drain', '1')).status).toBe(1)
 })
 
-test('log verify reads the directories of both', async () => {
+test("log verify reads the directories of both brokers", async () => {
   const path = join(nodeDirOf(running.dir, 1), 'data')
   const { status, stdout } = await sluice(['log', 'verify', path])
   expect(status).toBe(0)
   expect(stdout).toMatch(/^4 logs, .*, with broker-1001: no problems found$/m)
 })
 
-test('the metrics of the node have those of both', async () => {
+test("the node’s metrics include both brokers", async () => {
   const text = await get('/metrics')
   const counts = [...text.matchAll(/messagesin_total\{topic="orders"(,process="1001")?\} (\d+)/g)]
   expect(counts.map(([, , count]) => Number(count))).toEqual([recordCount / 2, recordCount / 2])
@@ -93,14 +93,14 @@ test('the metrics of the node have those of both', async () => {
   expect(text.match(/^process_cpu_seconds_total/gm)).toHaveLength(2)
 })
 
-test('a further broker that is killed makes its node unready, and comes back with its records', async () => {
+test("a killed additional broker makes its node unready, and restarts with its records", async () => {
   process.kill(await furtherPid(), 'SIGKILL')
   await expect.poll(async () => get('/readyz'), soon).toContain('Broker 1001 of this node')
   await expect.poll(async () => get('/readyz'), soon).toBe('ready\n')
   expect(await countRecords()).toBe(recordCount)
 })
 
-test('no broker outlives its node, whether that is killed or stopped', async () => {
+test("no broker outlives its node, whether the node is killed or stopped", async () => {
   const first = await furtherPid()
   await running.cluster.kill(1)
   await expect.poll(() => runs(first), soon).toBe(false)

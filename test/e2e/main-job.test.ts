@@ -1,7 +1,6 @@
 /**
- * The main job, as the quickstart runs it: 200,000 real records on three processes, a leading broker
- * and the active controller killed meanwhile, and nothing acknowledged is lost,
- * there twice, or out of order.
+ * The failover demonstration of the quickstart: 200,000 real records are produced to three processes while a partition
+ * leader and the active controller are killed. No acknowledged record may be lost, duplicated or reordered.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -29,7 +28,7 @@ afterAll(async () => {
   await rm(parent, { recursive: true, force: true })
 })
 
-test('no acknowledged record is lost, moved, there twice or out of order', () => {
+test("no acknowledged record is lost, misplaced, duplicated or reordered", () => {
   expect(report.audit).toMatchObject({
     lostCount: 0,
     misplacedCount: 0,
@@ -38,12 +37,12 @@ test('no acknowledged record is lost, moved, there twice or out of order', () =>
   })
 })
 
-test('every record is acknowledged in the end, and in each phase of the run', () => {
+test("every record is eventually acknowledged, with progress in each phase of the run", () => {
   expect(complaintsOf(report)).toEqual([])
   expect(report.audit.acknowledgedCount).toBe(200_000)
 })
 
-test('the kills hit a leader and the active controller, and leadership moved', () => {
+test("a leader and the active controller are killed, and leadership fails over", () => {
   expect(report.kills.map(({ role }) => role)).toEqual(['broker', 'controller'])
   for (const { nodeId, leadersBefore, leadersAfter } of report.kills) {
     expect(leadersBefore).toContain(nodeId)
@@ -51,7 +50,7 @@ test('the kills hit a leader and the active controller, and leadership moved', (
   }
 })
 
-test('the table says all of it', () => {
+test("the printed report shows these results", () => {
   const table = printReport(report)
   expect(table).toMatch(/lost +0\n/)
   expect(table).toMatch(/duplicates +0\n/)

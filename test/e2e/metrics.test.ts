@@ -1,4 +1,7 @@
-/** Breaks a cluster in several ways until every alert of `cluster/monitoring` has fired on its `/metrics`. */
+/**
+ * Checks `/metrics` against the alerts and the dashboard in `cluster/monitoring`. Injects faults until every alert has
+ * fired.
+ */
 import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
@@ -18,7 +21,7 @@ const rules = (
 ).groups.flatMap((group) => group.rules)
 const limitMs = 60_000
 
-test('metrics count what happens, and each alert fires when its trouble is there', async () => {
+test("metrics count traffic, and each alert fires when its condition holds", async () => {
   const running = await startTemporaryCluster({ set: ['broker.session.timeout.ms=3000'] })
   try {
     await using client = new Client({ bootstrap: running.bootstrap })
@@ -50,12 +53,12 @@ test('metrics count what happens, and each alert fires when its trouble is there
   }
 }, 240_000)
 
-test('a disk without room fires its alert, and so does a cluster without a node that runs', async () => {
+test("alerts fire for a full disk, and for a cluster with no running node", async () => {
   const set = [`log.dir.reserve.bytes=${2 ** 50}`]
   const running = await startTemporaryCluster({ nodeCount: 1, set })
   try {
     await untilFiring(running, ['SluiceDiskFull'])
-    // With all nodes down there are no metrics, and that is an alert too.
+    // With all nodes down there are no metrics, which must also fire an alert.
     await running.cluster.kill(1)
     await untilFiring(running, ['SluiceNoController'])
   } finally {
@@ -63,7 +66,7 @@ test('a disk without room fires its alert, and so does a cluster without a node 
   }
 }, 120_000)
 
-test('the dashboard asks for metrics that there are', async () => {
+test("the dashboard queries only metrics that exist", async () => {
   const running = await startTemporaryCluster({ nodeCount: 1 })
   try {
     await using client = new Client({ bootstrap: running.bootstrap })
@@ -88,7 +91,7 @@ test('the dashboard asks for metrics that there are', async () => {
   }
 }, 120_000)
 
-/** Waits until these alerts would fire; with none given, until no alert does. */
+/** Waits until the given alerts would fire. If the list is empty, waits until no alert would fire. */
 async function untilFiring(running: TemporaryCluster, wanted: readonly string[]): Promise<void> {
   const endAtMs = performance.now() + limitMs
   for (;;) {
@@ -109,7 +112,7 @@ function holds(expression: string, text: string): boolean {
   const values = [...text.matchAll(new RegExp(`^${name}(?:\\{.*\\})? (\\S+)$`, 'gm'))].map(
     ([, value]) => Number(value),
   )
-  if (fold === undefined) throw new Error(`${expression} is not understood here`)
+  if (fold === undefined) throw new Error(`unsupported alert expression: ${expression}`)
   if (values.length === 0 && otherwise === undefined) return false
   const value =
     fold === 'sum'
@@ -119,7 +122,7 @@ function holds(expression: string, text: string): boolean {
   return comparison === '>' ? value > Number(bound) : value < Number(bound)
 }
 
-/** The metrics of all nodes that run, one text after the other. */
+/** Returns the concatenated metrics of all running nodes. */
 async function scrape({ nodes }: LocalClusterStatus): Promise<string> {
   const texts = nodes
     .filter(({ state }) => state === 'running')
@@ -127,11 +130,11 @@ async function scrape({ nodes }: LocalClusterStatus): Promise<string> {
   return (await Promise.all(texts)).join('\n')
 }
 
-test('a legend of the dashboard tells the processes of a node apart, unless its query adds them up', () => {
+test("a dashboard legend distinguishes the processes of a node, unless its query aggregates them", () => {
   const dashboard = readFileSync('cluster/monitoring/grafana.json', 'utf8')
   const targets = [...dashboard.matchAll(/"expr": "(.*)",\s*"legendFormat": "(.*)"/g)]
   const single = targets.filter(([, query = '']) => !/\b(sum|max)\b/.test(query))
   expect(single.length).toBeGreaterThan(0)
-  // Each process has directories of its own.
+  // Each process has separate directories, so that label also distinguishes them.
   for (const [, , legend] of single) expect(legend).toMatch(/\{\{(process|directory)\}\}/)
 })

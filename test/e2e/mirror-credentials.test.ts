@@ -86,7 +86,7 @@ test('brokers resolve a referenced password and TLS key, store neither, and keep
   const held = [reference, password, 'PRIVATE KEY'].filter((text) => stored.includes(text))
   expect(held).toEqual([reference])
 
-  // The modes that older releases gave these files.
+  // Restore the file modes that older releases used.
   for (const path of paths()) chmodSync(path, files.includes(path) ? 0o644 : 0o755)
   expect((await sluice(['cluster', 'up', '--dir', target.dir])).status).toBe(0)
   expect(exposed()).toEqual([])

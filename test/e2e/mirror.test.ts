@@ -1,4 +1,7 @@
-/** Topics move from one Sluice cluster to another and back, by the commands, over Kafka's protocol with TLS and every kind of login. */
+/**
+ * Migrates topics from one Sluice cluster to another and back with `sluice mirror`, over the Kafka protocol with TLS
+ * and the SCRAM, PLAIN and OAUTHBEARER mechanisms.
+ */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import { type AddressInfo } from 'node:net'
@@ -92,7 +95,7 @@ async function run(...words: readonly string[]): Promise<Ended> {
   return ended
 }
 
-/** The options for a source, with a file as its clients have it. */
+/** Writes a Kafka client properties file for the source cluster, and returns the option that refers to it. */
 function from(changes: Readonly<Record<string, string>> = {}): readonly string[] {
   const properties = {
     'bootstrap.servers': old.bootstrap,
@@ -121,7 +124,7 @@ function byToken(secret: string): Readonly<Record<string, string>> {
   }
 }
 
-test('a source that cannot be reached as it is described is refused with what to change', async () => {
+test("a misconfigured source is rejected with advice on what to change", async () => {
   const wrong = [
     [
       { 'sasl.jaas.config': 'M required username="admin" password="MARKED not";' },
@@ -152,7 +155,7 @@ test('a source that cannot be reached as it is described is refused with what to
   expect((await run('mirror', 'status')).stdout).toBe('There is no mirror.\n')
 })
 
-test('a topic moves in with its group, under every kind of login, and moves back', async () => {
+test("a topic migrates with its group under every SASL mechanism, and migrates back", async () => {
   const doctor = await run('doctor', 'migrate', ...from())
   expect(doctor.stdout).toMatch(/^ok +The source has 1 topics with 1 partitions/)
   expect(doctor.stdout).toMatch(
@@ -181,7 +184,7 @@ test('a topic moves in with its group, under every kind of login, and moves back
   expect(JSON.stringify(logged)).toContain(quotas)
   const countBefore = tokenCount
   await expect.poll(() => tokenCount, { timeout: 60_000 }).toBeGreaterThan(countBefore)
-  // The issuer refuses the login of the running mirror, and repeats its password.
+  // The token endpoint rejects the running mirror's credentials, and echoes the password in its response.
   isWithdrawn = true
   expect((await run('mirror', 'status')).stderr).toContain('rejected the client admin')
   await expect.poll(() => JSON.stringify(logged), { timeout: 60_000 }).toContain('"mirror-waits"')

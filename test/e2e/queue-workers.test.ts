@@ -1,11 +1,11 @@
-/** Workers of a queue in processes of their own: one that is killed, and one that ends. */
+/** Queue workers in separate processes: one is killed, and the next one exits normally. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, onTestFinished, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
-/** The lock lasts an hour, so only the end of the connection can free the record. The client is never closed. */
+/** The lock lasts an hour, so only a closed connection can release the record. The program never closes its client. */
 const program = `
   import { Client } from '${new URL('../../src/app/sdk/index.ts', import.meta.url).href}'
   const client = new Client({ bootstrap: process.argv[1] })
@@ -15,7 +15,7 @@ const program = `
     await (attempt === 1 ? new Promise(() => {}) : queue.close())
   })`
 
-test('the record of a killed worker goes to the next one, whose process ends once its queue is closed', async () => {
+test("a killed worker’s record is redelivered to the next worker, which exits once its queue is closed", async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   await using client = new Client({ bootstrap })

@@ -1,4 +1,7 @@
-/** `sluice produce --delay` and `sluice queue` on a node of its own process, and the programs of their page. */
+/**
+ * Scheduled records on a real node: `sluice produce --delay`, the `queue`, `scheduled` and `dlq` commands, and the
+ * programs in the guide.
+ */
 import { format } from 'node:util'
 import { expect, test, vi } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
@@ -6,7 +9,7 @@ import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { asFiles, snippetsOf } from '../snippets.ts'
 
-test('records for later are sent, listed, hurried, deleted and put back', async () => {
+test("scheduled records can be sent, listed, delivered early, deleted and retried", async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const on = async (...args: string[]): ReturnType<typeof sluice> =>
@@ -34,7 +37,7 @@ test('records for later are sent, listed, hurried, deleted and put back', async 
   expect(late).toMatchObject({ status: 1, stdout: '1 record deleted.\n' })
   expect(late.stderr).toContain('1 of 2 IDs not found')
 
-  // `dlq` leaves scheduled records alone, and `scheduled` changes them.
+  // `dlq` does not affect scheduled records, but `scheduled` does.
   expect(await on('produce', 'calls', '--delay', '30d')).toMatchObject({ status: 0 })
   const listed = JSON.parse((await on('scheduled', 'list', 'calls', '--json')).stdout) as {
     records: { scheduleId: string }[]
@@ -45,7 +48,8 @@ test('records for later are sent, listed, hurried, deleted and put back', async 
   expect((await on('scheduled', 'cancel', 'calls', one)).stdout).toBe('1 record cancelled.\n')
   expect((await on('scheduled', 'deliver', 'calls', other)).stdout).toBe('1 record due now.\n')
 
-  // The deletion has to come first, on a busy machine too. A record of a deleted topic cannot be hurried.
+  // The delay must outlast the topic deletion even on a busy host. A record of a deleted topic cannot be delivered
+  // early.
   await client.producer().send('calls', { value: 'too late', delayMs: 8000 })
   await admin.deleteTopic('calls')
   await vi.waitFor(async () => {

@@ -1,4 +1,4 @@
-/** Quotas of clients on a running broker, over both protocols. */
+/** Client quotas on a running broker, over gRPC and the Kafka protocol. */
 import { Admin } from '@platformatic/kafka'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, test } from 'vitest'
@@ -8,10 +8,10 @@ import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
 const bytesPerSecond = 200_000
 const value = Buffer.alloc(50_000, 'x')
-/** Records for three seconds, of which the first is free. */
+/** Three seconds' worth of records, of which the first second is not throttled. */
 const recordCount = 12
 
-test('a client over its quota is slowed down, over gRPC and over the Kafka protocol', async () => {
+test("a client over its quota is throttled, over gRPC and over the Kafka protocol", async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const on = async (...args: string[]): Promise<string> =>
@@ -43,7 +43,7 @@ test('a client over its quota is slowed down, over gRPC and over the Kafka proto
   expect(await overKafka()).toBeGreaterThan(1700)
 })
 
-test('quotas of users and addresses are the same at both doors and on the command line', async () => {
+test("the SDK, a Kafka client and the CLI see the same user and IP quotas", async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const on = async (...args: string[]): Promise<string> => {
@@ -101,7 +101,7 @@ test('quotas of users and addresses are the same at both doors and on the comman
   expect(await client.admin.quotas.list()).toHaveLength(4)
 })
 
-test('a user who makes many topics is held to its quota, and those with time make them all', async () => {
+test("controller_mutation_rate throttles topic creation until the quota is removed", async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   await using client = new Client({ bootstrap })

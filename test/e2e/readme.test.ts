@@ -1,4 +1,4 @@
-/** The programs of the README and those in `test/examples/` run as they are written. */
+/** The programs in the README and in `test/examples/` run as written. */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 
 const root = new URL('../..', import.meta.url).pathname
-/** The first code block of a page that contains this text. */
+/** Returns the first code block of a page that contains this text. */
 function blockOf(page: string, text: string): string {
   const blocks = readFileSync(`${root}/${page}`, 'utf8').matchAll(/```(?:ts|text)\n([\s\S]*?)```/g)
   return [...blocks].find(([block]) => block.includes(text))?.[1] ?? expect.fail(`${page}: ${text}`)
@@ -28,7 +28,7 @@ afterAll(async () => {
   await running.close()
 })
 
-/** Writes a program to a file. Only where the package and the cluster are differs from what a reader would run. */
+/** Writes a program to a file. Only the import paths and the bootstrap address differ from what a reader would run. */
 function programFile(program: string): string {
   const file = join(mkdtempSync(join(folder, 'program-')), 'example.mts')
   const placed = program
@@ -39,7 +39,7 @@ function programFile(program: string): string {
   return file
 }
 
-/** The first lines that a program prints, in order: those of several partitions come as they come. */
+/** Returns the first lines that a program prints, sorted, because the order across partitions is undefined. */
 async function linesOf(code: string, count: number): Promise<readonly string[]> {
   const program = spawn(process.execPath, [programFile(code)], { cwd: root, timeout: 90_000 })
   const lines: string[] = []
@@ -56,13 +56,13 @@ async function outputOf(file: string): Promise<readonly [stdout: string, stderr:
   return Promise.all([text(program.stdout), text(program.stderr)])
 }
 
-test('the example of the README writes a record and reads it back', async () => {
+test("the README’s example writes a record and reads it back", async () => {
   const [stdout, stderr] = await outputOf(programFile(firstProgram))
   expect(stderr).toBe('')
   expect(stdout).toMatch(/^written to partition \d at offset 0\nread tea\n$/)
 })
 
-test('the late flights that the Streams guide shows are those of the data', async () => {
+test("the late flights shown in the Streams guide match the data set", async () => {
   const shown = blockOf('docs/guides/stream-processing.md', 'interface Flight')
   const flightsOutput = blockOf('docs/guides/stream-processing.md', 'week of 2001')
   const flights = example('flights')
@@ -92,7 +92,7 @@ interface Flight {
 }
 const weekMs = 7 * 86_400_000
 
-test('earthquakes are joined with the capitals of their states, and prices with their own past', async () => {
+test("the earthquake example joins a stream with a table, and the price example computes a moving average", async () => {
   const [earthquakes, prices] = await Promise.all([
     linesOf(example('earthquakes'), 6),
     linesOf(example('prices'), 8),
@@ -109,13 +109,13 @@ test('earthquakes are joined with the capitals of their states, and prices with 
   expect(prices[1]).toBe('AAPL on Feb 1 2005: 44.86, 89 % above its average')
 })
 
-test('without its cluster the program of the README says what to do', async () => {
+test("without a cluster, the README’s program says what to do", async () => {
   const file = programFile(firstProgram)
   await running.close()
   const [, stderr] = await outputOf(file)
   const advice =
     /no broker responded at .*: check the address, or start a cluster: npx sluice cluster up/
   const [warning = '', ...others] = stderr.split('\n')
-  expect(warning).toMatch(advice) // said while it waits, and again as the error in the end
+  expect(warning).toMatch(advice) // first as a warning while it waits, then as the final error
   expect(others.join('\n')).toMatch(advice)
 })

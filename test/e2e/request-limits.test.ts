@@ -1,4 +1,7 @@
-/** A node with a 256 MB heap serves the largest requests that it admits, rejects oversized requests of each protocol, and `/livez` keeps responding. */
+/**
+ * A node with a 256 MB heap serves the largest requests that it admits, and rejects oversized requests in each
+ * protocol. `/livez` keeps responding.
+ */
 import { once } from 'node:events'
 import { gzipSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, test } from 'vitest'

@@ -41,7 +41,7 @@ beforeAll(async () => {
     'super.users=User:admin',
     'sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER',
     'sasl.oauthbearer.jwks.endpoint.url=file:///nonexistent/keys.json',
-    // Has no effect, since every listener requires authentication.
+    // This has no effect, because every listener requires authentication.
     'http.anonymous.enable=true',
     'audit.log.topic=audit',
     'offsets.topic.num.partitions=2',
@@ -93,7 +93,7 @@ const bodies: Partial<Record<EndpointName, object>> = {
 }
 const registryBody = { schema: '"string"', compatibility: 'NONE', mode: 'READONLY' }
 
-/** Every user may call these. They show nothing of the cluster's data, or only what the caller may describe. */
+/** Every user may call these routes. They show no cluster data, or only what the caller may describe. */
 const forEveryUser = [
   ...['openapi.json', 'node', 'brokers', 'why', 'topics', 'groups', 'streams', 'transactions'].map(
     (name) => `GET /api/v1/${name}`,
@@ -238,7 +238,7 @@ test('an open node serves its heap to local callers until it may hold a secret, 
   const heap = await call(get('/debug/heap'), {}, { cluster })
   expect(heap.text.slice(0, 12)).toBe('{"snapshot":')
 
-  // The request fails, and its password has been in the process all the same.
+  // The request fails, but its password has now been in the process's memory.
   const mirror = { from: secured.bootstrap, topics: 'hidden' }
   const wrong = { mechanism: 'SCRAM-SHA-256', username: 'mistyped', password: secret } as const
   await expect(client.admin.mirrors.start({ ...mirror, login: wrong })).rejects.toThrow(

@@ -1,4 +1,7 @@
-/** The runbooks for a failed disk, a lost quorum and a full disk, from start to end, with the commands that their pages show. */
+/**
+ * Runs the runbooks for a failed disk, a lost quorum and a full disk from start to end, with the commands on their
+ * pages.
+ */
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -92,7 +95,7 @@ describe('on three nodes', () => {
     await expect.poll(async () => (await operator.run(['doctor'])).status, patience).toBe(0)
   }
 
-  /** Kills a node and gives it empty ext4 volumes. */
+  /** Kills a node and replaces its directories with what an empty ext4 volume contains. */
   async function loseDisk(id: number): Promise<void> {
     await operator.kill(id)
     for (const part of ['data', 'metadata']) {

@@ -1,4 +1,4 @@
-/** The schema registry on a real node: the command, and the REST protocol on its HTTP port. */
+/** The schema registry on real nodes: the `sluice schema` commands, and the REST API on the HTTP port. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -7,7 +7,7 @@ import { untilBrokersKnow } from '../processes/brokers-know.ts'
 import { type Ended, sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
-test('schemas are added, checked and shown, and their records go in and out as JSON', async () => {
+test("schemas are added, checked and shown, and their records are produced and consumed as JSON", async () => {
   await using cluster = await startTemporaryCluster({ nodeCount: 1 })
   const run = async (line: string, input = ''): Promise<Ended> =>
     sluice([...line.split(' '), '--bootstrap', cluster.bootstrap], { input, cwd: cluster.dir })
@@ -84,7 +84,7 @@ test('schemas are added, checked and shown, and their records go in and out as J
     { error_code: 40403, message: 'There is no schema with ID 9.' },
   ])
 
-  // A copy of `_schemas` that lacks its last id comes back, as in docs/guides/schema-registry.md.
+  // Restore a backup of `_schemas` that lacks the latest ID, as docs/guides/schema-registry.md describes.
   const copy = (await run('consume _schemas --format json')).stdout
   expect((await run('schema add lost-value new.json')).stdout).toContain('with ID 3.')
   for (const step of [
@@ -103,7 +103,7 @@ test('schemas are added, checked and shown, and their records go in and out as J
   expect((await run('schema delete orders-value --permanent --yes')).status).toBe(0)
 })
 
-test('over HTTP each broker asks for a login, and for the rights on the topic of a subject', async () => {
+test("over HTTP, every broker requires authentication and ACLs on the subject’s topic", async () => {
   await using cluster = await startTemporaryCluster({
     nodeCount: 2,
     set: [

@@ -1,4 +1,4 @@
-/** No command and no client shows a password, key or token: wherever it is put, the wrong places included. */
+/** No command or client reveals a password, key or token, even if the user passes it in the wrong place. */
 import { inspect } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Client, type SdkClientOptions } from '../../src/app/sdk/client.ts'
@@ -49,7 +49,7 @@ test.each(lines.map((words) => [words.join(' ').split('\n')[0], words] as const)
   },
 )
 
-test('a password that was set is in no answer about the cluster', async () => {
+test("a stored password appears in no description of the cluster", async () => {
   const env = { SLUICE_BOOTSTRAP: cluster.bootstrap }
   await cluster.client().admin.users.set('ann', mark)
   for (const line of ['user list --json', 'metadata tree --json', 'why controller'])
@@ -59,14 +59,14 @@ test('a password that was set is in no answer about the cluster', async () => {
 test.each<readonly [string, unknown]>([
   ['a password', { sasl: { username: 'ann', password: mark } }],
   ['a token', { sasl: { token: mark } }],
-  ['a login without a name', { sasl: { password: mark } }],
-  ['a login as a text', { sasl: `ann:${mark}` }],
-  ['a password beside the options', { password: mark }],
-  ['a key that is none', { tls: { cert: key, key, passphrase: mark } }],
-  ['a misspelt option of a key', { tls: { keys: key } }],
-  ['a login in the address', { bootstrap: `ann:${mark}@127.0.0.1` }],
+  ['credentials without a username', { sasl: { password: mark } }],
+  ['credentials as a string', { sasl: `ann:${mark}` }],
+  ['a password as a top-level option', { password: mark }],
+  ['an invalid key', { tls: { cert: key, key, passphrase: mark } }],
+  ['a misspelt key option', { tls: { keys: key } }],
+  ['credentials in the address', { bootstrap: `ann:${mark}@127.0.0.1` }],
 ])(
-  'a client with %s shows it neither printed, nor in an error, nor in its log',
+  "a client with %s does not reveal it when printed, in errors or in its log",
   async (_, given) => {
     const shown: unknown[] = []
     const log = (...words: readonly unknown[]): void => {

@@ -66,7 +66,7 @@ test.each(['retry', 'delete'] as const)(
 )
 
 test.runIf(process.platform === 'linux' && existsSync('/usr/bin/script'))(
-  'dlq delete leaves records that arrive while it asks for confirmation',
+  "dlq delete keeps records that arrive during the confirmation prompt",
   async () => {
     await fail('dead-confirm', ['a', 'b'])
     const words = [
@@ -130,7 +130,7 @@ test('streams reset deletes the topics of one application, though another ID sta
   }
   await run('shop', ['eu', 'eu-totals'])
   await run('shop-eu', ['sums'])
-  // Another client's application, which has no tasks topic.
+  // An application of another client library, which has no tasks topic.
   await client.admin.createTopic('shop-us-sums-changelog', { partitions: 1 })
   await client.admin.groups.resetOffsets('shop-us', 'earliest', { topic: 'jobs' })
   const reset = async (...words: readonly string[]) => {

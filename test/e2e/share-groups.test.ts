@@ -1,11 +1,11 @@
-/** The program of the page on queues, and the commands for share groups, against a broker on a real port. */
+/** Runs the program from the queues guide, and the share group commands, against a real broker. */
 import { format } from 'node:util'
 import { expect, test, vi } from 'vitest'
 import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { asFiles, snippetsOf } from '../snippets.ts'
 
-test('a queue is worked off by the page’s program and by the command, and shown, reset and deleted', async () => {
+test("the guide’s program and the CLI consume a queue, and its share group is described, reset and deleted", async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const on = async (...args: string[]): ReturnType<typeof sluice> =>

@@ -1,4 +1,7 @@
-/** The metadata log of real nodes: written as snapshots, cut, and taken over by nodes that were away or are new. */
+/**
+ * Metadata log snapshots on real nodes: the log is snapshotted and trimmed, and lagging or new nodes catch up from a
+ * snapshot.
+ */
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -14,13 +17,13 @@ interface Status {
   readonly voters: readonly { readonly id: number; readonly directoryId: string }[]
 }
 
-/** A snapshot every few topics, and no old part of the log that stays. */
+/** Takes a snapshot every few topics, and retains nothing of the log below it. */
 const tiny = [
   'metadata.log.max.record.bytes.between.snapshots=4096',
   'metadata.max.retention.bytes=0',
 ]
 
-test('nodes that were killed, and one with an empty disk, go on from a snapshot of the metadata log', async () => {
+test("killed nodes, and a node with an empty disk, catch up from a metadata snapshot", async () => {
   await using running = await startTemporaryCluster({ set: tiny })
   const { cluster, dir, bootstrap } = running
   const on = async (...args: readonly string[]): Promise<Ended> => {
@@ -31,10 +34,10 @@ test('nodes that were killed, and one with an empty disk, go on from a snapshot 
   const status = async (): Promise<Status> =>
     JSON.parse((await on('quorum', 'status', '--json')).stdout) as Status
   let topicCount = 0
-  /** Changes the cluster until the log starts behind all that there was before. */
+  /** Changes the metadata until the log start offset has advanced by more than 50. */
   const churn = async (): Promise<void> => {
     const { logStartOffset: before } = await status()
-    // A client of its own: one that loses its connection does not know whether its topic was created.
+    // Use a new client: one that loses its connection cannot know whether its topic was created.
     await using client = new Client({ bootstrap })
     for (let rounds = 0; (await status()).logStartOffset <= before + 50; rounds++) {
       expect(rounds).toBeLessThan(60)
@@ -52,7 +55,7 @@ test('nodes that were killed, and one with an empty disk, go on from a snapshot 
   await churn()
   expect(await cluster.start(2)).toBe(true)
 
-  // A controller with a new disk: first an observer that has nothing, then a voter.
+  // A controller with a new disk joins as an empty observer, and then becomes a voter.
   await cluster.kill(3)
   for (const path of [metadata, join(home, 'data')]) rmSync(path, { recursive: true })
   const { clusterId } = await status()

@@ -1,4 +1,4 @@
-/** An application in threads of its own, and commands of operators that look at it and reset it. */
+/** A Streams application with worker threads, and the commands that describe and reset it. */
 import { spawn } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -34,7 +34,7 @@ await new Promise((resolve) => process.stdin.once('data', resolve))
 process.stdin.destroy()
 `
 
-test('two threads count words, and the application is reset once it has ended', async () => {
+test("two threads count words, and the application can be reset once it has stopped", async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const command = async (...words: readonly string[]) =>

@@ -1,6 +1,6 @@
 /**
- * Logins by access token on a cluster of real processes: the test is the issuer. By the SDK, the commands and the Kafka clients,
- * whose connections outlive their tokens.
+ * OAUTHBEARER authentication against a real node, with the test as the token issuer. Covers the SDK, the CLI, HTTP and
+ * Kafka clients, whose connections must outlive their tokens.
  */
 import { createServer, type Server } from 'node:http'
 import { type AddressInfo } from 'node:net'
@@ -91,7 +91,7 @@ async function codeWith(token: string | (() => Promise<string>)): Promise<string
   }
 }
 
-test('a token lets in whom it names, unless it is over, forged, or for or by somebody else', async () => {
+test("a token authenticates its subject, unless it is expired, forged, or has the wrong audience or issuer", async () => {
   expect(await codeWith(await tokenFor('ann'))).toBe('done')
   expect(await codeWith(await tokenFor('bob'))).toBe('TOPIC_AUTHORIZATION_FAILED')
   const wrong = [
@@ -107,7 +107,7 @@ test('a token lets in whom it names, unless it is over, forged, or for or by som
   )
 })
 
-test('over HTTP a token has the rights of whom it names, and its session ends with it', async () => {
+test("over HTTP, a token has the ACLs of its subject, and its session expires with it", async () => {
   const api = `http://${running.status.nodes[0]?.http ?? ''}/api/v1`
   const statusWith = async (authorization: string): Promise<number> =>
     (await fetch(`${api}/topics/orders`, { headers: { authorization } })).status
@@ -123,7 +123,7 @@ test('over HTTP a token has the rights of whom it names, and its session ends wi
   await expect.poll(async () => statusWith(session), { timeout: 60_000, interval: 500 }).toBe(401)
 })
 
-test('a command takes its token from a file', async () => {
+test("a command reads its token from a file", async () => {
   const file = join(running.dir, 'token')
   writeFileSync(file, await tokenFor('ann'))
   const { stdout } = await sluice([

@@ -1,4 +1,7 @@
-/** The event loop turns while an application computes: timers, signals and heartbeats are late by one record. */
+/**
+ * A Streams application yields to the event loop while it computes, so timers, signals and heartbeats are delayed by
+ * only one record.
+ */
 import { setTimeout as pause } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { Client } from '../../src/app/sdk/index.ts'
@@ -20,7 +23,7 @@ const slow = {
 const texts = (name: string) => topic(name, { key: serde.string, value: serde.string })
 
 const loops: Readonly<Record<string, (builder: StreamsBuilder, seen: () => void) => void>> = {
-  'a function of a stream': (builder, seen) => {
+  'a stream operator': (builder, seen) => {
     builder.stream(texts('inputs')).foreach((value) => {
       compute(value)
       seen()
@@ -35,7 +38,7 @@ const loops: Readonly<Record<string, (builder: StreamsBuilder, seen: () => void)
   },
 }
 
-test.each(Object.entries(loops))('a timer beside %s is late by a record', async (name, build) => {
+test.each(Object.entries(loops))("%s delays a timer by only a record", async (name, build) => {
   await using running = await TestCluster.start({ brokers: 1, ports: 'auto' })
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('inputs', { partitions: 1 })
@@ -46,7 +49,7 @@ test.each(Object.entries(loops))('a timer beside %s is late by a record', async 
   build(builder, () => (seenCount += 1))
   const applicationId = name.replaceAll(' ', '-')
   await using app = new StreamsApp(client, builder.build(), { applicationId })
-  // Counted in records: by the clock, a process that gets no processor would seem to compute.
+  // Measure the delay in records. By the clock, a process that gets no CPU time would appear to be computing.
   let [lastCount, gapCount] = [computedCount, 0]
   const timer = setInterval(() => {
     gapCount = Math.max(gapCount, computedCount - lastCount)

@@ -1,6 +1,6 @@
 /**
- * Lines that people copy, run on a cluster: the commands in messages do what their sentences say, and the steps of guides work.
- * `unit/app/cli/commands-in-messages.test.ts` parses all the others.
+ * Runs the command lines that users copy against a cluster: commands suggested in messages do what the message says,
+ * and the steps in the guides work. `unit/app/cli/commands-in-messages.test.ts` parses all other suggested commands.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -27,7 +27,9 @@ afterAll(async () => {
   rmSync(cwd, { recursive: true })
 })
 
-/** Types lines as slowly as a person: every broker knows each change before the next line. Returns what the last one prints. */
+/**
+ * Runs the lines one at a time, and waits for every broker to apply each change. Returns the output of the last line.
+ */
 async function typeAll(lines: readonly string[]): Promise<string> {
   let printed = ''
   for (const line of lines) {
@@ -37,7 +39,7 @@ async function typeAll(lines: readonly string[]): Promise<string> {
   return printed
 }
 
-/** Runs a command, and then the last command that its output names. */
+/** Runs a command, and then the last command that its output suggests. */
 async function follow(line: string): Promise<void> {
   const { stdout, stderr } = await sluice([...line.split(' '), '--bootstrap', cluster.bootstrap], {
     cwd,
@@ -47,20 +49,20 @@ async function follow(line: string): Promise<void> {
   await typeAll(named.slice(-1))
 }
 
-test('the command below a plan applies that plan', async () => {
+test("the command suggested below a plan applies that plan", async () => {
   await client.admin.createTopic('moved', { assignments: [[1]] })
   await untilBrokersKnow(client)
   await follow('reassign plan --topics moved --brokers 2')
   expect(await typeAll(['sluice topic describe moved --json'])).toMatch(/"replicas":\[(1,)?2/)
 })
 
-test('the command of doctor --no-loss changes the setting', async () => {
+test("the command suggested by doctor --no-loss changes the setting", async () => {
   await typeAll(['sluice topic create kept --replication-factor 2'])
   await follow('doctor --no-loss kept')
   expect(await typeAll(['sluice config get topic kept min.insync.replicas'])).toMatch(/\b2\b/)
 })
 
-test('the command below some dead letters puts those back, and no others', async () => {
+test("the command suggested below a list of dead letters retries only those records", async () => {
   await typeAll(['sluice topic create jobs', 'sluice topic create jobs.dead'])
   const producer = client.producer()
   for (const reason of ['late', 'broken']) {
@@ -76,12 +78,12 @@ test('the command below some dead letters puts those back, and no others', async
   expect(await typeAll(['sluice consume jobs'])).toBe('late\n')
 })
 
-test('the command that makes an authority makes it where it was missed', async () => {
+test("the command suggested for a missing CA creates it in the right directory", async () => {
   await follow('cert issue first --dir keys')
   await typeAll(['sluice cert issue first --dir keys'])
 })
 
-test('the first steps of schema-registry.md and its program run as they are written', async () => {
+test("the first steps of schema-registry.md and its program run as written", async () => {
   const page = 'docs/guides/schema-registry.md'
   expect(await typeAll(shellLinesOf(page, 'schema add'))).toContain('"value":{"item":"tea"}')
   const programs = snippetsOf(page).map((program) =>
@@ -98,6 +100,6 @@ test.each([
   ['docs/operations/scaling.md', 'reassign plan'],
   ['docs/operations/scaling.md', '--throttle 50MB'],
   ['docs/operations/troubleshooting.md', '--under-replicated'],
-])('the block of %s with %s runs as it is written', async (page, text) => {
+])("the block of %s with %s runs as written", async (page, text) => {
   await typeAll(shellLinesOf(page, text))
 })

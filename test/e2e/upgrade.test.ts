@@ -1,9 +1,9 @@
-/** The shortest runs of `npm run upgrade`: a release is upgraded to this version while its programs work. */
+/** The shortest scenarios of `npm run upgrade`: a rolling upgrade from a release to this version, under client load. */
 import { expect, test } from 'vitest'
 import { buildOf, isInHistory, lastRelease, releases, thisBuild } from '../rolling/releases.ts'
 import { walkUpgrade } from '../rolling/upgrade.ts'
 
-// Only a release with a lower `metadata.version` shows that features wait for the last old node.
+// Only a release with a lower `metadata.version` can show that features wait for the last old node.
 const lastWithLowerLevel = releases.findLast(({ level }) => level < thisBuild.level) ?? lastRelease
 
 for (const release of new Set([lastWithLowerLevel, lastRelease])) {

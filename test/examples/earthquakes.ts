@@ -1,4 +1,4 @@
-/** How far a week's earthquakes were from the capitals of their states: a stream joined with a table (USGS, vega-datasets). */
+/** Finds a week's earthquakes near state capitals by joining a stream with a table (USGS, vega-datasets). */
 import { readFileSync } from 'node:fs'
 import { Client } from 'sluice'
 import { serde, StreamsApp, StreamsBuilder, topic } from 'sluice/streams'
@@ -34,7 +34,7 @@ builder
 
 await using client = new Client({ bootstrap: '127.0.0.1:7092' })
 await client.admin.createTopic('earthquakes', { partitions: 3 })
-await client.admin.createTopic('capitals', { partitions: 3 }) // as many: their records meet
+await client.admin.createTopic('capitals', { partitions: 3 }) // a join needs co-partitioned topics
 await using producer = client.producer()
 for (const value of read('us-state-capitals') as Capital[]) {
   await producer.send(capitals, { key: value.state, value, timestampMs: 0 })
@@ -53,13 +53,13 @@ function read(name: string): unknown {
   return JSON.parse(readFileSync(`node_modules/vega-datasets/data/${name}.json`, 'utf8'))
 }
 
-/** `4km W of Castaic, CA` is in California. */
+/** Returns the state from a place description: `4km W of Castaic, CA` is in California. */
 function stateOf({ properties }: Earthquake): string {
   const last = properties.place.split(', ').at(-1) ?? ''
   return last === 'CA' ? 'California' : last
 }
 
-/** Along a great circle. */
+/** Returns the great-circle distance. */
 function distanceKm(from: Pick<Capital, 'lon' | 'lat'>, to: Pick<Capital, 'lon' | 'lat'>): number {
   const radians = (degrees: number): number => (degrees * Math.PI) / 180
   const [lat, toLat] = [radians(from.lat), radians(to.lat)]

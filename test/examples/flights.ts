@@ -1,4 +1,4 @@
-/** The average delay per airport and week, of 20,000 flights in the United States (vega-datasets, 2001). */
+/** Computes the average delay per airport and week for 20,000 flights in the United States (vega-datasets, 2001). */
 import { readFileSync } from 'node:fs'
 import { Client } from 'sluice'
 import { serde, StreamsApp, StreamsBuilder, topic, windows } from 'sluice/streams'
@@ -39,4 +39,4 @@ await producer.sendMany(flights, rows)
 
 await using app = new StreamsApp(client, builder.build(), { applicationId: 'airports' })
 await app.start()
-await app.finished // runs until Ctrl-C; start more of them, and they share the work
+await app.finished // runs until Ctrl-C; further instances share the work

@@ -1,4 +1,4 @@
-/** Share prices far above their moving average of twelve months, 2000 to 2010 (vega-datasets). */
+/** Finds share prices far above their twelve-month moving average, 2000 to 2010 (vega-datasets). */
 import { readFileSync } from 'node:fs'
 import { Client } from 'sluice'
 import { serde, StreamsApp, StreamsBuilder, topic } from 'sluice/streams'
