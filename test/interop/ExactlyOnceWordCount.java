@@ -7,7 +7,9 @@ import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.kstream.KStream;
 import org.apache.kafka.streams.kstream.Produced;
 
-/** Kafka Streams' word count with exactly-once: arguments are the brokers and the directory of the state. */
+/**
+ * The Kafka Streams word count with exactly-once semantics. Arguments: the bootstrap servers and the state directory.
+ */
 public class ExactlyOnceWordCount {
   public static void main(String[] args) {
     StreamsBuilder builder = new StreamsBuilder();
@@ -26,7 +28,7 @@ public class ExactlyOnceWordCount {
     options.put(StreamsConfig.REPLICATION_FACTOR_CONFIG, 3);
     options.put(StreamsConfig.DEFAULT_KEY_SERDE_CLASS_CONFIG, Serdes.String().getClass());
     options.put(StreamsConfig.DEFAULT_VALUE_SERDE_CLASS_CONFIG, Serdes.String().getClass());
-    // Each change of a count is written, so that a count that was skipped or repeated shows.
+    // Emit every update of a count, so that the test can detect a skipped or repeated one.
     options.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0);
     options.put("auto.offset.reset", "earliest");
     options.put("session.timeout.ms", 6000);

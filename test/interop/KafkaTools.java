@@ -10,9 +10,9 @@ import java.util.Base64;
 import org.apache.kafka.common.utils.Exit;
 
 /**
- * Runs Kafka's command-line tools one after the other in one JVM, which saves seconds for each. A line of the input has a
- * tool's standard input in Base64, its class and its arguments, with tabs between them. A line of the output has its exit
- * status and, in Base64, all that it printed.
+ * Runs Kafka's command-line tools one after another in one JVM, which saves seconds per tool. Each input line has three
+ * tab-separated parts: the tool's stdin in Base64, its class, and its arguments. Each output line has the tool's exit
+ * status and its output in Base64.
  */
 public class KafkaTools {
   private static final ByteArrayOutputStream printed = new ByteArrayOutputStream();
@@ -47,7 +47,7 @@ public class KafkaTools {
     Runtime.getRuntime().halt(0);
   }
 
-  /** The first end counts: some tools catch their own exit, print it, and exit once more. */
+  /** Only the first exit counts: some tools catch their own exit, print it, and exit again. */
   private static void end(int status) {
     if (answer == null) answer = status + " " + Base64.getEncoder().encodeToString(printed.toByteArray());
   }

@@ -9,8 +9,9 @@ import org.apache.kafka.streams.kstream.*;
 import org.apache.kafka.streams.state.Stores;
 
 /**
- * Two processes of a Kafka Streams application count words by the streams protocol (KIP-1071); then one leaves, and the
- * other goes on with its tasks. Prints the tasks of each. Argument: the bootstrap list. The topics lines and counts exist.
+ * Two instances of a Kafka Streams application count words, using the streams rebalance protocol (KIP-1071). Then one
+ * leaves, and the other takes over its tasks. Prints the task count of each. Argument: the bootstrap servers. The topics
+ * lines and counts must exist.
  */
 public class StreamsWordCount {
     static final int WORDS = 20;
@@ -69,10 +70,10 @@ public class StreamsWordCount {
         return counts.size() == WORDS && counts.values().stream().allMatch(each -> each == count);
     }
 
-    static void await(Callable<Boolean> isSo) throws Exception {
-        for (long end = System.currentTimeMillis() + 90_000; !isSo.call(); Thread.sleep(100)) {
+    static void await(Callable<Boolean> condition) throws Exception {
+        for (long end = System.currentTimeMillis() + 90_000; !condition.call(); Thread.sleep(100)) {
             if (System.currentTimeMillis() < end) continue;
-            System.out.println("never so; counts: " + counts);
+            System.out.println("timed out; counts: " + counts);
             System.exit(1);
         }
     }

@@ -1,4 +1,7 @@
-/** Avro's own class judges our check of compatibility. With `WRITE_VERDICTS=1` it also writes the file that the gate holds us to. */
+/**
+ * Compares Sluice's Avro compatibility check with Apache Avro's `SchemaCompatibility` on generated schema pairs. With
+ * `WRITE_VERDICTS=1`, it also writes the golden file that CI checks against.
+ */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -12,7 +15,7 @@ const pom = `<project><modelVersion>4.0.0</modelVersion><groupId>sluice</groupId
 <dependencies><dependency><groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>${version}</version></dependency></dependencies></project>`
 
 test.skipIf(process.env['INTEROP'] !== 'all' || !isPresent('mvn', '--version'))(
-  'SchemaCompatibility gives our verdict on 40,000 pairs (only by `npm run interop`; needs Maven and a JDK)',
+  "Avro’s SchemaCompatibility agrees with Sluice on 40,000 schema pairs (only in `npm run interop`; needs Maven and a JDK)",
   async () => {
     const dir = await fetched(`avro-${version}`, async (to) => {
       await writeFile(join(to, 'pom.xml'), pom)
@@ -22,7 +25,7 @@ test.skipIf(process.env['INTEROP'] !== 'all' || !isPresent('mvn', '--version'))(
     const seed = process.env['SEED'] ?? String(Date.now())
     const pairs = [...avroPairs('golden', goldenCount), ...avroPairs(seed, 40_000 - goldenCount)]
     const input = pairs.map(({ reader, writer }) => `${reader}\n${writer}\n`).join('')
-    const program = new URL('AvroJudge.java', import.meta.url).pathname
+    const program = new URL('AvroCompatibility.java', import.meta.url).pathname
     const args = ['-XX:TieredStopAtLevel=1', '-cp', join(dir, '*'), program]
     const verdicts = await outputOf('java', args, { input, limitMs: 120_000 })
     if (process.env['WRITE_VERDICTS'] === '1') {

@@ -1,6 +1,6 @@
 /**
- * Kafka Streams with exactly-once on our brokers, only by `npm run interop` and once `npm run bench -- --against kafka`
- * has fetched its jars.
+ * Runs Kafka Streams with exactly-once semantics against Sluice. Runs only in `npm run interop`, after
+ * `npm run bench -- --against kafka` has downloaded Kafka's jars.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { join } from 'node:path'
@@ -14,7 +14,10 @@ const isWanted = process.env['INTEROP'] === 'all' && jars !== undefined
 const words = ['tea', 'milk', 'sugar', 'cup', 'spoon'] as const
 const roundCount = 3
 const linesPerRound = 100
-/** On a busy machine: a killed process is missed after its session, and the next one reads its state first. */
+/**
+ * Generous for a busy host: a killed instance is detected only after its session timeout, and its successor must first
+ * restore its state.
+ */
 const limitMs = 900_000
 
 function startWordCount({ bootstrap, dir }: TemporaryCluster, life: number): ChildProcess {
@@ -25,7 +28,7 @@ function startWordCount({ bootstrap, dir }: TemporaryCluster, life: number): Chi
 }
 
 test.skipIf(!isWanted)(
-  'Kafka Streams counts words exactly once, though it and a broker are killed',
+  "Kafka Streams counts words exactly once while it and a broker are killed",
   { timeout: limitMs + 60_000 },
   async () => {
     await using running = await startTemporaryCluster()
@@ -55,7 +58,7 @@ test.skipIf(!isWanted)(
         counts.set(word, [...(counts.get(word) ?? []), count])
         if (isCounted(total)) break
         if (lineCount === total || !isCounted(lineCount - linesPerRound / 2)) continue
-        // In the middle of a round: kill -9, the broker first.
+        // Kill both in the middle of a round, the broker first.
         if (life === 1) await running.cluster.kill(2)
         java.kill('SIGKILL')
         java = startWordCount(running, (life += 1))

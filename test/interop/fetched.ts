@@ -1,4 +1,7 @@
-/** Libraries that only `npm run interop` needs. Each set is fetched once, into a cache folder outside this tree. */
+/**
+ * Caches the libraries that only `npm run interop` needs. Each set is downloaded once, into a directory outside the
+ * repository.
+ */
 import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
@@ -6,7 +9,7 @@ import { join } from 'node:path'
 
 const cache = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'sluice-interop')
 
-/** The folder `name`, after `fetch` has filled it. */
+/** Returns the cache directory `name`, and calls `fetch` to fill it on first use. */
 export async function fetched(
   name: string,
   fetch: (dir: string) => Promise<unknown>,

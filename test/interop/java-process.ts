@@ -1,4 +1,4 @@
-/** A Java program with Kafka's jars that runs beside a test, and is killed when the test ends. */
+/** Starts a Java program with Kafka's jars on its class path. The process is killed when it is disposed. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { fetchKafka } from '../bench/kafka/fetch.ts'
 
@@ -7,7 +7,7 @@ export interface JavaProcess extends Disposable {
   readonly stdout: () => string
 }
 
-/** These programs live for a minute: compiling them well would cost more than it gives. */
+/** These programs run for about a minute, so optimizing JIT compilation would cost more than it saves. */
 const shortLived = ['-Xmx384M', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC']
 
 export async function startJava(args: readonly string[]): Promise<JavaProcess> {

@@ -1,6 +1,7 @@
 /**
- * Kafka's clients against a running cluster, and what they wrote read by the others. The JavaScript ones are always there;
- * those that need a program of the machine are skipped by name without it. `npm run interop` adds the slow ones.
+ * Runs third-party Kafka clients against a real cluster, and checks that other clients can read what each one writes.
+ * The JavaScript clients always run. Clients that need an installed program are skipped without it, and
+ * `npm run interop` adds the slow ones.
  */
 import { Consumer, Producer, stringDeserializers, stringSerializers } from '@platformatic/kafka'
 import kafkajs, {
@@ -55,26 +56,26 @@ async function create(topic: string): Promise<void> {
   await untilServed(observer, topic)
 }
 
-/** The values of a topic as our own client reads them, sorted. */
+/** Returns the sorted values of a topic, read with `sluice consume`. */
 async function valuesIn(topic: string): Promise<readonly string[]> {
   const text = await on(['consume', topic, '--from', 'beginning', '--until', 'end'])
   return text.trim().split('\n').sort()
 }
 
-/** The same, as kcat reads them. */
+/** Returns the sorted values of a topic, read with kcat. */
 async function kcatReads(topic: string): Promise<readonly string[]> {
   const text = await outputOf('kcat', ['-b', running.bootstrap, '-C', '-t', topic, '-e', '-q'])
   return text.trim().split('\n').sort()
 }
 
-test('kafkajs makes a topic, writes to it, sees what is there and deletes it', async () => {
+test("KafkaJS creates a topic, produces to it, describes it and deletes it", async () => {
   const client = kafkaJs()
   const admin = client.admin()
   const producer = client.producer({ createPartitioner: Partitioners.DefaultPartitioner })
   await Promise.all([admin.connect(), producer.connect()])
   const configEntries = [
     { name: 'retention.ms', value: '1234567' },
-    { name: 'flush.messages', value: '1' }, // here: flush=ack
+    { name: 'flush.messages', value: '1' }, // maps to flush=ack
   ]
   await admin.createTopics({ topics: [{ topic: 'from-kafkajs', numPartitions: 2, configEntries }] })
   await untilServed(observer, 'from-kafkajs')
@@ -101,7 +102,7 @@ test('kafkajs makes a topic, writes to it, sees what is there and deletes it', a
   await Promise.all([admin.disconnect(), producer.disconnect()])
 })
 
-test('transactions of kafkajs take offsets along, and an aborted one leaves nothing', async () => {
+test("KafkaJS transactions commit consumer offsets, and an aborted transaction has no effect", async () => {
   await create('paid-by-kafkajs')
   const of = { topic: 'paid-by-kafkajs', partition: 0 }
   const producer = kafkaJs().producer({
@@ -120,7 +121,7 @@ test('transactions of kafkajs take offsets along, and an aborted one leaves noth
     await transaction.sendOffsets({ consumerGroupId: 'payers', topics })
     await (value === 'lost' ? transaction.abort() : transaction.commit())
   }
-  // A commit is answered while its markers are still on their way.
+  // A commit is acknowledged before its transaction markers are written.
   const soon = { timeout: 60_000 }
   await expect.poll(async () => valuesIn(of.topic), soon).toEqual(['first', 'second'])
   await expect
@@ -135,7 +136,7 @@ test('transactions of kafkajs take offsets along, and an aborted one leaves noth
   await Promise.all([producer.disconnect(), admin.disconnect()])
 })
 
-/** Fills a topic with `v0`, `v1` … spread over its partitions. */
+/** Produces the values `v0`, `v1`, … across the partitions of a topic. */
 async function fill(topic: string, count: number): Promise<void> {
   await using client = new Client({ bootstrap: running.bootstrap })
   await using producer = client.producer()
@@ -149,7 +150,7 @@ function kafkaJs(): Kafka {
   return new Kafka({ clientId: 'interop', brokers, logLevel: logLevel.NOTHING })
 }
 
-/** Runs a consumer of kafkajs until it has read so many records, and gives their values. */
+/** Runs a KafkaJS consumer until it has read `count` records, and returns their sorted values. */
 async function readWith(consumer: KafkaJsConsumer, count: number): Promise<readonly string[]> {
   const values: string[] = []
   await new Promise<void>((resolve, reject) => {
@@ -169,7 +170,7 @@ async function readWith(consumer: KafkaJsConsumer, count: number): Promise<reado
   return values.sort()
 }
 
-test('a group of kafkajs goes on where it stopped, is reset and deleted', async () => {
+test("a KafkaJS group commits its offsets, and can be reset and deleted", async () => {
   await create('group-kafkajs')
   await fill('group-kafkajs', 6)
   const of = { groupId: 'kafkajs', topic: 'group-kafkajs' }
@@ -188,7 +189,7 @@ test('a group of kafkajs goes on where it stopped, is reset and deleted', async 
   await consumer.disconnect()
   expect(await committed()).toBe(6)
   await admin.resetOffsets({ ...of, earliest: true })
-  expect(await committed()).toBe(-6) // -2 for each partition: its first record, as Kafka keeps it
+  expect(await committed()).toBe(-6) // -2 (earliest) for each partition, stored as is, as in Kafka
   const again = kafkaJs().consumer({ groupId: of.groupId })
   await again.subscribe({ topic: of.topic, fromBeginning: true })
   expect(await readWith(again, 6)).toEqual(all)
@@ -199,7 +200,7 @@ test('a group of kafkajs goes on where it stopped, is reset and deleted', async 
 })
 
 test.each(['classic', 'consumer'] as const)(
-  'a %s group of @platformatic/kafka goes on where it stopped',
+  "a %s group of @platformatic/kafka resumes from its committed offsets",
   async (groupProtocol) => {
     const topic = `group-platformatic-${groupProtocol}`
     await create(topic)
@@ -235,13 +236,13 @@ function platformatic(
   return new Consumer({ ...options, groupId, groupProtocol })
 }
 
-test('kafkajs and @platformatic/kafka share the partitions of a topic in one group', async () => {
+test("KafkaJS and @platformatic/kafka share the partitions of a topic in one group", async () => {
   await create('group-mixed')
   const other = platformatic('mixed', 'classic')
   const stream = await other.consume({ topics: ['group-mixed'], mode: 'earliest' })
   const consumer = kafkaJs().consumer({
     groupId: 'mixed',
-    // Members have to agree on a name.
+    // All members must use the same assignor name.
     partitionAssigners: [
       (config) => ({ ...PartitionAssigners.roundRobin(config), name: 'roundrobin' }),
     ],
@@ -265,7 +266,7 @@ test('kafkajs and @platformatic/kafka share the partitions of a topic in one gro
   await other.close(true)
 })
 
-test('@platformatic/kafka writes in every codec, and our client reads it', async () => {
+test("@platformatic/kafka produces with every codec, and Sluice’s client reads it", async () => {
   await create('from-platformatic')
   const producer = new Producer({
     clientId: 'interop',
@@ -283,7 +284,7 @@ test('@platformatic/kafka writes in every codec, and our client reads it', async
 })
 
 test.skipIf(!hasKcat)(
-  'kcat reads what we wrote in every codec, and we what it wrote (skipped without: apt-get install kcat)',
+  "kcat and Sluice’s client read each other’s records in every codec (skipped without: apt-get install kcat)",
   async () => {
     await create('from-sluice')
     await create('from-kcat')
@@ -317,7 +318,7 @@ for _ in range(500):
 `
 
 test.skipIf(python === undefined)(
-  'python writes idempotently and reads (skipped without: apt-get install python3-confluent-kafka)',
+  "confluent-kafka for Python produces idempotently and consumes (skipped without: apt-get install python3-confluent-kafka)",
   async () => {
     await create('from-python')
     await outputOf(python ?? '', ['-c', pythonProgram, running.bootstrap, 'from-python'])
@@ -326,7 +327,7 @@ test.skipIf(python === undefined)(
 )
 
 test.skipIf(!isWhole || !isPresent('go', 'version'))(
-  'franz-go writes and reads (only by `npm run interop`; skipped without Go)',
+  "franz-go produces and consumes (only in `npm run interop`; skipped without Go)",
   async () => {
     await create('from-go')
     const cwd = new URL('franz-go', import.meta.url).pathname

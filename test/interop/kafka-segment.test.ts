@@ -1,6 +1,6 @@
 /**
- * Logs dumped as segments of Kafka are read clean by Kafka's own DumpLogSegments. Only by `npm run interop`, where Kafka has
- * been fetched. The gate holds the same format against bytes that Kafka wrote (`golden/`).
+ * Kafka's DumpLogSegments reads logs that Sluice exports as Kafka segments. Runs only in `npm run interop`, once Kafka
+ * has been downloaded. CI checks the same format against bytes that Kafka wrote (`golden/`).
  */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -31,7 +31,7 @@ const topics = [
 ]
 
 test.skipIf(process.env['INTEROP'] !== 'all' || kafka === undefined)(
-  'Kafka’s DumpLogSegments reads our logs, all codecs, sent and repacked (only by `npm run interop`)',
+  "Kafka’s DumpLogSegments reads exported logs in every codec, as produced and recompressed (only in `npm run interop`)",
   async () => {
     await using running = await startTemporaryCluster({ nodeCount: 1 })
     const target = await mkdtemp(join(tmpdir(), 'sluice-segments-'))
@@ -69,7 +69,7 @@ async function dumpLogSegments(files: readonly string[]): Promise<string> {
   return (await run('java', [...java, ...tool, ...how], { limitSeconds: 100, what })).stdout
 }
 
-/** Every record is there, every batch is valid and of the codec. */
+/** Expects every record to be present, and every batch to be valid and compressed with `codec`. */
 function expectClean(section: string, codec: string): void {
   const records = section.split('\n').filter((line) => line.startsWith('| offset: '))
   expect(records).toHaveLength(lines.length)

@@ -1,4 +1,4 @@
-/** Kafka Streams itself against a running cluster, by its newest protocol. Part of `npm run interop`. */
+/** Runs Kafka Streams against Sluice with the streams rebalance protocol (KIP-1071). Part of `npm run interop`. */
 import { expect, test } from 'vitest'
 import { fetchedKafka } from '../bench/kafka/fetch.ts'
 import { sluice } from '../processes/command.ts'
@@ -10,7 +10,7 @@ const classPath = fetchedKafka()?.classPath
 const program = new URL('StreamsWordCount.java', import.meta.url).pathname
 
 test.skipIf(!isWhole || classPath === undefined)(
-  'a Kafka Streams application shares its tasks out by the streams protocol (only by `npm run interop`; skipped until `npm run bench -- --against kafka` has fetched it)',
+  "a Kafka Streams application gets its tasks through the streams protocol (only in `npm run interop`; skipped until `npm run bench -- --against kafka` has downloaded Kafka)",
   async () => {
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     const on = ['--bootstrap', cluster.bootstrap]

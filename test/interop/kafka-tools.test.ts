@@ -1,6 +1,6 @@
 /**
- * The command-line tools of Apache Kafka against a cluster of three, row after row. Only by `npm run interop`, which fetches
- * them with Maven.
+ * Runs Apache Kafka's command-line tools against a three-node cluster, one table row after another. Runs only in
+ * `npm run interop`, which downloads the tools with Maven.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -14,7 +14,7 @@ import { isPresent } from './present.ts'
 
 const isWanted = process.env['INTEROP'] === 'all' && isPresent('mvn', '--version')
 
-/** The class behind each `kafka-….sh`. */
+/** The main class of each `kafka-*.sh` script. */
 const classes: Readonly<Record<string, string>> = {
   acls: 'AclCommand',
   'broker-api-versions': 'BrokerApiVersionsCommand',
@@ -41,7 +41,7 @@ const classes: Readonly<Record<string, string>> = {
   'verifiable-producer': 'VerifiableProducer',
 }
 
-/** Files that rows name, with an `@` before them. */
+/** JSON files that rows refer to as `@name`. */
 const files: Readonly<Record<string, unknown>> = {
   topics: { version: 1, topics: [{ topic: 'moved' }] },
   move: { version: 1, partitions: [{ topic: 'moved', partition: 0, replicas: [3, 2] }] },
@@ -53,8 +53,9 @@ const reset = 'consumer-groups --reset-offsets --group readers --topic lines'
 const ofLines = '--entity-type topics --entity-name lines'
 
 /**
- * A command without `kafka-` and `--bootstrap-server`, and what it prints. With `!` it fails. A command that is asked again
- * until it prints that begins with `~`: brokers hear of a change one by one.
+ * Each row is a command, without `kafka-` and `--bootstrap-server`, and its expected output. The prefix `!` means that
+ * the command must fail. The prefix `~` retries it until the output matches, because brokers apply a metadata change at
+ * different times.
  */
 const rows: readonly (readonly [command: string, prints: RegExp])[] = [
   ['topics --create --topic lines --partitions 1 --config segment.jitter.ms=5', /Created topic/],
@@ -80,7 +81,7 @@ const rows: readonly (readonly [command: string, prints: RegExp])[] = [
     'console-consumer --include li.* --from-beginning --max-messages 3 --group new --command-property group.protocol=consumer',
     /a\nb\nc/,
   ],
-  // The formatter reads every record, those of the member above too, and prints the offsets among them.
+  // The formatter reads every record, including the group metadata of the member above, and prints the offset commits.
   [
     `console-consumer --topic __consumer_offsets --from-beginning --timeout-ms 5000 --formatter ${formatters}.OffsetsMessageFormatter`,
     /"group":"new"/,
@@ -204,11 +205,11 @@ let client: Client
 let jvm: ChildProcessWithoutNullStreams
 let answers: AsyncIterator<string, undefined>
 
-/** Runs a tool, and gives its exit status and all that it printed. */
+/** Runs a tool, and returns its exit status and its output. */
 async function run(command: string): Promise<{ readonly status: number; readonly text: string }> {
   const [name = '', ...words] = command.replaceAll('@', `${cluster.dir}/`).split(' ')
   const server = ['--bootstrap-server', cluster.bootstrap]
-  // Only `cluster` wants the servers behind its subcommand.
+  // Only `cluster` expects `--bootstrap-server` after its subcommand.
   const args = name === 'cluster' ? [...words, ...server] : [...server, ...words]
   const main =
     name === 'configs' ? 'kafka.admin.ConfigCommand' : `org.apache.kafka.tools.${classes[name]}`
@@ -217,7 +218,7 @@ async function run(command: string): Promise<{ readonly status: number; readonly
   return { status: Number(status), text: Buffer.from(printed, 'base64').toString().trim() }
 }
 
-/** Leaves the transaction `open` open in the topic `held`. */
+/** Starts a transaction with the ID `open` on the topic `held`, and never ends it. */
 async function openTransaction(): Promise<void> {
   await client.admin.createTopic('held', { partitions: 1 })
   const producer = client.producer({ transactionalId: 'open', transactionTimeoutMs: 800_000 })
@@ -234,7 +235,7 @@ async function openTransaction(): Promise<void> {
 }
 
 describe.skipIf(!isWanted)(
-  'Kafka’s tools (only by `npm run interop`; skipped without Maven)',
+  "Kafka’s tools (only in `npm run interop`; skipped without Maven)",
   () => {
     beforeAll(async () => {
       const { classPath } = await fetchKafka()

@@ -1,6 +1,7 @@
 /**
- * Tests of librdkafka, on which Confluent's clients for Python, Go, .NET and Node stand, against a cluster of three. Only by
- * `npm run interop`: it takes the library's sources out of Confluent's package for Node, and compiles them once.
+ * Runs librdkafka's own tests against a three-node cluster. Confluent's clients for Python, Go, .NET and Node are built
+ * on librdkafka. Runs only in `npm run interop`, which extracts the sources from Confluent's npm package and compiles
+ * them once.
  */
 import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
@@ -14,7 +15,7 @@ import { isPresent, outputOf } from './present.ts'
 const isWanted =
   process.env['INTEROP'] === 'all' && ['make', 'g++'].every((one) => isPresent(one, '--version'))
 
-/** It has librdkafka 2.16.0. */
+/** This version of the npm package contains librdkafka 2.16.0. */
 const version = '1.11.1'
 const folder = join(cache, `kafka-javascript-${version}`)
 const sources = join(folder, 'package/deps/librdkafka')
@@ -22,13 +23,13 @@ const runner = join(sources, 'tests/test-runner')
 const buildMs = 900_000
 
 /**
- * Tests by their numbers. None of them needs Kafka's scripts, or calls an address but those of the cluster. Those of groups
- * run with both protocols.
+ * The tests to run, by librdkafka's test number. None needs Kafka's scripts or connects to anything but the cluster.
+ * The group tests run with both the classic and the consumer protocol.
  */
 const ofRecords = {
-  '0011': 'batches, and errors of single records',
+  '0011': 'batches and per-record errors',
   '0017': 'compression',
-  '0054': 'offsets by time',
+  '0054': 'offsets by timestamp',
   '0090': 'idempotence',
 }
 const ofGroups = {
@@ -37,9 +38,9 @@ const ofGroups = {
   '0103': 'transactions',
   '0129': 'aborted records',
 }
-/** Behind a number may stand a part of the names of the subtests to run. */
+/** A number may be followed by a substring that selects subtests by name. */
 const ofShareGroups = {
-  '0171 fetch_max_bytes': 'small answers to share consumers',
+  '0171 fetch_max_bytes': 'small fetch responses for share consumers',
   '0175': 'several share groups on a topic',
 }
 
@@ -57,7 +58,7 @@ async function build(): Promise<void> {
 }
 
 describe.skipIf(!isWanted)(
-  'librdkafka (only by `npm run interop`; skipped without make and g++)',
+  "librdkafka (only in `npm run interop`; skipped without make and g++)",
   () => {
     let cluster: TemporaryCluster
 
@@ -92,7 +93,7 @@ describe.skipIf(!isWanted)(
           'TEST_KAFKA_VERSION=4.3.0',
         ],
       ]
-      // -L: no tests that bring brokers of their own. The runner reads test.conf where it runs.
+      // -L skips tests that start their own brokers. The runner reads test.conf from its working directory.
       const options = { cwd: cluster.dir, limitMs: 450_000 }
       const printed = await outputOf('env', [...variables, runner, '-L', '-p1'], options)
       expect(printed).toMatch(new RegExp(` ${number}_\\w+ +\\| +PASSED`))
@@ -103,11 +104,11 @@ describe.skipIf(!isWanted)(
 
     test.concurrent.each([
       ...rowsOf('classic', { ...ofRecords, ...ofGroups, ...patterns }),
-      // With the classic protocol 0081 waits for groups more than six minutes.
+      // With the classic protocol, 0081 waits more than six minutes for its groups.
       ...rowsOf('consumer', { ...ofGroups, ...ofShareGroups, '0081': 'administration' }),
     ])(title, passes)
 
-    // Side by side, the patterns of two runs would match each other's topics.
+    // Not concurrent, because the patterns of one run would match the topics of the other.
     test.each(rowsOf('consumer', patterns))(title, passes)
   },
 )

@@ -1,6 +1,6 @@
 /**
- * The way from Apache Kafka to Sluice and back, as `docs/migration/from-kafka.md` tells it, and Kafka Connect on Sluice. Only by
- * `npm run interop`, which fetches Kafka for it; needs a JDK and Maven.
+ * Migrates from Apache Kafka to Sluice and back, as `docs/migration/from-kafka.md` describes, and runs Kafka Connect on
+ * Sluice. Runs only in `npm run interop`, which downloads Kafka. Needs a JDK and Maven.
  */
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,7 +16,7 @@ import { startJava } from './java-process.ts'
 const patiently = { timeout: 300_000, interval: 500 }
 const limitMs = 900_000
 
-describe.skipIf(process.env['INTEROP'] !== 'all')('beside Apache Kafka', () => {
+describe.skipIf(process.env['INTEROP'] !== 'all')("with Apache Kafka", () => {
   let kafka: KafkaCluster
   let here: TemporaryCluster
 
@@ -41,11 +41,11 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('beside Apache Kafka', () => {
   }
 
   test(
-    'producers, a group and a Kafka Streams application change one address, and go on where they were',
+    "producers, a consumer group and a Kafka Streams application resume on Sluice with only a new bootstrap address",
     { timeout: limitMs },
     async () => {
       using programs = await startJava([
-        new URL('MovingIn.java', import.meta.url).pathname,
+        new URL('MigratingClients.java', import.meta.url).pathname,
         here.dir,
       ])
       const round = async (address: string, first: number): Promise<void> => {
@@ -82,7 +82,7 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('beside Apache Kafka', () => {
   )
 
   test(
-    'MirrorMaker 2 takes a topic back to Kafka, with its settings and a group',
+    "MirrorMaker 2 mirrors a topic back to Kafka, with its settings and group offsets",
     { timeout: limitMs },
     async () => {
       await run([
@@ -151,7 +151,7 @@ describe.skipIf(process.env['INTEROP'] !== 'all')('beside Apache Kafka', () => {
   )
 
   test(
-    'Kafka Connect, distributed and with exactly-once, takes a file to a topic and to another file, across a stop',
+    "distributed Kafka Connect copies a file through a topic exactly once, across a connector stop",
     { timeout: limitMs },
     async () => {
       const url = `http://127.0.0.1:${await freePort()}`

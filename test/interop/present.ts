@@ -1,12 +1,15 @@
-/** Programs that a machine may lack. Tests that need one are skipped by name, with the command that installs it. */
+/**
+ * Detects and runs external programs that may not be installed. Tests that need a missing program are skipped, and
+ * their titles say how to install it.
+ */
 import { spawn, spawnSync } from 'node:child_process'
 
-/** Whether the program answers to these arguments. */
+/** Returns whether the program exits with status 0 for these arguments. */
 export function isPresent(program: string, ...args: readonly string[]): boolean {
   return spawnSync(program, args, { stdio: 'ignore', timeout: 20_000 }).status === 0
 }
 
-/** Runs a program and gives what it printed; rejects with its complaint when it fails. */
+/** Runs a program and returns its stdout. Rejects with its stderr if it fails. */
 export async function outputOf(
   program: string,
   args: readonly string[],
@@ -16,12 +19,12 @@ export async function outputOf(
   const printed = { stdout: '', stderr: '' }
   child.stdout.on('data', (chunk: Buffer) => (printed.stdout += chunk.toString()))
   child.stderr.on('data', (chunk: Buffer) => (printed.stderr += chunk.toString()))
-  child.stdin.on('error', () => undefined) // it may end without reading
+  child.stdin.on('error', () => undefined) // the program may exit without reading
   child.stdin.end(options.input ?? '')
   const status = await new Promise<number | null>((resolve, reject) => {
     child.on('error', reject)
     child.on('close', resolve)
   })
   if (status === 0) return printed.stdout
-  throw new Error(`${program} ended with ${String(status)}: ${printed.stderr}`)
+  throw new Error(`${program} exited with status ${String(status)}: ${printed.stderr}`)
 }

@@ -1,4 +1,7 @@
-/** Three client libraries write and read all three formats through the HTTP port, beside the SDK. Part of `npm run interop`. */
+/**
+ * Three schema registry clients exchange Avro, JSON Schema and Protobuf records with the SDK, using Sluice's registry
+ * over HTTP. Part of `npm run interop`.
+ */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -63,7 +66,7 @@ test.skipIf(process.env['INTEROP'] !== 'all').for([
   ['confluent', runNode],
   ['python', runPython],
 ] as const)(
-  'the client of %s and the SDK read each other, and mean the same schemas (only by `npm run interop`)',
+  "the %s client and the SDK read each other’s records, and register the same schemas (only in `npm run interop`)",
   async ([name, run]) => {
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     await using client = new Client({ bootstrap: cluster.bootstrap })
@@ -95,7 +98,7 @@ test.skipIf(process.env['INTEROP'] !== 'all').for([
     const { written, ...rest } = JSON.parse(printed) as {
       readonly written: Readonly<Record<string, string>>
     }
-    expect(rest).toEqual({ read: { avro: value, json: value, protobuf: value }, refusal: 409 })
+    expect(rest).toEqual({ read: { avro: value, json: value, protobuf: value }, errorStatus: 409 })
     for (const [kind, hex] of Object.entries(written)) {
       const format = name === 'kafkajs' && kind === 'protobuf' ? 'plain' : kind
       await producer.send(format, { value: Buffer.from(hex, 'hex') })

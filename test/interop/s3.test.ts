@@ -1,4 +1,7 @@
-/** The object store on a real server that speaks S3. Runs with `npm run interop` where SeaweedFS is installed (`../processes/s3-server.ts`). */
+/**
+ * Tests the object store against a real S3-compatible server. Runs in `npm run interop` if SeaweedFS is installed (see
+ * `../processes/s3-server.ts`).
+ */
 import { randomBytes, randomUUID } from 'node:crypto'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -38,7 +41,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
 
     objectStoreContract(async (work) => work(await open()), 1010)
 
-    test('an object of 40 MB comes back as it went', async () => {
+    test("a range of a 40 MB object reads back unchanged", async () => {
       const store = await open()
       const slices = Array.from({ length: 10 }, () => randomBytes(4_000_000))
       await store.put('large', slices, signal)
@@ -51,7 +54,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
     })
 
     test.each(['busy', 'reset', 'cut', 'hung'] as const)(
-      'a store that is %s gives a fault for each call, and none is repeated',
+      "with the fault %s, every call throws and none is retried",
       async (fault) => {
         const store = await open()
         await store.put('a', [randomBytes(300_000)], signal)
@@ -76,7 +79,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
       },
     )
 
-    test('a wrong login or bucket is named with what to do, and no secret is shown; a profile logs in, too', async () => {
+    test("wrong credentials or a missing bucket are reported with advice and without secrets, and an AWS profile works", async () => {
       const list = async (url: string, env: Readonly<Record<string, string>>) =>
         sluiceProcess(['backup', 'list', '--store', url, '--endpoint', server.endpoint], {
           env: { ...s3Login, ...env },
@@ -107,14 +110,14 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
       }
     })
 
-    test('a node does not start on a store that passes over conditions', async () => {
+    test("a node does not start on a store that ignores conditional writes", async () => {
       server.faults = () => 'unconditional'
       await expect(
         startTemporaryCluster({ nodeCount: 1, set: settingsFor(freshUrl()) }),
       ).rejects.toThrow(/does not enforce conditional writes/)
     })
 
-    test('records go to a store that fails, are read from it, and come back in another cluster', async () => {
+    test("records are uploaded to a flaky store, read from it, and restored in another cluster", async () => {
       const url = freshUrl()
       const lines = Array.from({ length: 3000 }, (_, index) => String(index).padEnd(500, '.'))
       const expected = `${lines.join('\n')}\n`

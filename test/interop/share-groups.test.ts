@@ -1,4 +1,4 @@
-/** Kafka's own tools for share groups against a running cluster. Part of `npm run interop`. */
+/** Runs Kafka's share group tools against Sluice. Part of `npm run interop`. */
 import { expect, test } from 'vitest'
 import { fetchedKafka } from '../bench/kafka/fetch.ts'
 import { kafkaTool } from '../bench/kafka/java.ts'
@@ -8,7 +8,7 @@ import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 const isWhole = process.env['INTEROP'] === 'all'
 
 test.skipIf(!isWhole || fetchedKafka() === undefined)(
-  'kafka-console-share-consumer.sh and kafka-share-groups.sh work (only by `npm run interop`; skipped until `npm run bench -- --against kafka` has fetched Kafka)',
+  "kafka-console-share-consumer.sh and kafka-share-groups.sh work (only in `npm run interop`; skipped until `npm run bench -- --against kafka` has downloaded Kafka)",
   async () => {
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     const on = ['--bootstrap', cluster.bootstrap]

@@ -1,4 +1,4 @@
-// Writes and reads with franz-go, whose decoder takes nothing that the specification lacks.
+// Produces and consumes with franz-go, whose decoder accepts nothing outside the protocol specification.
 package main
 
 import (

@@ -1,5 +1,8 @@
-// The client that argv[3] names, from the folder in which this runs, against the registry at argv[2]. Reads records in hex
-// from stdin, and prints them with those that it writes.
+/**
+ * Runs the registry client named by argv[3], loaded from the working directory, against the registry at argv[2].
+ * Decodes the hex records from stdin, and prints their values together with the records that the client encodes.
+ */
+
 const load = require('node:module').createRequire(`${process.cwd()}/`)
 const task = JSON.parse(require('node:fs').readFileSync(0, 'utf8'))
 const [url, name] = process.argv.slice(2)
@@ -11,7 +14,7 @@ async function kafkajs() {
   const registry = new SchemaRegistry({ host: url }, { PROTOBUF: { messageName: 'Order' } })
   const [read, written] = [{}, {}]
   for (const format of ['avro', 'json', 'protobuf']) {
-    // It cannot import Google's types, and writes a file's messages without their place.
+    // This client cannot import Google's well-known types, and omits the message indexes when it encodes.
     const subject = format === 'protobuf' ? 'plain-value' : `${format}-value`
     const schema = format === 'protobuf' ? schemas.plain : schemas[format]
     const { id } = await registry.register({ type: format.toUpperCase(), schema }, { subject })
@@ -23,10 +26,10 @@ async function kafkajs() {
     type: 'AVRO',
     schema: '{"type":"record","name":"Other","namespace":"a","fields":[]}',
   }
-  const refusal = await registry
+  const errorStatus = await registry
     .register(wrong, { subject: 'avro-value' })
     .catch((error) => error.status)
-  return { read, written, refusal }
+  return { read, written, errorStatus }
 }
 
 async function confluent() {
@@ -67,10 +70,10 @@ async function confluent() {
     json: await new sr.JsonDeserializer(other, side, {}).deserialize('json', given('json')),
     protobuf: { item, count },
   }
-  const refusal = await client
+  const errorStatus = await client
     .register('avro-value', { schema: '"string"' }, false)
     .catch((error) => error.errorCode)
-  return { read, written, refusal }
+  return { read, written, errorStatus }
 }
 
 ;({ kafkajs, confluent })[name]().then((result) => {

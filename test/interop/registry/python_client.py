@@ -1,4 +1,7 @@
-"""confluent-kafka against the registry at argv[1]. Reads records in hex from stdin, and prints them with those that it writes."""
+"""Runs confluent-kafka against the registry at argv[1].
+
+Decodes the hex records from stdin, and prints their values together with the records that the client encodes.
+"""
 import json
 import sys
 
@@ -27,7 +30,7 @@ def given(name):
     return bytes.fromhex(task["records"][name]), of(name)
 
 
-def refusal():
+def error_status():
     try:
         client.register_schema("avro-value", Schema('"string"', "AVRO"))
     except SchemaRegistryError as error:
@@ -45,4 +48,4 @@ written = {
     "json": JSONSerializer(task["schemas"]["json"], client)(value, of("json")).hex(),
     "protobuf": ProtobufSerializer(Order, client)(Order(**value), of("protobuf")).hex(),
 }
-print(json.dumps({"read": read, "written": written, "refusal": refusal()}))
+print(json.dumps({"read": read, "written": written, "errorStatus": error_status()}))

@@ -21,11 +21,11 @@ import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.Produced;
 
 /**
- * The programs of a team that changes its cluster: producers, a Kafka Streams application with exactly-once, and a group that reads
- * its results. For each line of input, which is an address, all of them start there, do one round of work and stop. The argument is a
- * folder for state, of which nothing is used twice.
+ * The clients of a team that migrates to another cluster: producers, an exactly-once Kafka Streams application, and a
+ * consumer group that reads its results. Each input line is a bootstrap address: all clients connect to it, do one round of
+ * work and stop. The argument is a directory for Streams state, none of which is reused between rounds.
  */
-public class MovingIn {
+public class MigratingClients {
   static final List<String> WORDS = List.of("tea", "milk", "sugar");
   static final int LINES = 20;
 
@@ -48,7 +48,7 @@ public class MovingIn {
     }
   }
 
-  /** Half of the lines by an idempotent producer, half in a transaction, and as many in one that is aborted. */
+  /** Writes half of the lines idempotently, half in a committed transaction, and as many again in an aborted one. */
   static void write(String address) {
     Properties options = options(address, "compression.type", "zstd");
     try (var producer = new KafkaProducer<>(options, new StringSerializer(), new StringSerializer())) {
@@ -87,7 +87,7 @@ public class MovingIn {
       "statestore.cache.max.bytes", "0", "session.timeout.ms", "6000"));
   }
 
-  /** The counts that the group has not seen yet, until there are as many as a round brings. */
+  /** Consumes one round's worth of counts from the group's committed offsets, and commits. */
   static String read(String address) {
     Properties options = options(address, "group.id", "readers", "isolation.level", "read_committed", "auto.offset.reset", "earliest");
     Map<String, List<String>> counts = new TreeMap<>();

@@ -1,11 +1,11 @@
-// Reads pairs of schemas from stdin, a reader and then a writer, each on a line. Prints a character for each pair:
-// y when the reader reads the writer's records, n when it does not, - when one of them is no schema.
+// Runs Avro's own compatibility check on pairs of schemas from stdin: a line with the reader, then a line with the writer.
+// Prints one character per pair: y if the reader can read the writer's records, n if not, and - if either schema is invalid.
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import org.apache.avro.Schema;
 import org.apache.avro.SchemaCompatibility;
 
-public class AvroJudge {
+public class AvroCompatibility {
   public static void main(String[] args) throws Exception {
     var lines = new BufferedReader(new InputStreamReader(System.in));
     var verdicts = new StringBuilder();
@@ -26,7 +26,7 @@ public class AvroJudge {
       var type = SchemaCompatibility.checkReaderWriterCompatibility(reader, writer).getType();
       return type == SchemaCompatibility.SchemaCompatibilityType.COMPATIBLE ? 'y' : 'n';
     } catch (RuntimeException ambiguous) {
-      // The class throws when a reader's field matches two of the writer by its aliases.
+      // SchemaCompatibility throws when a reader field matches two writer fields through its aliases.
       return 'n';
     }
   }
