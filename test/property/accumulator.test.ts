@@ -1,3 +1,7 @@
+/**
+ * Properties of the producer's record accumulator, checked against models of a broker that accepts, rejects or loses
+ * requests. Records must arrive in order, and all buffer memory must be released.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../src/base/assert.ts'
@@ -68,7 +72,10 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 2, arbitrary: fc.record({ type: fc.constant('pass' as const), ms: fc.nat(20) }) },
 )
 
-/** The accumulator with a broker that may take, refuse or lose what it is sent; keeps what was taken. */
+/**
+ * Drives a non-idempotent accumulator against a broker that may accept, reject or lose requests, and records what it
+ * accepted.
+ */
 class Model {
   readonly accumulator = new Accumulator<number>({
     batchBytesMax: 2000,
@@ -171,16 +178,13 @@ class Model {
   }
 }
 
-/**
- * Judges the sequence numbers of a partition as a broker does: takes a batch that is next, and knows those
- * that it has.
- */
+/** Validates a partition's sequence numbers as a broker does: accepts the next batch, and recognizes duplicates. */
 class Numbers {
   readonly #next = new Map<string, number>()
   epoch = 0
 
   judge(run: Run<number>): 'next' | 'known' | 'gap' {
-    const { id, epoch, baseSequence } = present(run.batches[0]?.numbered, 'a number').producer
+    const { id, epoch, baseSequence } = present(run.batches[0]?.numbered, 'a sequence number').producer
     expect(id).toBe(7)
     if (epoch < this.epoch) return 'gap'
     const next = this.#next.get(String(epoch)) ?? 0
@@ -193,7 +197,7 @@ class Numbers {
   }
 }
 
-/** As `Model`, with an idempotent producer and answers in any order. */
+/** Like `Model`, but with an idempotent producer and responses in any order. */
 class NumberedModel {
   readonly accumulator = new Accumulator<number>({
     batchBytesMax: 2000,
@@ -224,7 +228,7 @@ class NumberedModel {
     if (how !== 'full') this.put.push(token)
   }
 
-  /** The broker gets the request, or it is lost, or refused. */
+  /** Sends the next request, which either reaches the broker or is lost. */
   send(fate: 'arrives' | 'lost'): void {
     const frame = this.accumulator.drain(nodeId(1), this.#nowMs, true)
     if (frame === undefined) return
@@ -274,7 +278,7 @@ class NumberedModel {
   }
 }
 
-test('with numbers, whatever is lost and in whatever order answers come, records are there once and in order', () => {
+test("an idempotent producer writes records once and in order, despite lost requests and reordered responses", () => {
   const act = fc.oneof(
     { weight: 9, arbitrary: fc.record({ type: fc.constant('put' as const), n: fc.integer({ min: 1, max: 1500 }) }) }, // prettier-ignore
     { weight: 8, arbitrary: fc.record({ type: fc.constant('send' as const), n: fc.nat(3) }) },
@@ -307,7 +311,7 @@ test('with numbers, whatever is lost and in whatever order answers come, records
   expect(greatestFrameCount).toBe(5)
 })
 
-test('whatever the broker does, every record is taken once it answers, in order, and memory comes back', () => {
+test("once the broker accepts requests again, every record is written in order and all memory is released", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const model = new Model()

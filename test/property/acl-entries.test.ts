@@ -1,4 +1,7 @@
-/** Every access control entry that is accepted has a request that it matches; the others are refused with what was meant. */
+/**
+ * Validation of ACLs and mirror name patterns. Every accepted ACL or pattern can match something. The others are
+ * rejected, with a hint at the probable intent.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { refuseEntry } from '../../src/core/controller/security/check-entry.ts'
@@ -44,14 +47,14 @@ const hosts = [
   ...['0:0:0:0:0:0:0:1', '2001:DB8::0:1', '::ffff:10.0.0.1', '1:2:3'],
 ]
 
-/** The address as a caller that has it shows it. */
+/** Returns an address in the form that the broker sees for a caller. */
 function seen(host: string): string {
   const isIpv6 = host.includes(':')
   const shown = isIpv6 ? new URL(`http://[${host}]`).hostname.slice(1, -1) : host
   return shown.startsWith('::ffff:') ? '10.0.0.1' : shown
 }
 
-test('for each accepted entry there is a request that it matches', () => {
+test("every accepted ACL matches some request", () => {
   const acls = fc.record({
     resourceType: fc.constantFrom(...resourceTypes),
     patternType: fc.constantFrom(...patternTypes),
@@ -92,11 +95,11 @@ test.each<[Partial<Acl>, string]>([
   [{ principal: 'User:C = DE, O = Example, CN = eve' }, 'User:CN=ann,O=Example,C=DE'],
   [{ operation: 'cluster-action' }, 'Valid operations: read, write,'],
   [{ name: 'a b' }, 'not a valid topic name'],
-])('%j is refused, with what was meant', (wrong, meant) => {
+])("%j is rejected with a hint", (wrong, meant) => {
   expect(refuseEntry({ ...entry, ...wrong })?.message).toContain(meant)
 })
 
-test('an address has one spelling, that of Node', () => {
+test("an IPv6 address is normalized to Node’s canonical form", () => {
   fc.assert(
     fc.property(fc.ipV6(), (address) => {
       const spelled = new URL(`http://[${address}]`).hostname.slice(1, -1)
@@ -107,7 +110,7 @@ test('an address has one spelling, that of Node', () => {
   )
 })
 
-test('a pattern of a mirror is refused exactly when no name of a topic matches it', () => {
+test("a mirror’s topic pattern is rejected exactly when no valid topic name matches it", () => {
   const atom = fc.constantFrom(
     'a',
     '.',
@@ -124,7 +127,7 @@ test('a pattern of a mirror is refused exactly when no name of a topic matches i
   )
   const piece = fc.tuple(atom, fc.constantFrom('', '?', '*', '+')).map((two) => two.join(''))
   const pattern = fc.array(piece, { minLength: 1, maxLength: 4 }).map((all) => `(${all.join('')})`)
-  // An atom that takes any letter of a name takes `a` or `1`, so these names stand for all.
+  // Any atom that matches a character of a valid name matches `a` or `1`, so these names represent all names.
   const longer = (some: readonly string[]): readonly string[] =>
     some.flatMap((name) => [`${name}a`, `${name}1`])
   const [one, two] = [longer(['']), longer(longer(['']))]
@@ -143,7 +146,7 @@ test('a pattern of a mirror is refused exactly when no name of a topic matches i
   )
 })
 
-test('a pattern of groups is refused exactly when no name matches it, whatever its letters', () => {
+test("a group pattern is rejected exactly when no name matches it, in any alphabet", () => {
   const atom = fc.constantFrom(';', 'ü', '^', '$', '[^\\s\\S]', '[^\u0000-ü]', '[^\u0000-\uffff]')
   const piece = fc.tuple(atom, fc.constantFrom('', '?', '+')).map((two) => two.join(''))
   const pattern = fc.array(piece, { minLength: 1, maxLength: 3 }).map((all) => `(${all.join('')})`)

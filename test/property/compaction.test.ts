@@ -1,4 +1,4 @@
-/** Compares compaction with a naive model: a list of records of which each key's newest counts. */
+/** Compares log compaction with a naive model: a list of records in which the newest record of each key survives. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { present } from '../../src/base/assert.ts'
@@ -100,7 +100,7 @@ function finish<T>(walk: Generator<undefined, T>): T {
   }
 }
 
-/** One compaction, as the engine runs it, of uncompressed batches. */
+/** Runs one compaction pass over uncompressed batches, as the engine does. */
 function compact(
   all: readonly Uint8Array[],
   ends: BatchEnds,
@@ -154,7 +154,7 @@ function recordsOf(all: readonly Uint8Array[]): readonly Seen[] {
   )
 }
 
-/** The newest record of each key, without deleted ones: the state that a reader by key ends with. */
+/** Returns the state that a consumer would materialize: the newest record of each key that is not deleted. */
 function stateOf(records: readonly Seen[]): ReadonlyMap<string, Seen> {
   const newest = new Map<string, Seen>()
   for (const each of records) {
@@ -165,7 +165,7 @@ function stateOf(records: readonly Seen[]): ReadonlyMap<string, Seen> {
   return newest
 }
 
-test('what survives is each key’s newest record, exactly as it was; tombstones until their horizon', () => {
+test("the newest record of each key survives unchanged, and tombstones get a delete horizon", () => {
   fc.assert(
     fc.property(batches, (plan) => {
       const all = encode(plan)
@@ -183,7 +183,7 @@ test('what survives is each key’s newest record, exactly as it was; tombstones
   )
 })
 
-test('a reader by key sees the same before and after, and also when tombstones have gone', () => {
+test("the materialized state is the same before and after compaction, and after tombstones are removed", () => {
   fc.assert(
     fc.property(batches, (plan) => {
       const all = encode(plan)
@@ -214,7 +214,7 @@ test('compacting again changes nothing', () => {
   )
 })
 
-test('batches keep their place; ends of epochs, of producers and of the log stay', () => {
+test("batches keep their offsets, and the end offsets of epochs, producers and the log are preserved", () => {
   fc.assert(
     fc.property(batches, (plan) => {
       const all = encode(plan)
@@ -225,7 +225,7 @@ test('batches keep their place; ends of epochs, of producers and of the log stay
       let last = -1
       for (const batch of kept) {
         expect(verifyBatch(batch, 0)).toBeUndefined()
-        const source = present(places.get(baseOffset(batch, 0)), 'the batch that it was')
+        const source = present(places.get(baseOffset(batch, 0)), 'the original batch')
         expect(baseOffset(batch, 0)).toBeGreaterThan(last)
         expect(nextOffset(batch, 0)).toBe(nextOffset(source, 0))
         expect(leaderEpoch(batch, 0)).toBe(leaderEpoch(source, 0))
@@ -244,7 +244,7 @@ test('batches keep their place; ends of epochs, of producers and of the log stay
   )
 })
 
-test('with room for a few keys only, nothing newest is lost, and going on behind ends the same', () => {
+test("with a small offset map, no newest record is lost, and repeated passes reach the same result", () => {
   const many = fc.array(fc.nat(5000), { minLength: 1200, maxLength: 1500 })
   fc.assert(
     fc.property(many, (keys) => {
@@ -275,7 +275,7 @@ test('with room for a few keys only, nothing newest is lost, and going on behind
   )
 })
 
-test('keys are told apart whatever their hash, and found however many there are', () => {
+test("the offset map distinguishes and finds any number of keys, whatever their hashes", () => {
   const key = fc.uint8Array({ maxLength: 3 })
   fc.assert(
     fc.property(fc.array(key, { maxLength: 3000 }), fc.integer(), (list, seed) => {

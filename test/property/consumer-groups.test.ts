@@ -1,6 +1,7 @@
 /**
- * Members of a consumer group that join, leave, fall silent and lose answers, while topics change.
- * Members here hold partitions as a real one does: they let go first, and take what they are given.
+ * Properties of the consumer group protocol (KIP-848) while members join, leave, time out and lose responses, and
+ * topics change. The simulated members behave like real ones: they revoke partitions before they acknowledge a new
+ * assignment.
  */
 import { expect, test } from 'vitest'
 import { type Random, seededRandom } from '../../src/base/random.ts'
@@ -37,13 +38,14 @@ class Member {
     this.assignor = assignor
   }
 
-  /** Lets go of what it lost, and takes what is new. */
+  /** Revokes the partitions that the member lost, and takes the new ones. */
   settle(): void {
     this.owned = this.#assigned
   }
 
   heartbeat(clerk: GroupClerk, isAnswerLost: boolean): void {
-    // Partitions that the member may take at any moment count as owned: it would not hear in time that it lost them.
+    // Assigned partitions that the member may take at any moment are reported as owned, because it would not learn of
+    // their revocation in time.
     const kept = joined(this.owned, without(this.#assigned, this.owned))
     const isFull = this.#hasLostAnswer || this.epoch === 0
     const outcome = clerk.do((view) =>
@@ -111,7 +113,7 @@ function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): v
   else member.heartbeat(clerk, random.below(5) === 0)
 }
 
-test('no partition ever has two owners, and all are read once members come to rest', () => {
+test("no partition ever has two owners, and all are assigned once the group is stable", () => {
   for (let seed = 0; seed < 100; seed++) {
     const random = seededRandom(`groups-${seed}`)
     const clerk = new GroupClerk()
@@ -137,7 +139,7 @@ test('no partition ever has two owners, and all are read once members come to re
   }
 })
 
-test('the newest record of each key gives the same groups as all records', () => {
+test("replaying only the newest record of each key gives the same group state as replaying all records", () => {
   const random = seededRandom('compacted')
   const clerk = new GroupClerk()
   for (const name of topics) clerk.setTopic(name, 5)

@@ -1,19 +1,17 @@
-/** Arbitrary things that happen to a cluster, for properties of the controller and of the metadata that it leaves. */
+/** Generates arbitrary cluster events, for properties of the controller and of the metadata that it writes. */
 import fc from 'fast-check'
 import { expect } from 'vitest'
 import { epoch, offset, partitionIndex } from '../../src/base/id.ts'
 import { type Clerk } from '../golden/controller/clerk.ts'
 
-/** The brokers of the cluster. */
 export const brokerIds = [1, 2, 3, 4]
-/** One of them. */
 export const anyBroker = fc.constantFrom(...brokerIds)
 const topic = fc.constantFrom('a', 'b', '__consumer_offsets')
 
-/** One thing that happens. */
+/** Applies one event to the controller. */
 export type Act = (clerk: Clerk) => void
 
-// The leader proposes an ISR: itself, and the replicas whose bits `mask` has.
+// The leader proposes an ISR of itself and the replicas whose bits are set in `mask`.
 function shrinkOrGrow(clerk: Clerk, name: string, mask: number): void {
   if (!clerk.image().topicIds.has(name)) return
   const { leader, replicas } = clerk.partition(name, 0)
@@ -42,7 +40,7 @@ function registerUnclean(
   }
 }
 
-/** Anything. */
+/** Any cluster event. */
 export const anyAct: fc.Arbitrary<Act> = fc.oneof(
   anyBroker.map(
     (id): Act =>

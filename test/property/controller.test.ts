@@ -1,3 +1,10 @@
+/**
+ * Checks the controller's partition invariants after every step of random event sequences:
+ * - P1: the leader is in the ISR. The ISR and the ELR are disjoint sets of replicas, and the ELR is empty at min ISR.
+ * - P2: no fenced or shutting-down broker is in an ISR.
+ * - P5: epochs never decrease, and the leader epoch increases with every change of leader.
+ * - P6: a replica with an unclean log is in neither the ISR nor the ELR. The action that registers it checks this.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { minInsyncReplicas } from '../../src/core/config/effective-config.ts'
@@ -23,23 +30,23 @@ function checkPartition(
   if (isr.length >= minIsr) expect(elr, 'P1: no ELR at min ISR').toEqual([])
   for (const id of isr) {
     const member = image.brokers.get(id)
-    expect(member?.isFenced, 'P2: nobody fenced in an ISR').toBe(false)
-    expect(member?.inControlledShutdown, 'P2: nobody leaving in an ISR').toBe(false)
+    expect(member?.isFenced, 'P2: no fenced broker in an ISR').toBe(false)
+    expect(member?.inControlledShutdown, 'P2: no shutting-down broker in an ISR').toBe(false)
   }
   if (isr.length > 0) expect(leader, 'an ISR has a leader').toBeDefined()
   const target = targetReplicas(partition)
-  expect(target, 'a move leads somewhere').not.toEqual([])
+  expect(target, 'a reassignment has target replicas').not.toEqual([])
   const isOver = target.every((id) => isr.includes(id))
-  if (isMoving(partition)) expect(isOver, 'a move ends when all are in sync').toBe(false)
+  if (isMoving(partition)) expect(isOver, 'a reassignment completes when all target replicas are in sync').toBe(false)
 }
 
-/** When replicas leave, nothing is lost: who leads next was in sync, and their epoch ends with them. */
+/** When replicas are removed, the leader epoch must increase, and some remaining replica must have the records. */
 function checkDeparture(before: PartitionRegistration, after: PartitionRegistration): void {
   if (before.replicas.every((id) => after.replicas.includes(id))) return
-  expect(after.leaderEpoch, 'an epoch ends').toBeGreaterThan(before.leaderEpoch)
+  expect(after.leaderEpoch, 'the leader epoch increases').toBeGreaterThan(before.leaderEpoch)
   const counted = [...before.isr, ...before.elr, ...before.lastKnownElr]
   const left = [...after.isr, ...after.elr, ...after.lastKnownElr]
-  if (counted.length > 0) expect(left, 'somebody has the records').not.toEqual([])
+  if (counted.length > 0) expect(left, 'some replica has the records').not.toEqual([])
 }
 
 function checkStep(before: MetadataImage, after: MetadataImage): void {
@@ -58,7 +65,7 @@ function checkStep(before: MetadataImage, after: MetadataImage): void {
   }
 }
 
-test('whatever is decided, P1, P2, P5 and P6 hold after each step', () => {
+test("the partition invariants P1, P2, P5 and P6 hold after every step", () => {
   fc.assert(
     fc.property(fc.array(anyAct, { minLength: 1, maxLength: 60 }), (acts) => {
       const clerk = new Clerk()

@@ -1,4 +1,4 @@
-/** A record survives `consume --format json | produce --format json`, whatever bytes are in it. */
+/** A record with arbitrary bytes survives `consume --format json | produce --format json` unchanged. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8 } from '../../src/base/bytes.ts'
@@ -29,7 +29,7 @@ function contentOf({ key, value, headers, ...place }: PrintableRecord): object {
   return { partition, timestampMs, key: plain(key), value: plain(value), headers: list }
 }
 
-test('any bytes as key, value, header name and header value come back the same', () => {
+test("arbitrary bytes in the key, value, header names and header values survive the round trip", () => {
   fc.assert(
     fc.property(record, (given) => {
       const line = utf8(JSON.stringify(jsonOf(given)))
@@ -40,7 +40,7 @@ test('any bytes as key, value, header name and header value come back the same',
   )
 })
 
-test('headers without repeats are an object that programs read by name', () => {
+test("headers are printed as an object by name, with headerOrder if a name is repeated", () => {
   const headers = [
     { name: 'a', value: utf8('1') },
     { name: 'b', value: undefined },
@@ -60,7 +60,7 @@ test('headers without repeats are an object that programs read by name', () => {
   expect(printed).toHaveProperty('headerOrder', ['a', 'b', 'a'])
 })
 
-test('a line that is no such record is refused with what is wrong', () => {
+test("a line that is not a valid record is rejected with the reason", () => {
   const refused = {
     'not JSON': '{"value":',
     'not a JSON object': '[1]',

@@ -1,6 +1,6 @@
 /**
- * Reading any bytes of a client gives a message or `MalformedBytesError`, and planning its answer never fails: a defect
- * would end the process.
+ * Properties of the Kafka protocol layer under arbitrary input. Decoding any bytes gives a request or
+ * `MalformedBytesError`, and planning the response never throws. Any other exception would crash the process.
  */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
@@ -63,7 +63,7 @@ function versionsOf({ schema, versions }: KafkaApi): fc.Arbitrary<number> {
   return fc.integer({ min: Number(min), max: Number(max) })
 }
 
-/** The request as a broker reads it: without the fields that the version lacks. */
+/** Returns the request as a broker decodes it, without the fields that the version lacks. */
 function received({ schema }: KafkaApi, version: number, request: unknown): unknown {
   const codec = codecOf(schema, schema.request, version)
   const to = new WireWriter()
@@ -71,7 +71,7 @@ function received({ schema }: KafkaApi, version: number, request: unknown): unkn
   return codec.read(new WireReader(concatBytes(to.finish())))
 }
 
-/** Follows a plan in which the node refuses everything. */
+/** Executes the plan of a request on a node that rejects every operation with `code`. */
 function respondTo(
   api: KafkaApi,
   version: number,
@@ -100,7 +100,7 @@ function respondTo(
 }
 
 test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
-  '%s: any request is planned, and its refusal can be written',
+  "%s: any request can be planned, and its error response can be encoded",
   (_, api) => {
     const { schema } = api
     const asked = fc.tuple(versionsOf(api), arbitraryOf(schema.request))
@@ -115,7 +115,7 @@ test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
   },
 )
 
-/** Codes that clients know from a version on; `never` where no version of the request knows it. */
+/** The tables below give the first request version that knows an error code, or `never` if no version does. */
 const never = Infinity
 const fencedFrom: Readonly<Record<string, number>> = {
   InitProducerId: 4,
@@ -140,8 +140,8 @@ const staleMembersFrom: Readonly<Record<string, number>> = {
 }
 
 /**
- * Errors of partitions, disks and controllers. A client takes them for permanent when a coordinator sends them; one
- * that does not answer is not there (15), or is another (16).
+ * Partition, disk and controller errors, which a client treats as fatal when a coordinator returns them. A coordinator
+ * that cannot serve a request must return COORDINATOR_NOT_AVAILABLE (15) or NOT_COORDINATOR (16) instead.
  */
 const neverOfCoordinators = [2, 5, 6, 7, 8, 19, 20, 41, 55, 56, 74, 75, 95, 98]
 
@@ -159,7 +159,7 @@ function unknownNumbers({ schema: { name }, needs }: KafkaApi, version: number):
   ]
 }
 
-/** The error numbers anywhere in a response. */
+/** Collects the error codes anywhere in a response. */
 function numbersIn(response: unknown): readonly number[] {
   if (typeof response !== 'object' || response === null) return []
   return Object.entries(response).flatMap(([name, value]: [string, unknown]) =>
@@ -168,7 +168,7 @@ function numbersIn(response: unknown): readonly number[] {
 }
 
 test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
-  '%s: clients of each version know the error numbers that they get',
+  "%s: a response has only error codes that clients of its version know",
   (_, api) => {
     const asked = fc.tuple(versionsOf(api), arbitraryOf(api.schema.request))
     fc.assert(
@@ -183,7 +183,7 @@ test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
 )
 
 test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
-  '%s: damaged bytes are a message or are refused',
+  "%s: corrupt bytes either decode or are rejected as malformed",
   (_, api) => {
     const { schema } = api
     const damage = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }), fc.nat({ max: 3 }))

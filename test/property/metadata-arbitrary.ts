@@ -1,4 +1,4 @@
-/** Arbitrary metadata records, for properties of the codec. */
+/** Generates arbitrary metadata records, for properties of their codec. */
 import fc from 'fast-check'
 import {
   brokerEpoch,
@@ -27,7 +27,7 @@ const offsets = fc.maxSafeNat().map(offset)
 const place = { topicId: uuid.map(topicId), partition: fc.nat(0x7fffffff).map(partitionIndex) }
 const level = fc.nat(0x7fff)
 
-// Leaves undefined fields out, as decoded records do.
+// Omits undefined fields, as the decoder does.
 function pruned<T extends object>(record: fc.Arbitrary<T>): fc.Arbitrary<T> {
   return record.map(
     (fields) =>
@@ -39,7 +39,7 @@ function optional<T>(value: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> {
   return fc.option(value, { nil: undefined })
 }
 
-/** Any record. */
+/** Any metadata record. */
 export const anyRecord: fc.Arbitrary<MetadataRecord> = fc.oneof(
   pruned(
     fc.record({

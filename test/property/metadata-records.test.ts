@@ -1,9 +1,10 @@
+/** Properties of the metadata record codec: every record survives a round trip, and malformed bytes are rejected. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decodeRecord, encodeRecord } from '../../src/core/metadata/record-codec.ts'
 import { anyRecord } from './metadata-arbitrary.ts'
 
-test('every record survives its bytes', () => {
+test("every record survives encoding and decoding", () => {
   fc.assert(
     fc.property(anyRecord, (record) => {
       expect(decodeRecord(encodeRecord(record))).toEqual({ ok: true, record })
@@ -12,7 +13,7 @@ test('every record survives its bytes', () => {
   )
 })
 
-test('cut or lengthened bytes of a record are refused, never half read', () => {
+test("a truncated or padded record is rejected, never partly decoded", () => {
   fc.assert(
     fc.property(anyRecord, fc.nat(), (record, cut) => {
       const bytes = encodeRecord(record)
@@ -23,7 +24,7 @@ test('cut or lengthened bytes of a record are refused, never half read', () => {
   )
 })
 
-test('arbitrary bytes are a record or refused with a sentence, never a defect', () => {
+test("arbitrary bytes either decode or are rejected with a message, and never throw", () => {
   fc.assert(
     fc.property(
       fc.constantFrom(0, 2, 3, 4, 5, 9, 11, 12, 17, 18, 19, 20, 22),

@@ -1,4 +1,4 @@
-/** The id of a producer, a member or a schema is handed out once, whatever the request claims to have. */
+/** Producer IDs, member IDs and schema IDs are never assigned twice, whatever ID a request claims to have. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type Outcome } from '../../src/core/api/error-code.ts'
@@ -13,7 +13,7 @@ import { planned } from '../unit/core/wire/planned.ts'
 import { type BrokerStage, onBrokers } from '../unit/engine/broker/stage.ts'
 import { startCluster } from '../unit/engine/client/start-cluster.ts'
 
-/** Any request of any Kafka client: small numbers, so that claims meet ids that others have. */
+/** Any InitProducerId request. The numbers are small, so that claimed IDs collide with those of other producers. */
 const request = fc.record({
   transactionalId: fc.constantFrom(null, null, 'first', 'second'),
   transactionTimeoutMs: fc.constant(60_000),
@@ -21,7 +21,7 @@ const request = fc.record({
   producerEpoch: fc.oneof(fc.integer({ min: -1, max: 3 }), fc.constant(32_767)),
 })
 
-test('no two callers get one producer id', async () => {
+test("no two callers get the same producer ID", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(request, { minLength: 2, maxLength: 12 }), async (requests) => {
       await onBrokers(1, async (stage) => {
@@ -79,7 +79,7 @@ const classicJoin =
       canSkipAssignment: true,
     })
 
-/** Each request by which a member joins. The first three meet in one group. */
+/** Every way to join a group. The first three join the same group. */
 const joins = {
   classic: classicJoin(false),
   'classic in two steps': classicJoin(true),
@@ -112,8 +112,8 @@ const reading = {
   copartitionGroups: [],
 }
 
-// By KIP-848 a member may choose its own id, so an id that a request names is the caller's own.
-test('a member gets a fresh id or the one that it names, also after a restart', async () => {
+// Under KIP-848 a member may choose its ID, so the ID in a request counts as the caller's.
+test("a member gets either a fresh ID or the one that it sent, even after a restart", async () => {
   const join = fc.record({
     kind: fc.constantFrom(...Object.entries<Join>(joins)),
     names: fc.option(fc.nat(), { freq: 2 }),
@@ -153,8 +153,8 @@ test('a member gets a fresh id or the one that it names, also after a restart', 
   )
 })
 
-// The tests of `core/schema` have the ids that a request chooses, compaction and restored logs.
-test('no two schemas get one id, from callers at once, after deletions and a restart', async () => {
+// The tests of `core/schema` cover IDs that a request chooses, compaction, and restored logs.
+test("no two schemas get the same ID, despite concurrent callers, deletions and a restart", async () => {
   await using cluster = await startCluster(1)
   const { schemas } = cluster.client().admin
   await schemas.takeOver()

@@ -1,10 +1,14 @@
+/**
+ * Compares the sequence number checks of `ProducerState` (idempotent produce) with a naive model that scans the whole
+ * log.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
 import { decodeProducers, encodeProducers } from '../../src/core/replica/producer-snapshot.ts'
 import { ProducerState, type ProducerClaim } from '../../src/core/replica/producer-state.ts'
 
-/** The records of a log, one by one; undefined: a record without a producer. */
+/** One record of the model's log. Undefined stands for a record without a producer ID. */
 type LogRecord =
   | { readonly id: number; readonly epoch: number; readonly sequence: number }
   | undefined
@@ -21,7 +25,7 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.constant('other' as const) },
 )
 
-/** Judges a claim by the plain rules, from a look through the whole log. */
+/** Returns the expected verdict for a batch, by scanning the whole log. */
 function judge(log: readonly LogRecord[], wanted: ProducerClaim): string {
   const { producerId: id, producerEpoch, firstSequence, recordCount } = wanted
   const own = log.flatMap((record, at) => (record?.id === id ? [{ ...record, at }] : []))
@@ -57,7 +61,7 @@ function nextOf(log: readonly LogRecord[], id: number): ProducerClaim {
   return { producerId: id, producerEpoch: last?.epoch ?? 0, firstSequence, recordCount: 2 }
 }
 
-/** Appends to both. */
+/** Appends a batch to the model's log and to each state. */
 function append(log: LogRecord[], states: readonly ProducerState[], wanted: ProducerClaim): void {
   const batch = { ...wanted, baseOffset: offset(log.length), appendTimeMs: -1 }
   for (const state of states) state.replay(batch, 0)
@@ -66,7 +70,7 @@ function append(log: LogRecord[], states: readonly ProducerState[], wanted: Prod
     log.push({ id, epoch, sequence: firstSequence + index })
 }
 
-test('verdicts are those of a model that looks through the whole log, also behind a snapshot', () => {
+test("verdicts match a model that scans the whole log, including after a snapshot is restored", () => {
   fc.assert(
     fc.property(
       fc.array(step, { maxLength: 60, size: 'max' }),

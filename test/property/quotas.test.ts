@@ -1,4 +1,4 @@
-/** The order of precedence of quotas, against the rule in one sentence. */
+/** Compares the precedence of quotas with a simple ranking model, and checks the encoding of quota entities. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
@@ -16,7 +16,7 @@ const anyEntity: fc.Arbitrary<QuotaEntity> = fc.oneof(
   fc.record({ type: fc.constant('user' as const), name: anyName, clientId: anyName }),
 )
 
-test('a caller has the quota of the entity that is closest to it: first by user, then by client id; a name is closer than all, and all than none', () => {
+test("the most specific quota applies: user before client ID, and an exact name before the default before none", () => {
   const quotas = fc.uniqueArray(anyEntity, { selector: quotaResource })
   const caller = fc.record({ user: anyName.filter((name) => name !== ''), clientId: anyName })
   fc.assert(
@@ -45,7 +45,7 @@ test('a caller has the quota of the entity that is closest to it: first by user,
   )
 })
 
-test('an entity is read from its key as it was, whatever its names hold', () => {
+test("an entity survives the round trip through its key, whatever characters its names contain", () => {
   const anyText = fc.string({ unit: fc.constantFrom('a', '/', '%', '2', 'F', '5', 'client') })
   const anyOne = fc.oneof(
     fc.record({ type: fc.constantFrom('client', 'ip', 'user'), name: anyText }),

@@ -1,4 +1,7 @@
-/** Offsets by time against a list of records: whatever was cut off below, compacted away, or claimed. */
+/**
+ * Compares offset lookup by timestamp with a plain list of records. The logs have deleted prefixes, offset gaps from
+ * compaction, and batch headers that overstate their maximum timestamp.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { crc32c } from '../../src/base/crc32c.ts'
@@ -16,7 +19,10 @@ const host = openSimHost()
 const compressor = simCompressor()
 const timeMax = 40
 
-/** One batch: offsets missing before it, its times, how much too late it claims to be. */
+/**
+ * One batch: the offset gap before it, its timestamps, and by how much its header overstates the maximum
+ * (`lie`).
+ */
 const batch = fc.record({
   gap: fc.integer({ min: 0, max: 3 }),
   times: fc.array(fc.integer({ min: -1, max: timeMax }), { minLength: 1, maxLength: 4 }),
@@ -28,14 +34,14 @@ const history = fc.record({
   batches: fc.array(batch, { minLength: 1, maxLength: 30 }),
   where: fc.constantFrom('memory', 'disk', 'disk, reopened'),
   bytes: fc.constantFrom(20, 1500),
-  /** Parts of the log that are dropped, and not committed yet. */
+  /** The log start offset and the end of the committed records, as fractions of the log. */
   startShare: fc.double({ min: 0, max: 1, noNaN: true }),
   endShare: fc.double({ min: 0, max: 1, noNaN: true }),
 })
 
 type History = typeof history extends fc.Arbitrary<infer T> ? T : never
 
-/** A log with that history, what a reader may find in it, and where readers stop. */
+/** A log with a generated history, the records that are visible to consumers, and the offset where they end. */
 interface Stage {
   readonly log: PartitionLog
   readonly records: readonly RecordTime[]
@@ -95,7 +101,7 @@ async function encoded(of: {
   return bytes
 }
 
-test('a time finds the first record, by offset, that is as late, of those that readers have', async () => {
+test("a timestamp lookup finds the first visible record with that timestamp or a later one", async () => {
   await fc.assert(
     fc.asyncProperty(
       history,
@@ -115,7 +121,7 @@ test('a time finds the first record, by offset, that is as late, of those that r
   )
 })
 
-test('the greatest timestamp is that of the records that readers have, at its first offset', async () => {
+test("the max-timestamp lookup finds the first visible record with the greatest timestamp", async () => {
   await fc.assert(
     fc.asyncProperty(history, async (of) => {
       await onLog(of, async ({ log, records, upTo, lookup }) => {

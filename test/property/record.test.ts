@@ -1,3 +1,7 @@
+/**
+ * Properties of the record batch codec: batches survive a round trip, and corrupt bytes are rejected without a crash or
+ * an endless loop.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { MalformedBytesError } from '../../src/base/bytes.ts'
@@ -37,7 +41,7 @@ function encode(list: readonly RecordToEncode[], from = 0): Uint8Array {
   return encodeBatch({ baseOffset: offset(from), leaderEpoch: epoch(1), records: list })
 }
 
-/** Reads everything there is to read; only a malformed batch may be refused, and only that way. */
+/** Reads every part of every record. The only allowed failure is `MalformedBytesError`. */
 function readAll(batch: Uint8Array): void {
   try {
     for (const view of readRecords(batch, 0)) {
@@ -51,7 +55,7 @@ function readAll(batch: Uint8Array): void {
   }
 }
 
-test('what is encoded is decoded', () => {
+test("records survive encoding and decoding", () => {
   fc.assert(
     fc.property(records, fc.nat(), (list, from) => {
       const batch = encode(list, from)
@@ -72,7 +76,7 @@ test('what is encoded is decoded', () => {
   )
 })
 
-test('a flipped bit or a cut is refused, or only moves the batch', () => {
+test("truncation or a flipped bit is detected, except in the base offset and leader epoch", () => {
   fc.assert(
     fc.property(records, fc.nat(), fc.nat(), (list, at, bit) => {
       const batch = encode(list)
@@ -86,7 +90,7 @@ test('a flipped bit or a cut is refused, or only moves the batch', () => {
   )
 })
 
-test('records that were garbled before the CRC was made are refused, and reading them ends', () => {
+test("records that are corrupt under a valid header are read or rejected, and reading terminates", () => {
   fc.assert(
     fc.property(
       records,
@@ -103,7 +107,7 @@ test('records that were garbled before the CRC was made are refused, and reading
   )
 })
 
-test('any bytes behind a sound header are read to an end', () => {
+test("reading arbitrary bytes after a valid header terminates", () => {
   fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 400 }),
@@ -126,7 +130,7 @@ test('any bytes behind a sound header are read to an end', () => {
   )
 })
 
-test('any bytes claimed by a client are refused or taken, never a fault', () => {
+test("arbitrary bytes from a client fail validation without throwing", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (noise, looksRight) => {
       if (looksRight && noise.length > 16) noise[16] = 2

@@ -1,4 +1,4 @@
-/** Replication as a random walk over three replicas: any order of steps keeps what was committed. */
+/** Runs random sequences of replication steps and faults on three replicas. No sequence may lose a committed record. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Trio } from '../unit/core/replica/trio.ts'
@@ -26,7 +26,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   each(2, (trio, replica) => { trio.crash(replica) }),
   each(4, (trio, replica) => { trio.restart(replica) }),
   each(1, (trio, replica) => { trio.elect(replica) }),
-  // The steps of a healthy follower, in a row, so that walks get far.
+  // The consecutive steps of a healthy follower, so that random sequences make progress.
   each(8, (trio, replica) => {
     trio.fetch(replica)
     trio.flush(replica)
@@ -35,7 +35,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   each(1, (trio) => { trio.nowMs += 4000 }),
 ) // prettier-ignore
 
-/** The committed records that any leader has reported: value by offset. */
+/** The committed records that any leader has reported, as values by offset. */
 type Committed = Map<number, number>
 
 function observe(trio: Trio, committed: Committed): void {
@@ -45,7 +45,7 @@ function observe(trio: Trio, committed: Committed): void {
     for (let at = 0; at < leader.highWatermark(); at++) {
       const value = log.records[at]?.value
       const before = committed.get(at)
-      expect(value, `a leader misses its own committed offset ${at}`).toBeDefined()
+      expect(value, `a leader lacks its own committed offset ${at}`).toBeDefined()
       expect(before ?? value, `two values were committed at offset ${at}`).toBe(value)
       committed.set(at, value ?? -1)
     }
@@ -59,7 +59,7 @@ function observe(trio: Trio, committed: Committed): void {
   }
 }
 
-test('what was committed once is on every member of the ISR for ever, whatever the order of steps', () => {
+test("a committed record stays on every ISR member, in any order of steps", () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 120 }), (steps) => {
       const trio = new Trio()
@@ -73,7 +73,7 @@ test('what was committed once is on every member of the ISR for ever, whatever t
   )
 })
 
-test('the high watermark of a leader never goes back', () => {
+test("a leader’s high watermark never decreases", () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 80 }), (steps) => {
       const trio = new Trio()

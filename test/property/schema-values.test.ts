@@ -1,4 +1,7 @@
-/** A serde with a schema reads back what it was given, or refuses it with the field: every kind of value in every kind of field. */
+/**
+ * A schema serde either reads back the value that it was given, or rejects it with an error that names the field. Tries
+ * every kind of value in every kind of Avro and Protobuf field.
+ */
 import { expect, test } from 'vitest'
 import { type Serde, serde, topic } from '../../src/app/sdk/index.ts'
 import { recordOf } from '../../src/app/testkit/index.ts'
@@ -57,7 +60,7 @@ function readBack(of: Serde<unknown>, value: unknown): unknown {
   return recordOf(topic('t', { value: of }), { value }).value
 }
 
-/** Protobuf names its messages, and has whole numbers of 64 bits as `bigint`. */
+/** Normalizes a decoded Protobuf value: drops `$typeName`, and converts 64-bit integers from `bigint`. */
 function plain(value: unknown): unknown {
   if (typeof value === 'bigint') return Number(value)
   if (typeof value !== 'object' || value === null || !('$typeName' in value)) return value
@@ -81,7 +84,7 @@ test.each(serdes)('%s', (_, of) => {
   expect(takenCount).toBeGreaterThan(0)
 })
 
-test('bytes in a union with a map are written as bytes, though they are no Buffer', () => {
+test("a Uint8Array in a union with a map is written as bytes, although it is not a Buffer", () => {
   const read = readBack(avro(['bytes', map]), { field: Uint8Array.of(1) })
   expect(read).toEqual({ field: Buffer.of(1) })
 })
@@ -127,12 +130,12 @@ test.each<[string, Serde<unknown>, unknown]>([
   ],
   ['paid is string 7', order, { paid: '7' }],
   ['paid.value is number 7', order, { paid: { case: 'card', value: 7 } }],
-])('a value is refused whose %s', (sentence, of, value) => {
+])("a value is rejected because %s", (sentence, of, value) => {
   expect(() => readBack(of, value)).toThrow(sentence)
 })
 
 test.each([{ order_id: undefined }, { card: null }, { paid: {} }])(
-  'a field without a value is no misfit, whatever it is called: %j',
+  "a field without a value is accepted, whatever its name: %j",
   (value) => {
     expect(readBack(order, value)).toMatchObject({ orderId: '', paid: { case: undefined } })
   },
@@ -146,6 +149,6 @@ test.each<[Serde<unknown>, object]>([
   [protobuf('repeated google.protobuf.StringValue'), { field: [{ value: 'x' }] }],
   [avro([map, inner]), { field: { Inner: { x: 7 } } }],
   [avro({ type: 'map', values: 'bytes' }), { field: { a: Buffer.of(1) } }],
-])('what was read can be written again: %#', (of, value) => {
+])("a decoded value can be encoded again: %#", (of, value) => {
   expect(readBack(of, readBack(of, value))).toMatchObject(value)
 })

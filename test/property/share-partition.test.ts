@@ -1,4 +1,6 @@
-/** `SharePartition` keeps stretches of offsets. It is held against a model that keeps each offset by itself. */
+/**
+ * Compares `SharePartition`, which tracks in-flight offsets in ranges, with a model that tracks each offset separately.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { offset } from '../../src/base/id.ts'
@@ -108,7 +110,7 @@ function each(range: { first: number; last: number; deliveryCount: number }): re
   return Array.from({ length: last - first + 1 }, (_, at) => `${first + at}/${deliveryCount}`)
 }
 
-test('whatever members say, and whenever the leader changes, the same records are handed out as in the model', () => {
+test("the same records are acquired as in the model, for any acknowledgements and leader changes", () => {
   const property = fc.property(fc.array(acts, { maxLength: 80, size: 'max' }), (all) => {
     const model = new Model()
     const facts = () => ({ nowMs: model.nowMs, wallMs: model.nowMs, logEndOffset })
@@ -148,7 +150,7 @@ test('whatever members say, and whenever the leader changes, the same records ar
   fc.assert(property, { numRuns: 300 })
 })
 
-test('a log that lost its end takes the group back to it, so that new records are not passed over', () => {
+test("if the log loses its tail, the group’s end offset moves back so that new records are not skipped", () => {
   const open = [
     { first: 3, last: 8, deliveryCount: 1, phase: 'free', waitMs: 0, workerId: '' },
   ] as const
@@ -159,7 +161,7 @@ test('a log that lost its end takes the group back to it, so that new records ar
   expect(share.saved(0, 0)).toMatchObject({ endOffset: 5, open: [{ first: 3, last: 4 }] })
 })
 
-test('a wait lasts no longer than it says when the next leader’s clock is behind', () => {
+test("a redelivery delay is not extended when the new leader’s clock is behind", () => {
   const open = [
     { first: 0, last: 0, deliveryCount: 1, phase: 'free', waitMs: 500, workerId: '' },
   ] as const

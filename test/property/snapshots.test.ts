@@ -1,3 +1,7 @@
+/**
+ * Properties of the metadata snapshot codec: any image survives a round trip, and a truncated or corrupt snapshot is
+ * rejected.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { concatBytes, MalformedBytesError } from '../../src/base/bytes.ts'
@@ -32,7 +36,7 @@ function read(
   return reader.finish()
 }
 
-/** Records that the controller of this test does not write: users, access control lists, quotas. */
+/** Record types that the controller in this test does not write: quotas, feature levels, ACLs and users. */
 const others: readonly MetadataRecord[] = [
   { type: 'config', resource: 'client/reports', key: 'consumer_byte_rate', value: '1000' },
   { type: 'feature-level', name: 'metadata.version', level: 3 },
@@ -57,7 +61,7 @@ const others: readonly MetadataRecord[] = [
   })),
 ]
 
-test('a snapshot gives back the image that it was made of, and the same bytes again', () => {
+test("a snapshot decodes to the original image, which encodes to the same bytes again", () => {
   fc.assert(
     fc.property(fc.array(anyAct, { maxLength: 40 }), (acts) => {
       const clerk = new Clerk()
@@ -77,7 +81,7 @@ test('a snapshot gives back the image that it was made of, and the same bytes ag
   )
 })
 
-test('a snapshot that was cut or changed is refused, never half read', () => {
+test("a truncated or corrupt snapshot is rejected, never partly read", () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2, 3)
   clerk.create('a', { partitions: 700, replication: 3 })
@@ -101,7 +105,7 @@ test('a snapshot that was cut or changed is refused, never half read', () => {
   }
 })
 
-test('an empty image is a snapshot, too', () => {
+test("an empty image survives the round trip", () => {
   const { image } = applyRecords(new Clerk().image(), [], { offset: offset(9), epoch: epoch(1) })
   const bytes = concatBytes([...encodeSnapshot({ image, voters })])
   expect(imageText(read(bytes, image).image)).toBe(imageText(image))

@@ -1,3 +1,7 @@
+/**
+ * Properties of the codecs for journal groups and segment table rows: they survive a round trip, and their checksums
+ * detect corruption.
+ */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { epoch, offset, partitionIndex, topicId } from '../../src/base/id.ts'
@@ -68,7 +72,7 @@ test('a journal group reads back as it was written', () => {
   )
 })
 
-test('a journal group with one flipped bit is no group', () => {
+test("a journal group with one flipped bit does not decode", () => {
   fc.assert(
     fc.property(aHeader, fc.array(anEntry, { maxLength: 5 }), fc.nat(), (header, entries, at) => {
       const { bytes } = encodeGroup(header, entries, { bodiesBytes: 0, seed: 7 })
@@ -79,7 +83,7 @@ test('a journal group with one flipped bit is no group', () => {
   )
 })
 
-test('rows read back as they were written, and not at all with a flipped bit or under another key', () => {
+test("table rows survive the round trip, and an extent row with a flipped bit or another key does not decode", () => {
   const anExtent: fc.Arbitrary<Extent> = fc
     .record({ run: aRun, segmentId: word, fileId: word, position: count })
     .filter(({ run }) => run.next > 0)

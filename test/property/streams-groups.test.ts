@@ -1,6 +1,7 @@
 /**
- * Members of a streams group that join, leave, fall silent and lose answers, while topics are made and grow.
- * Members here hold tasks as a real one does: they let go first, and take what they are given.
+ * Properties of the streams group protocol (KIP-1071) while members join, leave, time out and lose responses, and
+ * internal topics are created. The simulated members behave like real ones: they revoke tasks before they acknowledge a
+ * new assignment.
  */
 import { expect, test } from 'vitest'
 import { partitionIndex } from '../../src/base/id.ts'
@@ -55,7 +56,7 @@ class Member {
   owned: TopicPartitions = noPartitions
   #assigned: TopicPartitions = noPartitions
   #reported: TopicPartitions | undefined
-  /** How far its stores are, by task; they stay when a task goes elsewhere. */
+  /** The changelog offset of each local store, by task. A store remains when its task moves to another member. */
   readonly #stores = new Map<string, number>()
 
   constructor(id: string, processId: string) {
@@ -63,7 +64,7 @@ class Member {
     this.processId = processId
   }
 
-  /** Lets go of what it lost, and takes what is new. */
+  /** Revokes the tasks that the member lost, and takes the new ones. */
   settle(): void {
     this.owned = this.#assigned
     for (const task of tasksIn(this.owned)) {
@@ -71,13 +72,14 @@ class Member {
     }
   }
 
-  /** Its copies catch up. */
+  /** Lets the member's standby and warm-up tasks catch up. */
   catchUp(): void {
     for (const task of tasksIn(this.owned)) this.#stores.set(taskName(task), 20_000)
   }
 
   heartbeat(clerk: GroupClerk, isAnswerLost: boolean): void {
-    // Tasks that the member may take at any moment count as owned: it would not hear in time that it lost them.
+    // Assigned tasks that the member may take at any moment are reported as owned, because it would not learn of their
+    // revocation in time.
     const kept = fromTaskSets(merged(toTaskSets(this.owned), toTaskSets(this.#assigned)))
     const isFull = this.#reported === undefined || this.epoch === 0
     const request = {
@@ -119,7 +121,7 @@ function merged(...sets: readonly ReturnType<typeof toTaskSets>[]): ReturnType<t
   }
 }
 
-/** No task is processed by two members. */
+/** Checks that no task is active on two members. */
 function checkOwners(members: Iterable<Member>): void {
   const owners = new Map<string, string>()
   for (const { id, owned } of members) {
@@ -132,7 +134,7 @@ function checkOwners(members: Iterable<Member>): void {
   }
 }
 
-/** Makes the application's own topics, as the coordinator asks for them. */
+/** Creates the application's internal topics, as the coordinator would request. */
 function makeTopics(clerk: GroupClerk, counts: { readonly a: number; readonly b: number }): void {
   clerk.setTopic('g-words-repartition', counts.a)
   clerk.setTopic('g-counts-changelog', counts.a)
@@ -161,7 +163,7 @@ function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): v
   else member.heartbeat(clerk, random.below(5) === 0)
 }
 
-test('no task ever has two owners, and all run once members come to rest, with copies elsewhere', () => {
+test("no task ever has two owners, and a stable group runs all tasks with standbys in other processes", () => {
   for (let seed = 0; seed < 15; seed++) {
     const random = seededRandom(`streams-groups-${seed}`)
     const clerk = new GroupClerk()
@@ -195,7 +197,7 @@ test('no task ever has two owners, and all run once members come to rest, with c
   }
 })
 
-test('the newest record of each key, as Kafka writes it, gives the same group as all records', () => {
+test("replaying only the newest record of each key, in Kafka’s format, gives the same group as replaying all records", () => {
   const random = seededRandom('compacted-streams')
   const clerk = new GroupClerk()
   clerk.setTopic('a', 5)

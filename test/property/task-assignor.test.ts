@@ -1,4 +1,7 @@
-/** Members of a streams group come and go, with and without stores, while tasks are shared out again and again. */
+/**
+ * Properties of the Streams task assignor over repeated rebalances, while members with and without local state join and
+ * leave.
+ */
 import { expect, test } from 'vitest'
 import { type Random, seededRandom } from '../../src/base/random.ts'
 import { type Assignment } from '../../src/core/coordinator/assignor/assignor.ts'
@@ -12,7 +15,7 @@ import { taskName, type TaskRole, tasksIn } from '../../src/core/coordinator/str
 
 const recoveryLagMax = 10
 
-/** The members that have each task in a role. */
+/** Returns, for each task, the members that have it in the given role. */
 function membersOf(
   members: readonly TaskMember[],
   assignment: Assignment,
@@ -34,7 +37,10 @@ function namesOf(sources: readonly TaskSource[]): readonly string[] {
   )
 }
 
-/** Each task has one owner; a process has a task once; there are as many copies as processes allow. */
+/**
+ * Checks that each task has one active owner, appears at most once per process, and has as many standbys as the
+ * processes allow.
+ */
 function checkPlaces(input: TaskAssignorInput, assignment: Assignment): void {
   const { sources, members, standbyCount } = input
   const active = membersOf(members, assignment, 'active')
@@ -51,11 +57,11 @@ function checkPlaces(input: TaskAssignorInput, assignment: Assignment): void {
     const freeCount = processCount - 1 - (warming.get(name)?.length ?? 0)
     const wantedCount = isStateful ? Math.min(standbyCount, freeCount) : 0
     const copyCount = copies.get(name)?.length ?? 0
-    if (copyCount !== wantedCount) expect.fail(`${name} has ${copyCount} copies`)
+    if (copyCount !== wantedCount) expect.fail(`${name} has ${copyCount} standbys`)
   }
 }
 
-/** Tasks that a member has, or is warming up for. */
+/** Counts a member's tasks. A task that is being warmed up counts for its future owner. */
 function shareOf(
   assignment: Assignment,
   member: TaskMember,
@@ -116,15 +122,15 @@ function checkLife(seed: number): void {
     checkShares(input, assignment)
     members = withTargets(members, assignment)
     const again = assignTasks({ ...input, members })
-    expect(again, `seed ${seed}: nothing changed, and tasks moved`).toEqual(assignment)
+    expect(again, `seed ${seed}: tasks moved although nothing changed`).toEqual(assignment)
   }
 }
 
-test('each task has one owner, copies are elsewhere, and shares are even, whoever comes and goes', () => {
+test("each task has one owner and standbys in other processes, and the load is balanced as members change", () => {
   for (let seed = 0; seed < 20; seed++) checkLife(seed)
 })
 
-test('no more tasks move than even shares need', () => {
+test("a rebalance moves no more tasks than balance requires", () => {
   for (let seed = 0; seed < 100; seed++) {
     const random = seededRandom(`moves-${seed}`)
     const taskCount = 1 + random.below(30)
@@ -150,7 +156,7 @@ test('no more tasks move than even shares need', () => {
   }
 })
 
-test('members that come back in any order get the tasks of their large stores, and copy none', () => {
+test("members that rejoin in any order get the tasks whose state they have, with no warm-up", () => {
   for (let seed = 0; seed < 200; seed++) {
     const random = seededRandom(`back-${seed}`)
     const memberCount = 2 + random.below(5)
@@ -161,7 +167,7 @@ test('members that come back in any order get the tasks of their large stores, a
     while (away.length > 0) {
       const [id = ''] = away.splice(random.below(away.length), 1)
       members.push({ id, processId: id, target: new Map() })
-      // Of a store that nobody has yet, nobody knows how large it is.
+      // While the owner of a store is absent, its size is unknown, so the lag is reported as 0.
       const lagOf: TaskAssignorInput['lagOf'] = (memberId, { partition }) =>
         memberId === ownerOf(partition) || away.includes(ownerOf(partition)) ? 0 : 100
       const input = { sources, members, standbyCount: 0, lagOf, recoveryLagMax }

@@ -1,4 +1,4 @@
-/** Stores and windows against naive models, over seeds. */
+/** Compares Streams state stores and windowed aggregations with naive models, using seeded random input. */
 import { expect, test } from 'vitest'
 import { textOf, utf8 } from '../../src/base/bytes.ts'
 import { seededRandom, type Random } from '../../src/base/random.ts'
@@ -23,7 +23,7 @@ interface Click {
   readonly timestampMs: number
 }
 
-/** In order of time, with pauses. */
+/** Generates clicks in timestamp order, with occasional long gaps. */
 function clicksOf(random: Random): readonly Click[] {
   let timestampMs = 0
   return Array.from({ length: 300 }, () => {
@@ -95,7 +95,7 @@ test.each(seeds)('window sums equal a batch recomputation (seed %i)', (seed) => 
   expect(rowsOf('visits')).toEqual(visits)
 })
 
-test.each(seeds)('a table equals a plain map while its rows leave the memory (seed %i)', (seed) => {
+test.each(seeds)("a table store equals a plain map while its cache evicts rows (seed %i)", (seed) => {
   const random = seededRandom(seed)
   const rows = new MemoryRows()
   const model = new Map<string, number>()
@@ -119,7 +119,7 @@ test.each(seeds)('a table equals a plain map while its rows leave the memory (se
     expect(again.get(String(key))?.value).toBe(model.get(String(key)))
 })
 
-test.each(seeds)('ordered rows equal a sorted map, also when opened anew (seed %i)', (seed) => {
+test.each(seeds)("ordered rows equal a sorted map, including after reopening (seed %i)", (seed) => {
   const random = seededRandom(seed)
   const rows = new MemoryRows()
   const model = new Map<string, string>()
@@ -151,7 +151,7 @@ test.each(seeds)('ordered rows equal a sorted map, also when opened anew (seed %
 type Put = readonly [key: Uint8Array, value: Uint8Array | undefined]
 type Write = readonly [text: string, value: string | undefined]
 
-/** Restores ordered rows from a changelog, to which they then add. Their serde refuses the value `bad`. */
+/** Restores ordered rows from a changelog, and appends their later writes to it. The serde rejects the value `bad`. */
 function restored(changelog: Put[]) {
   const rows = new MemoryRows()
   const put = rows.put.bind(rows)
@@ -179,7 +179,7 @@ function restored(changelog: Put[]) {
   return { ordered, apply, queried, listed: () => lines(ordered.range()) }
 }
 
-/** Runs of neighbours that are set or deleted, so that pages are split, emptied and made again. */
+/** Generates runs of adjacent keys to set or delete, so that pages are split, emptied and recreated. */
 function writesOf(random: Random, round: number): readonly Write[] {
   return Array.from({ length: 1 + random.below(4) }).flatMap((_, run) => {
     const [first, isSet] = [100 + random.below(200), random.chance(0.55)]
@@ -190,7 +190,7 @@ function writesOf(random: Random, round: number): readonly Write[] {
   })
 }
 
-test.each(seeds)('ordered rows lose nothing wherever their changelog ends (seed %i)', (seed) => {
+test.each(seeds)("ordered rows lose nothing, wherever a crash truncates their changelog (seed %i)", (seed) => {
   const random = seededRandom(seed)
   const linesOf = (model: ReadonlyMap<string, string | undefined>): string[] =>
     [...model]
@@ -221,7 +221,7 @@ test.each(seeds)('ordered rows lose nothing wherever their changelog ends (seed 
     }
     model = next
     if (random.chance(0.3)) continue
-    // A processor need not do the same again: the next round begins with whatever a crash has left.
+    // A processor may write something else after a crash, so the next round starts from whatever the crash left.
     const count = committedCount + random.below(changelog.length - committedCount + 1)
     changelog = [...new Map(changelog.slice(0, count).map((row) => [textOf(row[0]), row])).values()]
     model = new Map(Array.from(restored(changelog).ordered.range(), (at) => [at.text, at.value]))
@@ -229,7 +229,7 @@ test.each(seeds)('ordered rows lose nothing wherever their changelog ends (seed 
   }
 })
 
-test('ordered rows delete an entry for good that a crash left in two rows', () => {
+test("ordered rows permanently delete an entry that a crash left in two rows", () => {
   const changelog: Put[] = []
   const { apply } = restored(changelog)
   apply(Array.from({ length: 64 }, (_, at) => [String(100 + at), 'good']))
@@ -239,7 +239,7 @@ test('ordered rows delete an entry for good that a crash left in two rows', () =
   expect(restored(changelog).listed().at(-1)).toBe('162=good')
 })
 
-test.each(['100', '163'])('ordered rows keep a split page whose entry %s is refused', (text) => {
+test.each(['100', '163'])("ordered rows keep a split page when its entry %s is rejected", (text) => {
   const changelog: Put[] = []
   const { ordered, apply, listed } = restored(changelog)
   apply(Array.from({ length: 64 }, (_, at) => [String(100 + at), 'good']))
@@ -252,7 +252,7 @@ test.each(['100', '163'])('ordered rows keep a split page whose entry %s is refu
   expect(restored(changelog).listed()).toEqual(listed())
 })
 
-test('ordered rows with long values are cut into rows that a changelog takes', () => {
+test("ordered rows with long values are split into rows small enough for a changelog", () => {
   const rows = new MemoryRows()
   const ordered = new OrderedRows({ rows, rowsMax: 64 }, serde.string)
   const texts = Array.from({ length: 200 }, (_, at) => String(1000 + at))
@@ -264,7 +264,7 @@ test('ordered rows with long values are cut into rows that a changelog takes', (
   expect([...again.range()].map(({ text }) => text)).toEqual(texts)
 })
 
-test.each([0, 1, 2])('a map of bytes equals a plain map (seed %i)', (seed) => {
+test.each([0, 1, 2])("a byte map equals a plain map (seed %i)", (seed) => {
   const random = seededRandom(seed)
   const bytes = new ByteMap()
   const model = new Map<string, string>()
