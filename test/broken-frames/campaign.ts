@@ -1,6 +1,6 @@
 /**
- * Sends broken frames to a broker of its own: each message, in each version that is served, broken in every way. Nothing but the
- * connection that sent a frame may suffer from it.
+ * Fuzzes a dedicated broker with malformed Kafka frames: every request type, in every supported version, with every
+ * kind of mutation. A malformed frame may affect only the connection that sent it.
  */
 import { readFileSync } from 'node:fs'
 import { MalformedBytesError } from '../../src/base/bytes.ts'
@@ -26,45 +26,45 @@ import { type Reaction, Sender } from './sender.ts'
 
 export interface CampaignOptions {
   readonly seed: string
-  /** A round has each message in each version, broken in every way. */
+  /** A round sends every request type in every version with every mutation. */
   readonly roundCount: number
-  /** Sends only every so manieth frame of a round; default 1. */
+  /** Sends only every Nth frame of a round. Default: 1. */
   readonly stride?: number
 }
 
-/** How a campaign ended. */
+/** The result of a campaign. */
 export interface Verdict {
   readonly frameCount: number
   readonly answeredCount: number
   readonly neighbourCount: number
-  /** Memory that the broker's objects take after the first round and after the last one, without garbage. */
+  /** The broker's heap usage after the first round and after the last, measured after garbage collection. */
   readonly heapMib: readonly [number, number]
-  /** The faults that were found, each with the frame that brought it about. */
+  /** The failures that were found, each with the frame that caused it. */
   readonly problems: readonly string[]
 }
 
-/** More growth than that is a leak. Compiled code and what clients made (groups, topics) take some. */
+/** Heap growth beyond this is a leak. Compiled code and the groups and topics that clients create account for some. */
 const growthMibMax = 12
 const refusalEvent = 'client-refused'
 const logLinesShown = 20
 const senderCount = 8
 const problemCountMax = 20
-/** Without an answer to a broken frame for so long, the next one is sent. */
+/** How long to wait for a response to a malformed frame before sending the next frame. */
 const patienceMs = 300
 const answerMsMax = 60_000
-/** Requests that a broker may leave unanswered: writes without acks, and those that wait for other members. */
+/** Requests that may get no response: a Produce with acks=0, and requests that wait for other group members. */
 const waiting = new Set(['Produce', 'JoinGroup', 'SyncGroup'])
-/** The broker may answer these in another version, or as another message. */
+/** These mutations change the header, so the broker may respond in another version or for another API. */
 const changesHeader = new Set<Breakage>(['a wrong header', 'an unknown version', 'noise'])
 
-/** Runs the campaign. `say` hears about each round. */
+/** Runs the campaign, and reports one line of progress per round. */
 export async function sendBrokenFrames(
   options: CampaignOptions,
   say: (line: string) => void,
 ): Promise<Verdict> {
   const settings = [
     ...['group.initial.rebalance.delay.ms=0', 'log.cleaner.enable=false'],
-    // On a busy machine the node must not be taken for dead.
+    // Keeps the broker from being fenced when the host is under load.
     'broker.session.timeout.ms=60000',
     ...['offsets.topic.num.partitions=4', 'transaction.state.log.num.partitions=4'],
   ]
@@ -78,7 +78,7 @@ export async function sendBrokenFrames(
     await neighbour.createTopics(brokenTopics)
     await campaign.sendRound(options.stride ?? 1)
     firstHeapMib ??= await heapMibOf(node?.http ?? '')
-    say(`round ${round}: ${campaign.frameCount} frames, ${campaign.answeredCount} of them answered`)
+    say(`round ${round}: ${campaign.frameCount} frames, ${campaign.answeredCount} responses`)
   }
   const heapMib = [firstHeapMib ?? 0, await heapMibOf(node?.http ?? '')] as const
   const log = readFileSync(logFileOf(node?.dir ?? ''), 'utf8')
@@ -86,7 +86,7 @@ export async function sendBrokenFrames(
   if (problems.length > 0) problems.push(...warningsIn(log))
   problems.push(...errorsIn(log))
   if (heapMib[1] - heapMib[0] > growthMibMax) problems.push(`the heap grew to ${heapMib[1]} MiB`)
-  if (log.split(refusalEvent).length !== 2) problems.push('the log does not name the peer once')
+  if (log.split(refusalEvent).length !== 2) problems.push('the log does not report the rejected client exactly once')
   return { frameCount, answeredCount, neighbourCount: neighbour.count, heapMib, problems }
 }
 
@@ -144,25 +144,25 @@ class Campaign {
       if (this.problems.length >= problemCountMax) break
       const isSound = frame.breakage === 'none' && !waiting.has(frame.api.schema.name)
       const reaction = await sender.send(frame, isSound ? answerMsMax : patienceMs)
-      if (isSound && reaction === 'silent') this.#report('no answer', frame)
+      if (isSound && reaction === 'silent') this.#report('no response', frame)
       if (typeof reaction !== 'string') this.answeredCount += 1
       this.#check(frame, reaction)
     }
     sender.close()
   }
 
-  /** An answer has the number of its request, and is a whole message of that API and version. */
+  /** A response must carry the request's correlation ID, and must decode completely for that API and version. */
   #check(frame: Frame, reaction: Reaction): void {
     if (typeof reaction === 'string' || changesHeader.has(frame.breakage)) return
     if (int32At(reaction, 0) !== frame.number) {
-      this.#report(`an answer to request ${int32At(reaction, 0)}`, frame)
+      this.#report(`a response with correlation ID ${int32At(reaction, 0)}`, frame)
       return
     }
     try {
       this.#requests.learn(answerIn(frame, reaction))
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
-      this.#report(`an answer that cannot be read: ${cause.message}`, frame)
+      this.#report(`a malformed response: ${cause.message}`, frame)
     }
   }
 
@@ -179,7 +179,7 @@ function answerIn({ api: { schema }, version }: Asked, bytes: Uint8Array): unkno
   const from = new WireReader(bytes, 4)
   if (schema.key !== apiVersionsApi.key && isFlexible(schema, version)) from.uvarint()
   const answer = codecOf(schema, schema.response, version).read(from)
-  if (from.remaining > 0) throw new MalformedBytesError(`${from.remaining} bytes behind it`)
+  if (from.remaining > 0) throw new MalformedBytesError(`${from.remaining} trailing bytes`)
   return answer
 }
 
@@ -187,20 +187,20 @@ function hexOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.subarray(0, 500)).toString('hex')
 }
 
-/** Memory of the node's objects, in MiB. V8 collects the garbage before it describes its heap. */
+/** Returns the node's heap usage in MiB. The heap snapshot comes first because it forces a garbage collection. */
 async function heapMibOf(http: string): Promise<number> {
   await (await fetch(`http://${http}/debug/heap`)).arrayBuffer()
   const metrics = await (await fetch(`http://${http}/metrics`)).text()
   return Number(/^nodejs_heap_size_used_bytes (\d+)/m.exec(metrics)?.[1]) / 1024 / 1024
 }
 
-/** The latest lines that say what went wrong in the node, with a time. */
+/** Returns the most recent warnings and errors in the node's log. */
 function warningsIn(log: string): readonly string[] {
   const lines = log.split('\n').filter((line) => /^\{"level":[45]0/.test(line))
   return lines.slice(-logLinesShown)
 }
 
-/** Lines of the node's log that tell of an error, and output that is no log line, such as the stack of an uncaught one. */
+/** Returns the errors in the node's log, and any unstructured output such as the stack of an uncaught exception. */
 function errorsIn(log: string): readonly string[] {
   const usual = /^(\{"level":[1-4]0,|sluice ready |$)/
   return log

@@ -1,4 +1,4 @@
-/** Turns requests into frames of the Kafka protocol, and breaks them in every way that we know of. */
+/** Encodes requests as Kafka protocol frames, and applies the mutations that make them malformed. */
 import { concatBytes } from '../../src/base/bytes.ts'
 import { setInt16, setInt32 } from '../../src/base/fields.ts'
 import { type Random } from '../../src/base/random.ts'
@@ -7,14 +7,14 @@ import { codecOf, isFlexible } from '../../src/core/wire/codecs.ts'
 import { WireWriter } from '../../src/core/wire/writer.ts'
 import { type Requests } from './requests.ts'
 
-/** A request in one version, and its number. */
+/** The API, version and correlation ID of a request. */
 export interface Asked {
   readonly api: KafkaApi
   readonly version: number
   readonly number: number
 }
 
-/** A frame with its length before it. */
+/** An encoded frame, including its length prefix. */
 export interface Frame extends Asked {
   readonly breakage: Breakage
   readonly bytes: Uint8Array
@@ -26,32 +26,32 @@ interface Materials {
 }
 
 const lengthBytes = 4
-/** Key, version and number of the request. */
+/** The size of the API key, the API version and the correlation ID. */
 const headerBytes = 8
 const nastyNumbers = [0x7fffffff, -1, -2, 0x10000, 1]
 
-/** Each takes a sound frame without its length, and returns the bytes to send instead. */
+/** Each mutation takes a valid frame without its length prefix, and returns the bytes to send instead. */
 const breakages = {
   none: (frame) => framed(frame),
-  /** The numbers of the request are nonsense, its form is right. */
+  /** The request is well-formed, but its numbers are extreme values. */
   values: (frame) => framed(frame),
   cut: (frame, { random }) => framed(frame.subarray(0, random.below(frame.length))),
   lengthened: (frame, { random, requests }) =>
     framed(concatBytes([frame, requests.bytes(1 + random.below(40))])),
-  'longer than told': (frame, { random }) => framed(frame, -1 - random.below(frame.length)),
-  'shorter than told': (frame, { random }) => framed(frame, 1 + random.below(1000)),
-  'a length that lies': (frame, { random }) => {
+  'length prefix too small': (frame, { random }) => framed(frame, -1 - random.below(frame.length)),
+  'length prefix too large': (frame, { random }) => framed(frame, 1 + random.below(1000)),
+  'a corrupt length field': (frame, { random }) => {
     const number = nastyNumbers[random.below(nastyNumbers.length)] ?? 0
     if (frame.length < headerBytes + 4) return framed(frame)
     setInt32(frame, headerBytes + random.below(frame.length - headerBytes - 3), number)
     return framed(frame)
   },
-  'a count that lies': (frame, { random }) => {
+  'a huge varint count': (frame, { random }) => {
     const at = headerBytes + random.below(frame.length - headerBytes)
     const huge = Uint8Array.of(0xff, 0xff, 0xff, 0xff, random.below(16))
     return framed(concatBytes([frame.subarray(0, at), huge, frame.subarray(at + 1)]))
   },
-  /** A flexible request ends with its count of tags. */
+  /** A flexible request ends with the count of its tagged fields. */
   'wrong tags': (frame, { random, requests }) => {
     const tags = Uint8Array.of(random.below(70), random.below(4), random.below(20))
     return framed(concatBytes([frame.subarray(0, -1), tags, requests.bytes(random.below(20))]))
@@ -72,12 +72,12 @@ const breakages = {
   noise: (frame, { requests }) => requests.bytes(frame.length),
 } satisfies Record<string, (frame: Uint8Array, materials: Materials) => Uint8Array>
 
-/** A way to break a frame. */
+/** The name of a mutation. */
 export type Breakage = keyof typeof breakages
 
 export const breakageNames = Object.keys(breakages) as readonly Breakage[]
 
-/** A request of this API and version, broken in this way. */
+/** Builds a random request of the given API and version, and applies the mutation to its frame. */
 export function breakFrame(asked: Asked, breakage: Breakage, materials: Materials): Frame {
   const { api, version, number } = asked
   const { schema } = api
@@ -93,7 +93,7 @@ export function breakFrame(asked: Asked, breakage: Breakage, materials: Material
   return { ...asked, breakage, bytes }
 }
 
-/** The frame after its length, to which a lie is added. */
+/** Adds the length prefix, which is wrong by `lengthError` bytes. */
 function framed(frame: Uint8Array, lie = 0): Uint8Array {
   const bytes = new Uint8Array(lengthBytes + frame.length)
   setInt32(bytes, 0, frame.length + lie)
@@ -101,7 +101,7 @@ function framed(frame: Uint8Array, lie = 0): Uint8Array {
   return bytes
 }
 
-/** The versions of an API that brokers serve. */
+/** Returns the versions of an API that brokers support. */
 export function versionsOf({ schema, versions }: KafkaApi): readonly number[] {
   const [min = '', max = min] = (versions ?? schema.versions).split('-')
   return Array.from({ length: Number(max) - Number(min) + 1 }, (_, index) => Number(min) + index)

@@ -1,5 +1,6 @@
 /**
- * A client that does nothing wrong while others send broken frames: over one connection it writes a record, reads it back, and so on.
+ * A well-behaved client that runs while other connections send malformed frames. It repeatedly produces a record and
+ * fetches it back over one connection, which must stay open.
  */
 import { utf8 } from '../../src/base/bytes.ts'
 import { epoch, offset } from '../../src/base/id.ts'
@@ -8,7 +9,7 @@ import { createTopicsApi } from '../../src/core/wire/schemas/topics.ts'
 import { fetchApi, produceApi } from '../../src/core/wire/schemas/log.ts'
 import { KafkaPeer } from '../unit/edge/kafka/kafka-peer.ts'
 
-/** No broken frame names this topic. */
+/** No malformed frame refers to this topic. */
 const name = 'kept'
 const noId = 'A'.repeat(22)
 const waitMsMax = 60_000
@@ -21,7 +22,7 @@ export class Neighbour implements AsyncDisposable {
     this.#peer = peer
   }
 
-  /** Records that were written and read back. */
+  /** The number of records that were produced and fetched back. */
   get count(): number {
     return this.#count
   }
@@ -32,7 +33,7 @@ export class Neighbour implements AsyncDisposable {
     return neighbour
   }
 
-  /** Makes topics, unless they are there. */
+  /** Creates the topics that do not exist yet. */
   async createTopics(names: readonly string[]): Promise<void> {
     const topics = names.map((topic) => ({
       name: topic,
@@ -45,7 +46,7 @@ export class Neighbour implements AsyncDisposable {
     await this.#answered(this.#peer.read(createTopicsApi, 5))
   }
 
-  /** Writes a record and reads it back. Throws when an answer is wrong or does not come. */
+  /** Produces a record and fetches it back. Throws if a response is wrong or missing. */
   async writeAndRead(): Promise<void> {
     const value = `kept ${this.#count}`
     const records = encodeBatch({
@@ -58,7 +59,7 @@ export class Neighbour implements AsyncDisposable {
     const produced = await this.#answered(this.#peer.read(produceApi, 9))
     const [written] = produced.responses[0]?.partitionResponses ?? []
     if (written?.errorCode !== 0 || written.baseOffset !== this.#count)
-      throw new Error(`${value} was answered with ${JSON.stringify(written)}`)
+      throw new Error(`unexpected produce response for ${value}: ${JSON.stringify(written)}`)
     const partitions = [{ partition: 0, fetchOffset: this.#count, partitionMaxBytes: 1000 }]
     const topics = [{ topic: name, topicId: noId, partitions }]
     this.#peer.send(fetchApi, 11, 3, {
@@ -82,14 +83,14 @@ export class Neighbour implements AsyncDisposable {
     let fail: (why: string) => void = () => undefined
     const failed = new Promise<never>((_, reject) => {
       fail = (why) => {
-        reject(new Error(`the neighbour's connection ${why}`))
+        reject(new Error(`the bystander's connection ${why}`))
       }
     })
     const closed = (): void => {
       fail('was closed')
     }
     socket.once('close', closed)
-    const timer = setTimeout(fail, waitMsMax, `was not answered for ${waitMsMax} ms`)
+    const timer = setTimeout(fail, waitMsMax, `got no response for ${waitMsMax} ms`)
     try {
       return await Promise.race([answer, failed])
     } finally {

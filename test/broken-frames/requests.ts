@@ -1,6 +1,6 @@
 /**
- * Makes requests of the Kafka protocol from the tables in `core/wire/schemas`, under a seed. Each can be encoded in its version;
- * most of its values make sense to a broker, so that the request gets past the first check.
+ * Generates seeded random Kafka requests from the schemas in `core/wire/schemas`. Every request can be encoded in its
+ * version. Most values are plausible, so that the request gets past the broker's first validation.
  */
 import { utf8 } from '../../src/base/bytes.ts'
 import { epoch, offset } from '../../src/base/id.ts'
@@ -8,7 +8,7 @@ import { type Random } from '../../src/base/random.ts'
 import { encodeBatch } from '../../src/core/record/batch-writer.ts'
 import { type Field, type Fields, type ScalarName } from '../../src/core/wire/schema.ts'
 
-/** Topics that requests write to, change and delete. */
+/** The topics that generated requests write to, alter and delete. */
 export const brokenTopics = ['orders', 'payments']
 
 const texts = [
@@ -16,7 +16,7 @@ const texts = [
   ...['retention.ms', 'cleanup.policy', 'delete', '86400000', '1', '__consumer_offsets'],
   ...['../x', 'é\u0000', 'x'.repeat(300)],
 ]
-/** Texts that a broker knows in these fields. */
+/** Plausible values for string fields, by field name. */
 const fitting: Readonly<Record<string, readonly string[]>> = {
   topic: brokenTopics,
   name: brokenTopics,
@@ -33,7 +33,7 @@ const fitting: Readonly<Record<string, readonly string[]>> = {
 }
 const noId = 'A'.repeat(22)
 
-/** The values of these fields are taken from earlier answers: without them members and producers are unknown. */
+/** These fields take their values from earlier responses. Otherwise the broker would know no member or producer. */
 const learned = new Set([
   'memberId',
   'generationId',
@@ -53,14 +53,14 @@ export class Requests {
     this.#random = random
   }
 
-  /** A request or a part of one. With `isWild`, its numbers are as far out as their types allow. */
+  /** Generates a request or a nested struct. With `isExtreme`, numbers may take the extreme values of their types. */
   make(fields: Fields, isWild: boolean): Record<string, unknown> {
     return Object.fromEntries(
       Object.entries(fields).map(([name, field]) => [name, this.#value(name, field, isWild)]),
     )
   }
 
-  /** Keeps ids and epochs that an answer gave out. */
+  /** Remembers the IDs and epochs in a response. */
   learn(answer: unknown): void {
     if (typeof answer !== 'object' || answer === null || answer instanceof Uint8Array) return
     for (const [name, value] of Object.entries(answer)) {
@@ -131,7 +131,7 @@ export class Requests {
     })
   }
 
-  /** Random bytes. */
+  /** Returns random bytes. */
   bytes(length: number): Uint8Array {
     return Uint8Array.from({ length }, () => this.#random.below(256))
   }

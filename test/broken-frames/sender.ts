@@ -1,11 +1,11 @@
-/** Sends one frame after the other to a broker, over a new connection whenever the broker has closed the last one. */
+/** Sends frames to a broker one at a time, and reconnects whenever the broker closes the connection. */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { concatBytes } from '../../src/base/bytes.ts'
 import { int32At } from '../../src/base/fields.ts'
 import { type Frame } from './frames.ts'
 
-/** The answer without its length, or how the wait for it ended. */
+/** The response without its length prefix, or the reason why there was none. */
 export type Reaction = Uint8Array | 'closed' | 'silent'
 
 export class Sender {
@@ -17,10 +17,10 @@ export class Sender {
     this.#port = port
   }
 
-  /** Sends the frame and waits for what the broker does; `silent` when it does nothing for so long. */
+  /** Sends the frame and waits for the outcome, which is `silent` if the broker does nothing for `waitMs`. */
   async send({ bytes }: Frame, waitMs: number): Promise<Reaction> {
     const socket = (this.#socket ??= await this.#connect())
-    // After a length that lied, the broker takes the next frame for the rest of this one.
+    // A wrong length prefix desynchronizes the stream, so the connection cannot be reused for the next frame.
     const isHonest = int32At(bytes, 0) === bytes.length - 4
     const reaction = await new Promise<Reaction>((resolve) => {
       const timer = setTimeout(resolve, waitMs, 'silent')

@@ -1,4 +1,7 @@
-/** Builds, from the shapes and the wire tables, a request for each list of each API in which that list is long. */
+/**
+ * Builds requests in which one chosen list is very long, for every list of every API. They are derived from the gRPC
+ * request shapes and the Kafka wire schemas.
+ */
 import { connect } from 'node:http2'
 import { concatBytes } from '../../src/base/bytes.ts'
 import { type Kind } from '../../src/core/api/shape.ts'
@@ -6,14 +9,14 @@ import { writeRequest } from '../../src/core/wire/as-client.ts'
 import { kafkaApis } from '../../src/core/wire/apis/table.ts'
 import { type Api, type Field, type Fields, hasVersion } from '../../src/core/wire/schema.ts'
 
-/** One list of one version of a Kafka request. */
+/** One list field in one version of a Kafka request. */
 export interface KafkaList {
   readonly api: Api
   readonly version: number
   readonly path: readonly string[]
 }
 
-/** Every list of every served API, in the first and the last version that has it. */
+/** Returns every list of every supported API, in the first and the last version that has it. */
 export function kafkaLists(): readonly KafkaList[] {
   return kafkaApis.flatMap(({ schema: api, versions = api.versions }) => {
     const served = Array.from({ length: 30 }, (_, version) => version).filter((version) =>
@@ -38,10 +41,13 @@ function listPaths(fields: Fields, version: number): readonly (readonly string[]
   })
 }
 
-/** Makes a list from the function that makes its element at an index. */
+/** Builds a list, given a function that builds the element at an index. */
 export type MakeList = (element: (index: number) => unknown) => unknown
 
-/** A request with the list that `makeList` makes, and one element in each list around it. Strings name the topic `t`. */
+/**
+ * Builds a request with the list from `makeList`, and one element in each enclosing list. Strings refer to the topic
+ * `t`.
+ */
 export function kafkaRequest({ api, path }: KafkaList, makeList: MakeList): object {
   return structOf(api.request, path, makeList, 0)
 }
@@ -78,13 +84,13 @@ function nameAt(index: number): string {
   return index === 0 ? 't' : `t${index}`
 }
 
-/** The frame of a Kafka request, without its length. */
+/** Encodes a Kafka request, without the length prefix. */
 export function kafkaFrame({ api, version }: Omit<KafkaList, 'path'>, request: object): Uint8Array {
   const call = { api, version, correlationId: 1, clientId: 'limits' }
   return concatBytes(writeRequest(call, request as never))
 }
 
-/** The path of each part of a shape that `isWanted` selects. An element of a list is `[]`. */
+/** Returns the path of each part of a shape that `isSelected` accepts. In a path, `[]` stands for a list element. */
 export function shapePaths(
   kind: Kind,
   isWanted: (kind: Kind) => boolean,
@@ -98,7 +104,10 @@ export function shapePaths(
   return Object.entries(kind.fields).flatMap(([name, part]) => below(name, part))
 }
 
-/** The smallest value of a shape that has `leaf`'s value at `path`. `index` varies its strings and partitions. */
+/**
+ * Builds the smallest value of a shape that has the result of `leaf` at `path`. `index` varies its strings and
+ * partitions.
+ */
 export function shapeValue(
   kind: Kind,
   at: { readonly path: readonly string[]; readonly leaf: (kind: Kind) => unknown } | undefined,
@@ -136,7 +145,7 @@ function scalarValue(kind: Kind, index: number): unknown {
   return values[kind.is] ?? new Uint8Array(0)
 }
 
-/** A length-delimited protobuf field. */
+/** Encodes a length-delimited protobuf field. */
 export function protobufField(id: number, content: Uint8Array): Buffer {
   return Buffer.concat([varint(id * 8 + 2), varint(content.length), content])
 }

@@ -1,4 +1,7 @@
-/** A node with a 256 MB heap, and functions that send it one request of each protocol and describe the outcome. */
+/**
+ * Starts a node with a 256 MB heap, and provides functions that send it one request in each protocol and describe the
+ * outcome.
+ */
 import { connect } from 'node:net'
 import { type ApiName } from '../../src/core/api/apis.ts'
 import { itemLimitsOf } from '../../src/core/config/memory-plan.ts'
@@ -36,7 +39,7 @@ export async function startSmallNode(): Promise<SmallNode> {
   return node
 }
 
-/** Does nothing if `t` exists. */
+/** Creates the topic `t` unless it exists. */
 export async function createTopic(node: SmallNode): Promise<void> {
   await sendHttp(node, 'POST /api/v1/topics', '{"name":"t","partitions":1}')
 }

@@ -31,13 +31,13 @@ import {
   startSmallNode,
 } from './small-node.ts'
 
-/** Characters of the node's log that are reported for a failed case. */
+/** How many characters of the node's log are reported for a failed case. */
 const logTailLength = 4000
 
-/** Items left for the rest of the request. */
+/** The number of items reserved for the rest of the request. */
 const marginCount = 100
 
-/** Without these, a heartbeat or a join is rejected before its lists are read. Requests ignore the fields that they lack. */
+/** Without these fields, a heartbeat or a join is rejected before its lists are read. Other requests ignore them. */
 function joining(): object {
   return { groupId: randomUUID(), rebalanceTimeoutMs: 100, sessionTimeoutMs: 6000 }
 }
@@ -76,7 +76,7 @@ function grpcCases(): readonly SweepCase[] {
   )
 }
 
-/** The subscription inside a join is opaque bytes to the request, so only its size counts there. */
+/** The subscription in a JoinGroup request is opaque bytes, so only its size counts toward the item limit. */
 const subscriptionCase: SweepCase = {
   name: 'grpc join-group subscription',
   countMax: Math.floor(((itemCountMax - marginCount) * bytesPerItem) / 6),
@@ -112,8 +112,9 @@ function kafkaCase(list: KafkaList, isRepeated: boolean): SweepCase {
 }
 
 /**
- * Each list in its last version, where nearly all elements name something that does not exist. Each list of partitions also in its
- * first version, which names topics instead of their IDs: with distinct partitions, and repeating the one that exists.
+ * Covers each list in its last version, where nearly all elements refer to something that does not exist. Also covers
+ * each partition list in its first version, which uses topic names instead of IDs: once with distinct partitions, and
+ * once repeating the partition that exists.
  */
 function kafkaCases(): readonly SweepCase[] {
   const onePerPath = (lists: readonly KafkaList[]): readonly KafkaList[] => [
@@ -136,7 +137,10 @@ const records = 'POST /api/v1/topics/t/records'
 const versions = 'POST /subjects/t-value/versions'
 const members = (count: number): object => Object.fromEntries(listOf(count, (at) => [`k${at}`, '']))
 
-/** A route, the list in its body, the items of one element, and the body. A schema is a string, so only its size limits it. */
+/**
+ * Each row has a route, the name of the list in its body, the items per element, and a function that builds the body. A
+ * schema is a string, so only its size limits it.
+ */
 const httpBodies: readonly (readonly [string, string, number, (count: number) => object])[] = [
   [records, 'records', 2, (count) => ({ records: listOf(count, () => ({ value: '' })) })],
   [records, 'headers', 1, (count) => ({ records: [{ value: '', headers: members(count) }] })],
@@ -192,7 +196,7 @@ function httpCases(): readonly SweepCase[] {
 export interface SweepOptions {
   /** Selects cases by name. */
   readonly filter: RegExp
-  /** Connections that send each request at once. */
+  /** The number of connections that send each request concurrently. */
   readonly connectionCount: number
 }
 

@@ -1,6 +1,7 @@
 /**
- * Waits until a change has reached all brokers. The controller answers when a majority of the quorum has the change, and each
- * broker learns of it from its own copy of the metadata log. The next request may go to any broker.
+ * Waits for metadata changes to propagate to all brokers. The controller responds once a majority of the quorum has a
+ * change, but each broker applies it later, from its own replica of the metadata log. A test's next request may go to
+ * any broker.
  */
 import { type Client } from '../../src/app/sdk/index.ts'
 import { askAnyBroker } from '../../src/engine/client/ask-any-broker.ts'
@@ -9,7 +10,7 @@ import { until } from '../chaos/until.ts'
 
 const limitMs = 60_000
 
-/** Resolves when every broker, but for `down`, knows all changes that were answered before the call. */
+/** Resolves when every broker except `down` has applied all changes that were acknowledged before the call. */
 export async function untilBrokersKnow(client: Client, down?: number): Promise<void> {
   const cluster = client.connection()
   const { highWatermark } = await client.admin.describeQuorum()
@@ -22,7 +23,9 @@ export async function untilBrokersKnow(client: Client, down?: number): Promise<v
     })
 }
 
-/** Resolves when every broker knows a new topic, and its leaders have opened their logs, which they do a moment later. */
+/**
+ * Resolves when every broker knows a new topic and its leaders have opened their logs, which happens slightly later.
+ */
 export async function untilServed(client: Client, topic: string): Promise<void> {
   await untilBrokersKnow(client)
   await client.admin.listOffsets(topic, { type: 'latest' })

@@ -1,4 +1,4 @@
-/** Chromium as this machine has it, driven by playwright-core, which brings no browser of its own. */
+/** Launches the locally installed Chromium with playwright-core, which does not bundle a browser. */
 import { existsSync } from 'node:fs'
 import { type Browser, chromium } from 'playwright-core'
 
@@ -15,7 +15,7 @@ export const hasBrowser = executablePath !== undefined
 export async function launchBrowser(): Promise<Browser> {
   return chromium.launch({
     executablePath: executablePath ?? '',
-    // Chromium does not start as root with its sandbox.
+    // Chromium's sandbox does not work as root.
     chromiumSandbox: process.getuid?.() !== 0,
     args: [
       '--disable-gpu',

@@ -1,19 +1,21 @@
-/** Certificates for tests, made with openssl as an operator makes them. They end with the directory that they are in. */
+/**
+ * Creates certificates for tests with openssl, as an operator would. They are deleted with the directory of their CA.
+ */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
 export interface CertificateOptions {
-  /** As openssl takes it: `/CN=alice`. */
+  /** The subject in openssl's syntax, such as `/CN=alice`. */
   readonly subject: string
-  /** Default: localhost and 127.0.0.1. */
+  /** The subject alternative names. Default: localhost and 127.0.0.1. */
   readonly hosts?: string
-  /** Default: 2; -1 for a certificate that has expired. */
+  /** The validity period. Default: 2. Use -1 for an expired certificate. */
   readonly days?: number
 }
 
-/** An authority with a directory of its own. */
+/** A certificate authority in a temporary directory, which is removed on disposal. */
 export class Authority {
   readonly dir = mkdtempSync(join(tmpdir(), 'sluice-certificates-'))
   readonly file = join(this.dir, 'ca.pem')
@@ -28,7 +30,7 @@ export class Authority {
     return readFileSync(this.file, 'utf8')
   }
 
-  /** Makes or replaces a file with a certificate and its key. */
+  /** Creates or replaces a PEM file with a certificate and its private key, and returns its path. */
   issue(name: string, options: CertificateOptions): string {
     const { subject, hosts = 'DNS:localhost,IP:127.0.0.1', days = 2 } = options
     const [file, key, request, names] = ['pem', 'key', 'csr', 'cnf'].map((extension) =>

@@ -1,7 +1,7 @@
 /**
- * Runs `sluice` commands for `command.ts`, one after the other in this process: nine tenths of a short command's time
- * goes into loading modules, which happens here once. A command ends as it would in a process of its own: when
- * nothing is left for the event loop to wait for.
+ * A reusable child process that runs `sluice` commands for `command.ts`, one at a time. A short command spends 90% of
+ * its time loading modules, which this process does only once. A command ends as it would in a separate process: when
+ * the event loop is empty.
  */
 import { Readable, Writable } from 'node:stream'
 
@@ -9,20 +9,20 @@ import { Readable, Writable } from 'node:stream'
 export interface Call {
   readonly args: readonly string[]
   readonly input: string | Uint8Array
-  /** The input seems to come from a terminal, so the command asks its questions. */
+  /** Makes stdin look like a terminal, so that the command shows its prompts. */
   readonly isTyped: boolean
   readonly cwd: string
   readonly env: Readonly<Record<string, string>>
 }
 
-/** Sent for each piece of output, and at last with the exit status. */
+/** A message to the parent: one for each chunk of output, and a final one with the exit status. */
 export type Said =
   | { readonly type: 'output'; readonly to: 'stdout' | 'stderr'; readonly bytes: Uint8Array }
   | { readonly type: 'ended'; readonly status: number }
 
 const [, , command = ''] = process.argv
 const ownEnv = { ...process.env }
-/** The status of a Node process whose main module still waits when nothing is left that it could wait for. */
+/** Node's exit status when the event loop empties while a top-level await is still pending. */
 const neverSettled = 13
 
 let phase: 'idle' | 'running' | 'returned' = 'idle'
@@ -31,7 +31,7 @@ process.on('message', (call) => {
   run(call as Call)
 })
 process.on('beforeExit', () => {
-  if (phase === 'idle') return // the test has ended, and this process does, too
+  if (phase === 'idle') return // the test process has exited, so this one does too
   const status = phase === 'returned' ? Number(process.exitCode ?? 0) : neverSettled
   phase = 'idle'
   for (const event of ['SIGINT', 'SIGTERM', 'uncaughtException']) process.removeAllListeners(event)
@@ -51,7 +51,7 @@ function run({ args, input, isTyped, cwd, env }: Call): void {
   for (const [name, value] of Object.entries(streams))
     Object.defineProperty(process, name, { value, configurable: true })
   process.channel?.unref()
-  // Only the main module is loaded anew; those that it shares with the calls before stay.
+  // The query string reloads only the main module. The modules that it imports stay cached.
   import(`${command}?${performance.now()}`).then(
     () => {
       phase = 'returned'

@@ -1,4 +1,4 @@
-/** Runs the `sluice` command as a user would. */
+/** Runs the `sluice` command as a user would, either in a new process or in a pooled one. */
 import { type ChildProcess, fork, spawn } from 'node:child_process'
 import { Socket } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -10,7 +10,7 @@ import type { Call, Said } from './command-host.ts'
 
 const compiled = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache') }
 
-/** How a command ended. */
+/** The exit status and output of a command. */
 export interface Ended {
   readonly status: number | null
   readonly stdout: string
@@ -25,7 +25,7 @@ interface Options {
   readonly limitMs?: number
 }
 
-/** Starts `sluice` with arguments as a process of its own; resolves when it has ended. */
+/** Runs `sluice` in a new process, and resolves when it exits. */
 export async function sluiceProcess(
   args: readonly string[],
   options: Options = {},
@@ -43,7 +43,7 @@ export async function sluiceProcess(
   let stderr = ''
   child.stdout.on('data', (chunk: Buffer) => (stdout += chunk.toString()))
   child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
-  child.stdin.on('error', () => undefined) // it may end without reading
+  child.stdin.on('error', () => undefined) // the command may exit without reading
   child.stdin.end(input)
   const status = await new Promise<number | null>((resolve, reject) => {
     child.on('error', reject)
@@ -52,12 +52,12 @@ export async function sluiceProcess(
   return { status, stdout, stderr, elapsedMs: performance.now() - startedAtMs }
 }
 
-/** Processes that have run commands and wait for the next one. */
+/** The pool of processes that are waiting for their next command. */
 const idle: ChildProcess[] = []
 
 /**
- * Runs `sluice` with arguments in a process that may have run others before, which takes a tenth of the time; resolves
- * when the command has ended. `sluiceProcess` is for what concerns the process itself.
+ * Runs `sluice` in a pooled process, which takes a tenth of the time, and resolves when the command ends. Use
+ * `sluiceProcess` to test the behaviour of the process itself.
  */
 export async function sluice(
   args: readonly string[],
@@ -66,11 +66,11 @@ export async function sluice(
   const { input = '', isTyped = false, cwd = process.cwd(), env = {}, limitMs = 60_000 } = options
   const startedAtMs = performance.now()
   const host = idle.pop() ?? startHost()
-  // A kept process has the environment of the time when it was started.
+  // A pooled process has the environment from when it started, so pass the current one.
   const present = { ...(process.env as Record<string, string>), ...env }
   const texts = { stdout: '', stderr: '' }
   const limit = setTimeout(() => host.kill('SIGKILL'), limitMs)
-  // The log of a node, which goes past `process.stderr`.
+  // A node writes its log directly to the file descriptor, bypassing `process.stderr`.
   host.stderr?.on('data', (chunk: Buffer) => (texts.stderr += chunk.toString()))
   const status = await new Promise<number | null>((resolve) => {
     host.on('message', (said: Said) => {
@@ -81,14 +81,14 @@ export async function sluice(
     host.send({ args, input, isTyped, cwd, env: present } satisfies Call)
   })
   clearTimeout(limit)
-  await nextTurn() // for a log that came with the last message
+  await nextTurn() // lets log output that came with the last message arrive
   for (const event of ['message', 'exit']) host.removeAllListeners(event)
   host.stderr?.removeAllListeners('data')
   if (host.connected) idle.push(host)
   return { status, ...texts, elapsedMs: performance.now() - startedAtMs }
 }
 
-/** Starts a process for commands. It does not keep this one running, and ends with it. */
+/** Starts a process for the pool. It does not keep the test process alive, and exits with it. */
 function startHost(): ChildProcess {
   const host = fork(fileURLToPath(new URL('command-host.ts', import.meta.url)), [command], {
     execArgv: [],

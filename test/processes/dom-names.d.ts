@@ -1,4 +1,8 @@
-/** The names of a browser that the types of playwright-core use. The whole library `dom` would let a node's code use `window`, too. */
+/**
+ * The DOM types that playwright-core's declarations refer to. Including the whole `dom` library would also let server
+ * code use `window`.
+ */
+
 interface Node {
   readonly nodeType: number
 }

@@ -1,4 +1,7 @@
-/** A port on this machine that answers a mirror as a broker of Kafka does. It has one topic with one record, and needs no cluster. */
+/**
+ * A fake Kafka broker on a loopback port, for use as a mirror's source. It has one topic with one record, and needs no
+ * cluster.
+ */
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { answerFrame, type KafkaState } from '../../src/sim/mirror/kafka-answers.ts'
@@ -41,7 +44,7 @@ export async function openKafkaSource(
   }
 }
 
-/** A mirror has one request at a time on a connection. */
+/** Handles one request at a time, which is all that a mirror sends on a connection. */
 function serve(socket: Socket, kafka: KafkaState): void {
   let bytes = Buffer.alloc(0)
   let parked: NodeJS.Timeout | undefined
@@ -61,7 +64,7 @@ function serve(socket: Socket, kafka: KafkaState): void {
     answer(bytes.subarray(4), true)
     bytes = Buffer.alloc(0)
   })
-  socket.on('error', () => undefined) // a mirror that ends resets its connections
+  socket.on('error', () => undefined) // a mirror resets its connections when it stops
   socket.on('close', () => {
     clearTimeout(parked)
   })

@@ -10,7 +10,7 @@ import { command } from './bundled.ts'
 import { type Ended, sluice } from './command.ts'
 import { type TemporaryCluster } from './temporary-cluster.ts'
 
-/** The commands of each numbered step of a page, as lists of arguments. */
+/** Returns the commands of each numbered step of a page, as argument lists. */
 function stepsOf(page: string): Map<number, readonly (readonly string[])[]> {
   const text = readFileSync(new URL(`../../docs/operations/${page}`, import.meta.url), 'utf8')
   const steps = new Map<number, readonly (readonly string[])[]>()
@@ -27,11 +27,11 @@ function stepsOf(page: string): Map<number, readonly (readonly string[])[]> {
   return steps
 }
 
-/** The shell of an operator, in a directory with the file `node-N.properties` of each node. */
+/** Simulates an operator's shell, in a directory that has a `node-N.properties` file for each node. */
 export class Operator {
   readonly #running: TemporaryCluster
   readonly #cwd: string
-  /** Nodes that a page has started, by the name of their configuration file. */
+  /** The nodes that a runbook step started, by the name of their configuration file. */
   readonly #nodes = new Map<string, ChildProcess>()
   #steps: ReturnType<typeof stepsOf> = new Map()
 
@@ -49,7 +49,7 @@ export class Operator {
     this.#steps = stepsOf(page)
   }
 
-  /** Runs the commands of a step, which must end with `status`. Returns all that they print. */
+  /** Runs the commands of a step, each of which must exit with `status`. Returns their combined output. */
   async step(number: number, status = 0): Promise<string> {
     const commands = this.#steps.get(number) ?? []
     expect(commands, `the commands of step ${number}`).not.toEqual([])
@@ -69,7 +69,7 @@ export class Operator {
     return output
   }
 
-  /** Repeats the last step of the page until it succeeds. No other step may be left. */
+  /** Repeats the last step of the page until it succeeds. All other steps must have been run. */
   async finish(number: number): Promise<void> {
     await expect
       .poll(async () => this.step(number), { timeout: 90_000, interval: 500 })
@@ -85,7 +85,7 @@ export class Operator {
     })
   }
 
-  /** Kills a node, whether the local cluster or a page has started it. */
+  /** Kills a node, whether the local cluster or a runbook step started it. */
   async kill(id: number): Promise<void> {
     const child = this.#nodes.get(`node-${id}.properties`)
     this.#nodes.delete(`node-${id}.properties`)

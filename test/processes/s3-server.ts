@@ -1,6 +1,6 @@
 /**
- * A real server that speaks S3, for one test or run: SeaweedFS on free ports of 127.0.0.1, behind a proxy that fails when it is told to. It needs
- * the program `weed`: `micromamba create -p DIR -c conda-forge seaweedfs`, then DIR/bin in PATH.
+ * A real S3-compatible server for tests: SeaweedFS on free loopback ports, behind a proxy that injects faults. Needs
+ * the `weed` program: run `micromamba create -p DIR -c conda-forge seaweedfs`, then add DIR/bin to PATH.
  */
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -20,32 +20,40 @@ import { until } from '../chaos/until.ts'
 import { freePort } from './free-port.ts'
 
 /**
- * `busy`: 503. `reset`: the request happens, and its connection breaks. `cut`: half of the answer's body comes. `hung`: no answer.
- * `unconditional`: a write whose condition does not hold is answered as done.
+ * A fault that the proxy injects:
+ * - `busy`: responds with 503.
+ * - `reset`: the request takes effect, and then the connection is reset.
+ * - `cut`: the response body is truncated.
+ * - `hung`: there is no response.
+ * - `unconditional`: a write whose precondition fails is reported as successful.
  */
 export type S3Fault = 'busy' | 'reset' | 'cut' | 'hung' | 'unconditional'
 
 export interface S3Server extends AsyncDisposable {
-  /** Of the proxy. */
+  /** The endpoint of the proxy. */
   readonly endpoint: string
-  /** Of the server itself. */
+  /** The endpoint of SeaweedFS itself, without fault injection. */
   readonly directEndpoint: string
   readonly bucket: string
   readonly pid: number
-  /** Opens the proxy on one more address of this machine, such as that in a network of containers. Gives the endpoint. */
+  /** Starts the proxy on another local address, such as that of a container network, and returns the endpoint. */
   readonly listenAt: (address: string) => Promise<string>
-  /** Says of each request through the proxy how it fails, if it does. */
+  /** Chooses the fault, if any, for each request through the proxy. */
   faults: (request: IncomingMessage) => S3Fault | undefined
 }
 
-/** For every process that talks to the server. Without keys Amazon's SDK would ask the address at which clouds hand out roles. */
+/**
+ * The environment for every process that uses the server. Without keys, the AWS SDK would query the instance metadata
+ * service.
+ */
 export const s3Login = {
   AWS_ACCESS_KEY_ID: 'test-key',
   AWS_SECRET_ACCESS_KEY: 'test-secret',
   AWS_EC2_METADATA_DISABLED: 'true',
 } as const
 
-// Set when this file is loaded: processes that are kept for commands may begin before the server does, and hand their variables on to nodes.
+// Set at module load, because pooled command processes may start before the server, and pass their environment to
+// nodes.
 Object.assign(process.env, s3Login)
 
 const host = '127.0.0.1'
@@ -56,7 +64,7 @@ export function hasS3Server(): boolean {
   return spawnSync('weed', ['version'], { stdio: 'ignore', timeout: 20_000 }).status === 0
 }
 
-/** Starts it with one empty bucket. */
+/** Starts the server with one empty bucket. */
 export async function startS3Server(): Promise<S3Server> {
   if (!hasS3Server()) throw new Error('SeaweedFS is needed: the program weed is not in PATH')
   const folder = await mkdtemp(join(tmpdir(), 'sluice-s3-'))
@@ -69,7 +77,7 @@ export async function startS3Server(): Promise<S3Server> {
   process.once('exit', kill)
   const proxies: Server[] = []
   const listenAt = async (address: string): Promise<string> => {
-    // Node takes an empty address for all addresses of the machine.
+    // Node would treat an empty address as all interfaces.
     if (!isIPv4(address)) throw new Error(`the S3 server cannot listen at '${address}'`)
     const proxy = createServer((incoming, outgoing) => {
       pass({ incoming, outgoing, port }, server.faults(incoming))
@@ -117,7 +125,7 @@ async function argumentsOf(folder: string, s3Port: number): Promise<readonly str
       `-ip=${host}`,
       `-ip.bind=${host}`,
       '-master.telemetry=false',
-      // Without it the server waits 15 s for others of its kind.
+      // Without this, the master waits 15 s for its peers.
       '-master.peers=none',
       ...ports,
     ],
@@ -139,13 +147,13 @@ async function makeBucket(endpoint: string): Promise<void> {
     ) => Record<'createBucket' | 'putObject' | 'deleteObject', Call>
   }
   const client = new S3({ endpoint, region: 'us-east-1', forcePathStyle: true, maxAttempts: 1 })
-  await until('SeaweedFS makes a bucket', startMsMax, async () =>
+  await until('SeaweedFS creates a bucket', startMsMax, async () =>
     client.createBucket({ Bucket: bucket }).catch(() => undefined),
   )
   const place = { Bucket: bucket, Key: 'ready' }
-  // It takes the first object at once, and the second only when it has a volume for it.
+  // SeaweedFS accepts the first object at once, but the second only after it has allocated a volume.
   for (const which of ['first', 'second'])
-    await until(`SeaweedFS takes a ${which} object`, startMsMax, async () =>
+    await until(`SeaweedFS accepts a ${which} object`, startMsMax, async () =>
       client.putObject({ ...place, Body: 'x'.repeat(5000) }).catch(() => undefined),
     )
   await client.deleteObject(place)
@@ -165,7 +173,7 @@ function pass(
     outgoing.writeHead(503).end('<Error><Code>SlowDown</Code><Message>Slow down.</Message></Error>')
     return
   }
-  // The signature covers the header Host, so it goes on as it came.
+  // The signature covers the Host header, so forward it unchanged.
   const { method, url: path, headers } = incoming
   const onward = request({ host, port, method, path, headers, agent: false }, (answer) => {
     if (fault === 'reset') outgoing.destroy()

@@ -1,27 +1,31 @@
-/** A local cluster in a temporary directory on free ports, removed whatever happens. For e2e tests and benchmarks. */
+/**
+ * Starts a local cluster on free ports in a temporary directory, for end-to-end tests and benchmarks. The directory is
+ * removed on disposal, and if startup fails.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { sluice } from './command.ts'
 import { LocalCluster, type LocalClusterStatus } from '../../src/app/local-cluster/local-cluster.ts'
 
-/** Longer than the command itself waits for its nodes. */
+/** Longer than the time that `sluice cluster up` itself waits for its nodes. */
 const upLimitMs = 200_000
 
 /**
- * A setting for tests that are not about elections. By default a node that gets no processor for a second has lost its controller:
- * commands then warn of that, and a deletion ends as unknown. A controller that is killed is still replaced at once.
+ * A setting for tests that are not about elections. By default, a node that gets no CPU time for a second considers the
+ * controller lost: commands then print warnings, and a deletion has an unknown outcome. A killed controller is still
+ * replaced immediately.
  */
 export const patientQuorum = 'controller.quorum.fetch.timeout.ms=10000'
 
 export interface TemporaryClusterOptions {
   readonly nodeCount?: number
   readonly isSplit?: boolean
-  /** `key=value` for every node. */
+  /** Settings for every node, each as `key=value`. */
   readonly set?: readonly string[]
 }
 
-/** A running cluster and where it is. */
+/** A running cluster, with its directory and addresses. */
 export interface TemporaryCluster {
   readonly cluster: LocalCluster
   readonly dir: string
@@ -30,7 +34,7 @@ export interface TemporaryCluster {
   readonly [Symbol.asyncDispose]: () => Promise<void>
 }
 
-/** Starts it and waits until every node is ready. */
+/** Starts the cluster and waits until every node is ready. */
 export async function startTemporaryCluster(
   options: TemporaryClusterOptions = {},
 ): Promise<TemporaryCluster> {

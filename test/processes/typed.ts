@@ -1,4 +1,4 @@
-/** Runs the lines that pages and messages give people to type, as a shell takes them. */
+/** Runs the command lines that docs and messages tell users to type, parsed by a real shell. */
 import { spawnSync } from 'node:child_process'
 import { expect } from 'vitest'
 import { sluice } from './command.ts'
@@ -9,10 +9,12 @@ interface Place {
   readonly env?: Readonly<Record<string, string>>
 }
 
-/** In the shell `sluice` only hands over its words and its input, so that the command can run in a kept process. */
+/**
+ * This `sluice` shell function only reports its arguments and stdin, so that the command can run in a pooled process.
+ */
 const functions = `sluice() { printf '%s\\0' "$@" >&3; cat >&3; }; npx() { "$@"; }`
 
-/** Runs one line with at most one `sluice` in it, at its end. Expects it to succeed, and returns what it prints. */
+/** Runs a line that has at most one `sluice` command, at its end. Expects it to succeed, and returns its stdout. */
 export async function typed(
   line: string,
   { bootstrap, cwd = process.cwd(), env = {} }: Place,

@@ -1,4 +1,4 @@
-/** Asks the JSON API of a node as any program would, and holds every answer against the schema that OpenAPI gives for it. */
+/** A test client for a node's JSON API. It validates every response against the endpoint's OpenAPI schema. */
 import {
   type EndpointName,
   endpoints,
@@ -18,14 +18,14 @@ export class WebApi {
   readonly #address: string
   readonly #headers: Readonly<Record<string, string>>
 
-  /** `login` is `name:password`. */
+  /** `credentials` has the form `name:password`. */
   constructor(address: string, login?: string) {
     this.#address = address
     this.#headers =
       login === undefined ? {} : { authorization: `Basic ${Buffer.from(login).toString('base64')}` }
   }
 
-  /** Rejects with the status, the code and the message of an error. */
+  /** Calls an endpoint. On an error response, rejects with its status, code and message. */
   async ask<E extends EndpointName>(endpoint: E, question: Question<E> = {}): Promise<Gives<E>> {
     const response = await this.#send(endpoint, question)
     const json: unknown = await response.json()
@@ -36,7 +36,7 @@ export class WebApi {
     throw new Error(`${response.status} ${code} ${message}`)
   }
 
-  /** The events of a topic that is followed, until the loop ends. */
+  /** Tails a topic and yields its server-sent events until the caller stops iterating. */
   async *follow(
     name: string,
     asked: Takes<'GET /topics/{topic}/records'>,

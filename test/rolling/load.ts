@@ -1,4 +1,7 @@
-/** Programs at work while a cluster changes. All write to one topic, and each reads, commits and counts the records of all. */
+/**
+ * Runs client programs while a cluster is being changed. All programs write to one topic, and each reads, commits and
+ * counts the records of all programs.
+ */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
@@ -10,23 +13,23 @@ import { type Job } from './releases.ts'
 /** The topic that all programs write to. */
 export const loadTopic = 'numbers'
 
-/** Handed to `program.ts` as its argument. */
+/** The JSON argument of `program.ts`. */
 export interface ProgramStart {
-  /** Its client id, and the beginning of its keys, its group and its application. */
+  /** The client ID, and the prefix of the program's keys, group ID and application ID. */
   readonly name: string
-  /** The sources of its SDK. */
+  /** The root of the source tree whose SDK the program uses. */
   readonly root: string
   readonly client: ClientOptions
   readonly topic: string
-  /** Tells its records from those that an earlier process of this name wrote. */
+  /** The incarnation, which distinguishes the program's records from those of an earlier process with the same name. */
   readonly life: number
-  /** Where applications keep their stores. */
+  /** The directory for the state stores of Streams applications. */
   readonly dir: string
 }
 
 export type ProgramOrder = Job | 'stop-writing' | 'close'
 
-/** The records that each job of a program is done with. */
+/** The number of records that each job of a program has processed. */
 export type Progress = Record<Job, number> & { isWriting: boolean }
 
 interface Program {
@@ -44,16 +47,16 @@ export class Load {
   readonly #dir: string
   #programs: Program[] = []
   #life = 1
-  /** Records that programs wrote which have finished. */
+  /** The number of records written by programs that have finished. */
   #writtenCount = 0
-  /** Records that the group of each name has committed in earlier lives. */
+  /** The number of records that each program's group committed in earlier incarnations, by program name. */
   readonly #committed = new Map<string, number>()
 
   constructor(dir: string) {
     this.#dir = dir
   }
 
-  /** Starts a program. It does nothing until it is given jobs. */
+  /** Starts a program, which is idle until it is given jobs. */
   async start(of: Pick<ProgramStart, 'name' | 'root' | 'client'>): Promise<void> {
     const start: ProgramStart = { ...of, topic: loadTopic, life: this.#life, dir: this.#dir }
     const child = fork(new URL('program.ts', import.meta.url), [JSON.stringify(start)], {
@@ -74,7 +77,7 @@ export class Load {
     await this.#until(`${of.name} runs`, () => program.progress !== undefined)
   }
 
-  /** Gives a program those of these jobs that it does not do yet. */
+  /** Starts those of the given jobs that the program is not yet running. */
   begin(name: string, jobs: readonly Job[]): void {
     for (const program of this.#programs.filter((each) => each.name === name))
       for (const job of jobs) {
@@ -83,28 +86,31 @@ export class Load {
       }
   }
 
-  /** Waits until each job of each program is done with more records than now. */
+  /** Waits until every job of every program has processed more records. */
   async goesOn(): Promise<void> {
     const before = this.#programs.map(({ progress }) => progress)
-    await this.#until('every program goes on', () =>
+    await this.#until('every program makes progress', () =>
       this.#programs.every(({ jobs, progress }, index) =>
         [...jobs].every((job) => (progress?.[job] ?? 0) > (before[index]?.[job] ?? 0)),
       ),
     )
   }
 
-  /** Stops the writers, waits until every job is done with every record, and closes the programs. Resolves with the number of records. */
+  /**
+   * Stops the writers, waits until every job has processed every record, and closes the programs. Returns the number of
+   * records.
+   */
   async finish(): Promise<number> {
     const programs = this.#programs
     for (const { child } of programs) child.send('stop-writing')
-    await this.#until('nobody writes', () =>
+    await this.#until('every writer has stopped', () =>
       programs.every((one) => one.progress?.isWriting === false),
     )
     for (const { progress } of programs) this.#writtenCount += progress?.write ?? 0
     const total = this.#writtenCount
     const doneBy = ({ name, progress }: Program, job: Job): number =>
       (progress?.[job] ?? 0) + (job === 'commit' ? (this.#committed.get(name) ?? 0) : 0)
-    await this.#until(`every job is done with exactly ${total} records`, () =>
+    await this.#until(`every job has processed exactly ${total} records`, () =>
       programs.every((one) =>
         [...one.jobs].every((job) => job === 'write' || doneBy(one, job) === total),
       ),
@@ -113,7 +119,7 @@ export class Load {
       if (program.jobs.has('commit')) this.#committed.set(program.name, total)
       program.child.send('close')
       const [status] = (await once(program.child, 'close')) as [number | null]
-      if (status !== 0) throw new Error(`${program.name} did not close well: ${program.output}`)
+      if (status !== 0) throw new Error(`${program.name} did not exit cleanly: ${program.output}`)
     }
     this.#programs = []
     this.#life += 1
@@ -124,13 +130,13 @@ export class Load {
     for (const { child } of this.#programs) child.kill('SIGKILL')
   }
 
-  /** Rejects at once when a program has ended. */
+  /** Waits for a condition, and rejects immediately if a program exits. */
   async #until(what: string, isSo: () => boolean): Promise<void> {
     const look = async (): Promise<true | undefined> => {
       const ended = this.#programs.find(
         ({ child }) => (child.exitCode ?? child.signalCode) !== null,
       )
-      if (ended !== undefined) throw new Error(`the program ${ended.name} ended`)
+      if (ended !== undefined) throw new Error(`the program ${ended.name} exited`)
       return Promise.resolve(isSo() || undefined)
     }
     await until(what, stillMsMax, look).catch((cause: unknown) => {

@@ -1,6 +1,6 @@
 /**
- * An open cluster gets encryption, logins and rights node by node, and loses them again, while a program works. The settings of the
- * three rounds are those of the manual, as they stand there.
+ * Enables TLS, authentication and ACLs on an open cluster with rolling restarts, and then disables them again, while a
+ * program runs. The settings of the three rounds are read from `docs/security/securing-a-running-cluster.md`.
  */
 import assert from 'node:assert/strict'
 import { readFile, writeFile } from 'node:fs/promises'
@@ -21,7 +21,7 @@ const password = 'top-secret'
 const program = 'billing'
 const answerMsMax = 60_000
 
-/** A node's file before the first round, and its ports by those of the manual. */
+/** A node's configuration before the first round, and its actual ports, keyed by the ports that the guide uses. */
 interface Machine {
   readonly id: number
   readonly file: string
@@ -29,27 +29,27 @@ interface Machine {
   readonly ports: Readonly<Record<string, number | undefined>>
 }
 
-/** One of the two ways into the cluster. */
+/** The connection options for either the plaintext or the secured listeners. */
 interface Way {
-  /** For the program. */
+  /** The options for the program. */
   readonly client: ClientOptions
-  /** For the operator, as options of the SDK and of the command. */
+  /** The options for the operator: `admin` for the SDK, and `options` for the CLI. */
   readonly admin: ClientOptions
   readonly options: readonly string[]
 }
 
 interface Walk extends Scene {
   readonly machines: readonly Machine[]
-  /** The blocks of settings in the manual. */
+  /** The blocks of settings in the guide, one per round. */
   readonly rounds: readonly string[]
   readonly tell: (line: string) => void
 }
 
-/** Resolves with the number of records, and rejects at the first thing that is wrong. */
+/** Runs the scenario, and returns the number of records. Rejects at the first failure. */
 export async function walkLocking(tell: (line: string) => void): Promise<number> {
   const blocks = (await readFile(page, 'utf8')).matchAll(/```properties\n(.*?)```/gs)
   const rounds = Array.from(blocks, ([, block = '']) => block)
-  assert.equal(rounds.length, 3, 'the manual has three rounds')
+  assert.equal(rounds.length, 3, 'the guide has three rounds')
   return onCluster({ build: thisBuild, isSplit: false }, async (scene) => {
     const walk = { ...scene, rounds, tell, machines: await machinesOf(scene) }
     const { open, locked } = await prepare(walk)
@@ -82,7 +82,7 @@ async function machinesOf({ cluster }: Scene): Promise<readonly Machine[]> {
   )
 }
 
-/** Makes the certificates and the topic. */
+/** Creates the certificates and the topic. */
 async function prepare({
   machines,
   parent,
@@ -116,7 +116,10 @@ async function prepare({
   }
 }
 
-/** Starts the program anew. It goes on where it was, whichever way it came by before. */
+/**
+ * Restarts the program with these connection options. It must resume where it stopped, whichever listener it used
+ * before.
+ */
 async function work({ load }: Walk, { client }: Way): Promise<void> {
   await load.finish()
   await load.start({ name: program, root: thisBuild.root, client })
@@ -124,7 +127,7 @@ async function work({ load }: Walk, { client }: Way): Promise<void> {
   await load.goesOn()
 }
 
-/** Gives one node after the other the settings of all rounds up to this one. */
+/** Restarts the nodes one at a time with the settings of all rounds up to this one. */
 async function roll(
   walk: Walk,
   {
@@ -144,7 +147,7 @@ async function roll(
       .replaceAll(
         /(\/\/)?(?:0\.0\.0\.0|10\.0\.0\.(\d)):(\d+)/g,
         (_, slashes = '', id: string, port: string) => {
-          // The addresses of listeners are the node's own.
+          // A listener URL refers to the node itself. Any other address refers to the node whose ID it ends with.
           const owner = slashes === '' ? machines[Number(id) - 1] : machine
           return `${String(slashes)}127.0.0.1:${owner?.ports[port] ?? 0}`
         },
@@ -160,7 +163,9 @@ async function roll(
   tell(round === 0 ? 'the nodes are open again' : `the nodes have the settings of round ${round}`)
 }
 
-/** Makes the program's user. The right to write is the one that `sluice acl suggest` names after a refusal. */
+/**
+ * Creates the program's user and its ACLs. The write ACL is the one that `sluice acl suggest` prints after a denial.
+ */
 async function grant({ tell }: Walk, locked: Way): Promise<void> {
   await using operator = new Client(locked.admin)
   await operator.admin.users.set(program, password)
@@ -176,7 +181,7 @@ async function grant({ tell }: Walk, locked: Way): Promise<void> {
     })),
   ])
   await using trial = quietClient(locked.client, 'trial')
-  await until('the program is refused', answerMsMax, async () => {
+  await until('the program is denied', answerMsMax, async () => {
     const failure: unknown = await trial
       .producer()
       .send(loadTopic, { value: '' })
@@ -191,7 +196,7 @@ async function grant({ tell }: Walk, locked: Way): Promise<void> {
   const suggested = async (): Promise<string> =>
     commandOf(thisBuild, ['acl', 'suggest', ...locked.options])
   await until(
-    'the right is suggested',
+    'the ACL is suggested',
     answerMsMax,
     async () => (await suggested()).includes(`sluice ${wanted}\n`) || undefined,
   )

@@ -1,19 +1,24 @@
 /**
- * The order in which nodes get another version, a letter for each node: `b` a broker, `c` a controller that follows, `C` the active
- * one. `n` and `N` are the same for nodes that have both roles. `bbbccC` is the order that the manual recommends.
+ * The orders in which nodes are upgraded, with one letter per node: `b` is a broker, `c` a follower controller, and `C`
+ * the active controller. `n` and `N` are the same as `c` and `C` for nodes with both roles. The upgrade guide
+ * recommends `bbbccC`.
  */
 import { type LocalNodeStatus } from '../../src/app/local-cluster/local-cluster.ts'
 
-/** All 63: 3 of three nodes with both roles, and 60 of three brokers and three controllers. */
+/** All 63 orders: 3 for three combined nodes, and 60 for three brokers and three controllers. */
 export const allOrders: readonly string[] = [...arrangements('nnN'), ...arrangements('bbbccC')]
 
 /**
- * A few orders that together take every step of all 63. A step is a node's turn, with the nodes that came before it in any order:
- * `bcC` and `cbC` have the same third step, since the cluster has the same versions by then.
+ * A small set of orders that covers every step of all 63. A step is the upgrade of one node after a given set of nodes,
+ * in any order. For example, `bcC` and `cbC` have the same third step, because the cluster has the same mix of versions
+ * by then.
  */
 export const mainOrders: readonly string[] = coveringOrders()
 
-/** The next node of those that are left. Where leadership has moved so that none fits the letter, one of the same roles. */
+/**
+ * Picks the remaining node that matches the letter. If leadership has moved so that none matches, picks one with the
+ * same roles.
+ */
 export function nextNode(
   letter: string,
   left: readonly LocalNodeStatus[],

@@ -1,6 +1,6 @@
 /**
- * A user's program, in a process of its own, with the SDK of any version. It catches no error and tries nothing again: whatever
- * the SDK throws ends it, and so does a record that is missing or comes twice.
+ * A client program that runs in a separate process with the SDK of any version. It catches no errors and never retries.
+ * It exits if the SDK throws, or if a record is missing or duplicated.
  */
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -45,7 +45,7 @@ async function obey(order: ProgramOrder): Promise<void> {
   } else await jobs[order]()
 }
 
-/** Each key gets the values `LIFE 1`, `LIFE 2` and so on. */
+/** Writes the values `N 1`, `N 2` and so on to each key, where N is the program's incarnation. */
 async function write(): Promise<void> {
   const producer = client.producer()
   progress.isWriting = true
@@ -67,7 +67,10 @@ async function read(): Promise<void> {
   }
 }
 
-/** A later life of the program goes on where this one committed: the records of earlier lives must not come again. */
+/**
+ * Consumes in a group and commits. A later incarnation resumes from these offsets, and must not see the same records
+ * again.
+ */
 async function commit(): Promise<void> {
   const follow = sequences('commit')
   const consumer = client.consumer({ group: `${name}-group`, from: 'beginning' })
@@ -79,7 +82,7 @@ async function commit(): Promise<void> {
   }
 }
 
-/** Counts the records of each key exactly once, and reads the counts as they grow. */
+/** Counts the records of each key with exactly-once semantics, and checks the counts as they grow. */
 async function stream(): Promise<void> {
   const { StreamsApp, StreamsBuilder, topic } = (await import(
     entry('streams/index.ts')
@@ -113,12 +116,12 @@ async function stream(): Promise<void> {
   await Promise.all([app.finished, check()])
 }
 
-/** Returns a function that throws unless the numbers of each key and life come as 1, 2, 3. */
+/** Returns a function that throws unless the numbers of each key and incarnation arrive as 1, 2, 3 and so on. */
 function sequences(job: Job): (record: { readonly key?: unknown; readonly value: string }) => void {
   const lasts = new Map<string, number>()
   return ({ key, value }) => {
     const [of = '', number = ''] = value.split(' ')
-    const sequence = `${String(key)} of life ${of}`
+    const sequence = `${String(key)} of incarnation ${of}`
     const last = lasts.get(sequence) ?? 0
     if (Number(number) !== last + 1)
       throw new Error(`${job}: ${sequence} has ${number} after ${last}`)

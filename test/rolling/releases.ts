@@ -1,4 +1,6 @@
-/** The versions that users may run, and their sources. Each one that is released gets a row here. */
+/**
+ * The released versions that users may be running, and how to extract their sources. Add a row here for every release.
+ */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { chmod, mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
@@ -15,13 +17,13 @@ const checkout = fileURLToPath(new URL('../../', import.meta.url))
 export type Job = 'write' | 'read' | 'commit' | 'stream'
 
 export interface Release {
-  /** The commit, or `this` for the checkout. */
+  /** The commit ID, or `this` for the checkout. */
   readonly name: string
-  /** The work that its programs can do, and that its nodes can serve. */
+  /** The jobs that its SDK can run and its nodes can serve. */
   readonly jobs: readonly Job[]
-  /** The highest `metadata.version` that it knows. */
+  /** The highest `metadata.version` that it supports. */
   readonly level: number
-  /** Settings of a cluster that begins with it, each as `key=value`. */
+  /** The settings for a cluster that this release creates, each as `key=value`. */
   readonly set: readonly string[]
 }
 
@@ -34,7 +36,7 @@ const allJobs: readonly Job[] = ['write', 'read', 'commit', 'stream']
 const small = [
   'offsets.topic.num.partitions=3',
   'transaction.state.log.num.partitions=3',
-  // Each version starts from snapshots that the other one wrote.
+  // Frequent snapshots make each version start from a snapshot that the other version wrote.
   'metadata.log.max.record.bytes.between.snapshots=2000',
 ]
 
@@ -55,7 +57,7 @@ export const thisBuild: Build = {
   root: checkout,
 }
 
-/** Whether git has the commit: a shallow clone has not. */
+/** Returns whether git has the release's commit, which a shallow clone may lack. */
 export async function isInHistory({ name }: Release): Promise<boolean> {
   return run('git', ['cat-file', '-e', `${name}^{commit}`], { cwd: checkout }).then(
     () => true,
@@ -63,7 +65,9 @@ export async function isInHistory({ name }: Release): Promise<boolean> {
   )
 }
 
-/** Takes the sources out of git, once. They lie inside the checkout, so Node finds its packages. */
+/**
+ * Extracts the sources from git, once. They are placed inside the checkout, so that Node finds the checkout's packages.
+ */
 export async function buildOf(release: Release): Promise<Build> {
   const folder = join(checkout, '.cache/releases')
   const root = join(folder, release.name)
@@ -84,11 +88,11 @@ export async function buildOf(release: Release): Promise<Build> {
     await run('git', ['archive', '--output', archive, release.name, ...parts], { cwd: checkout })
     await run('tar', ['-xf', archive, '-C', fresh])
     await rm(archive)
-    await chmod(fresh, 0o755) // for the user of a container
+    await chmod(fresh, 0o755) // readable by a container's user
     await rename(fresh, root)
   } catch (cause) {
     await rm(fresh, { recursive: true, force: true })
-    // Another process may have been quicker.
+    // Another process may have extracted the same release first.
     if (!existsSync(root)) throw cause
   }
   // Node writes its compile cache at exit. Without this, each node of the first cluster would compile all sources.
@@ -97,7 +101,7 @@ export async function buildOf(release: Release): Promise<Build> {
   return { ...release, root }
 }
 
-/** Runs the command `sluice` of a build, and resolves with what it prints. Rejects when it fails. */
+/** Runs the `sluice` command of a build, and returns its stdout. Rejects if the command fails. */
 export async function commandOf({ root }: Build, args: readonly string[]): Promise<string> {
   const entry = join(root, 'scripts/entry/sluice.js')
   return (await run(process.execPath, [entry, ...args])).stdout

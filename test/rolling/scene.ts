@@ -1,4 +1,4 @@
-/** The cluster of a walk, and the wait between one node and the next. */
+/** The cluster that a rolling scenario runs on, and the wait for it to recover after each restart. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,9 +10,9 @@ import { Load } from './load.ts'
 import { type Build, commandOf } from './releases.ts'
 
 export interface Scene {
-  /** A folder for the walk's own files. */
+  /** A directory for the scenario's files. */
   readonly parent: string
-  /** The folder of the cluster. */
+  /** The directory of the cluster. */
   readonly dir: string
   readonly cluster: LocalCluster
   readonly client: Client
@@ -21,7 +21,10 @@ export interface Scene {
 
 const wholeMsMax = 90_000
 
-/** Has a build make a cluster of three brokers, and walks. A walk that fails leaves the logs of the nodes, and says where. */
+/**
+ * Creates a three-broker cluster with the given build, and runs a scenario on it. If the scenario fails, the node logs
+ * are kept and the error says where.
+ */
 export async function onCluster<T>(
   { build, isSplit }: { readonly build: Build; readonly isSplit: boolean },
   walk: (scene: Scene) => Promise<T>,
@@ -48,12 +51,12 @@ export async function onCluster<T>(
   return result
 }
 
-/** Waits until every broker serves and every replica is in sync. Rejects at once when a node has ended. */
+/** Waits until every broker is unfenced and every replica is in sync. Rejects immediately if a node has exited. */
 export async function awaitWhole(cluster: LocalCluster, { admin }: Client): Promise<void> {
-  await until('every broker serves and every replica is in sync', wholeMsMax, async () => {
+  await until('every broker is unfenced and every replica is in sync', wholeMsMax, async () => {
     const ended = (await cluster.status()).nodes.find(({ state }) => state !== 'running')
     if (ended !== undefined)
-      throw new Error(`node ${ended.id} has ended: see ${ended.dir}/node.log`)
+      throw new Error(`node ${ended.id} has exited: see ${ended.dir}/node.log`)
     const { brokers, topics } = await admin.describeCluster({ topics: 'all', timeoutMs: 5000 })
     const partitions = topics.flatMap((topic) => topic.partitions)
     const isWhole =

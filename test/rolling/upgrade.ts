@@ -1,6 +1,7 @@
 /**
- * One walk: a cluster of an older version becomes this one node by node, goes back, and comes again, while programs of all
- * versions work. Then its features are raised, and the programs are upgraded too. It rejects at the first thing that is wrong.
+ * The rolling upgrade scenario. A cluster of an older release is upgraded node by node, rolled back and upgraded again,
+ * while programs of all versions run. Then its features are upgraded, and so are the programs. The scenario rejects at
+ * the first failure.
  */
 import assert from 'node:assert/strict'
 import { type Client } from '../../src/app/sdk/client.ts'
@@ -14,11 +15,11 @@ import { awaitWhole, onCluster, type Scene } from './scene.ts'
 
 export interface UpgradeWalk {
   readonly from: Build
-  /** See `orders.ts`. */
+  /** The order of the nodes. See `orders.ts`. */
   readonly order: string
-  /** A program runs for each of them. */
+  /** One program runs with the SDK of each of these builds. */
   readonly programs: readonly Build[]
-  /** Without it the cluster only goes up once, and the programs stay as they are. */
+  /** If false, the cluster is upgraded only once, and the programs are not upgraded. */
   readonly isWhole: boolean
   readonly tell: (line: string) => void
 }
@@ -28,7 +29,7 @@ type Walk = UpgradeWalk & Scene
 const answerMsMax = 60_000
 const newest = { 'metadata.version': metadataVersionMax }
 
-/** Resolves with the number of records. */
+/** Runs the scenario, and returns the number of records. */
 export async function walkUpgrade(walk: UpgradeWalk): Promise<number> {
   const shape = { build: walk.from, isSplit: walk.order.includes('b') }
   return onCluster(shape, async (scene) => steps({ ...walk, ...scene }))
@@ -41,7 +42,7 @@ async function steps(walk: Walk): Promise<number> {
     for (const build of programs)
       await load.start({ name: build.name, root: sdkOf(build).root, client: { bootstrap } })
   }
-  /** Gives the programs all jobs that they and nodes of this build can do. */
+  /** Starts every job that both a program and the nodes of this build support. */
   const begin = async (nodes: Build): Promise<void> => {
     for (const { name, jobs } of programs)
       load.begin(
@@ -72,13 +73,16 @@ async function steps(walk: Walk): Promise<number> {
   await begin(thisBuild)
   const recordCount = await load.finish()
   if (!isWhole) return recordCount
-  // The groups, stores and changelogs of the old programs go to programs of this version.
+  // Programs of this version take over the groups, stores and changelogs of the old programs.
   await work(() => thisBuild)
   await begin(thisBuild)
   return load.finish()
 }
 
-/** Gives each node the version `to`. With `killsFirst` the first one ends as in a crash, so the other version recovers its logs. */
+/**
+ * Restarts each node with the build `to`. With `killsFirst`, the first node is killed, so that the other version has to
+ * recover its logs.
+ */
 async function roll(
   walk: Walk,
   how: {
@@ -115,7 +119,7 @@ async function activeController({ admin }: Client, stoppedId?: number): Promise<
   })
 }
 
-/** The command names the old node also when it is the bootstrap server, which knows of no newer level. */
+/** The command must name the old node even when that node is the bootstrap server, and knows of no newer level. */
 async function commandRefusesToRaise({ cluster }: Walk, oldId: number): Promise<void> {
   const { nodes, bootstrap } = await cluster.status()
   const address = nodes.find(({ id }) => id === oldId)?.grpc ?? bootstrap
@@ -125,7 +129,10 @@ async function commandRefusesToRaise({ cluster }: Walk, oldId: number): Promise<
   )
 }
 
-/** One node is still old, running or not. A controller of this version names it; an old one does not know the level. */
+/**
+ * Expects the feature upgrade to fail while one node is old, whether it is running or not. A controller of this version
+ * names that node. An old controller does not know the level.
+ */
 async function refusesToRaise(
   { client, tell }: Walk,
   oldId: number,
@@ -135,12 +142,12 @@ async function refusesToRaise(
     .updateFeatures(newest)
     .catch((cause: unknown) => cause)
   assert(refusal instanceof SluiceError, `the level was raised while node ${oldId} is old`)
-  tell(`  refused: ${refusal.message.split('\n')[0] ?? ''}`)
+  tell(`  rejected: ${refusal.message.split('\n')[0] ?? ''}`)
   if (activeId !== oldId)
     assert.match(refusal.message, new RegExp(`: (broker|controller) ${oldId}\\b`))
 }
 
-/** Before the features are raised, everything that is new is refused, or is nothing that old nodes stumble over. */
+/** Before the feature upgrade, every new capability must either be rejected or be harmless to old nodes. */
 async function useWhatIsNew({ admin }: Client, hasNewLevel: boolean): Promise<void> {
   await admin.createTopic('made-by-new', { config: { 'segment.jitter.ms': '5' } })
   await admin.createTopic('deleted-by-new')
