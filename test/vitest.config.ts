@@ -24,7 +24,7 @@ const computing = [
 /**
  * Tests of the checks themselves: injected bugs must be caught. They are CPU-bound, but are not part of the fast tier.
  */
-const checks = ['test/gate/**/*.test.ts', 'test/sim/mutants.test.ts']
+const checks = ['test/static-checks/**/*.test.ts', 'test/sim/mutants.test.ts']
 
 /**
  * Chromium aborts all requests when a network interface appears or disappears, so these tests never run alongside

@@ -86,7 +86,8 @@ export async function sendBrokenFrames(
   if (problems.length > 0) problems.push(...warningsIn(log))
   problems.push(...errorsIn(log))
   if (heapMib[1] - heapMib[0] > growthMibMax) problems.push(`the heap grew to ${heapMib[1]} MiB`)
-  if (log.split(refusalEvent).length !== 2) problems.push('the log does not report the rejected client exactly once')
+  if (log.split(refusalEvent).length !== 2)
+    problems.push('the log does not report the rejected client exactly once')
   return { frameCount, answeredCount, neighbourCount: neighbour.count, heapMib, problems }
 }
 

@@ -209,7 +209,7 @@ async function killBroker3(): Promise<void> {
   await expect.poll(async () => (await run('broker list')).stdout, patience).toContain('fenced')
 }
 
-test("every command has a row in this file, or a reason for having none", async () => {
+test('every command has a row in this file, or a reason for having none', async () => {
   const program = new Command('sluice')
   for (const { load } of Object.values(commands)) (await load()).addCommand(program)
   const names = program.commands.flatMap((one) =>
@@ -228,7 +228,7 @@ test("every command has a row in this file, or a reason for having none", async 
   expect(names.filter((name) => !hasRow(name))).toEqual([])
 })
 
-test("while old nodes may be running, operations that they do not support are rejected", async () => {
+test('while old nodes may be running, operations that they do not support are rejected', async () => {
   await reach('healthy')
   await client.admin.updateFeatures({ 'metadata.version': 1 }, { mayLower: true })
   await expectSteps(1)
@@ -249,7 +249,7 @@ async function throttleBroker3(): Promise<void> {
   await cluster.start(3)
 }
 
-test("with broker 3 out of sync, every operation that depends on it names it", async () => {
+test('with broker 3 out of sync, every operation that depends on it names it', async () => {
   await reach('broker 3 out of sync')
   await expectSteps(2)
 })
@@ -260,7 +260,7 @@ async function stopBroker3WithCoordinators(): Promise<void> {
   await killBroker3()
 }
 
-test("with broker 3 down, every operation that depends on it names it", async () => {
+test('with broker 3 down, every operation that depends on it names it', async () => {
   await reach('broker 3 down')
   await expectSteps(3)
 })
@@ -292,12 +292,12 @@ async function giveCoordinatorsTo3(): Promise<void> {
   await cluster.waitUntil(async () => (await admin.reassignments.list()).length === 0)
 }
 
-test("creating a topic with no replica on the stopped broker prints no warning", async () => {
+test('creating a topic with no replica on the stopped broker prints no warning', async () => {
   await reach('broker 3 down')
   expect(await run('topic create own --replication-factor 1')).toMatchObject({ stderr: '' })
 })
 
-test("while a coordinator is down, commands that show its state fail and name its topic", async () => {
+test('while a coordinator is down, commands that show its state fail and name its topic', async () => {
   await reach('broker 3 down')
   await mapBounded(5, ofCoordinators, async ({ line, topic }) =>
     expectSaid(
@@ -315,7 +315,7 @@ async function stopController(): Promise<void> {
   await expect.poll(async () => (await run('broker list')).stderr, patience).toMatch(saysSo)
 }
 
-test("without an active controller, every command that shows state reports that", async () => {
+test('without an active controller, every command that shows state reports that', async () => {
   await reach('no controller')
   const lines = [...ofController, ...ofCoordinators.map(({ line }) => line)]
   await mapBounded(5, lines, async (line) => expectSaid(`${line} --timeout 400ms`, saysSo))
@@ -332,7 +332,7 @@ test("without an active controller, every command that shows state reports that"
   expect(stdout.split('\n').filter((line) => line.startsWith('ok'))).toEqual([])
 })
 
-test("a call reports the missing controller even if its request to the broker times out", async () => {
+test('a call reports the missing controller even if its request to the broker times out', async () => {
   await reach('no controller')
   await using behind = clientBehind(
     cluster,

@@ -62,7 +62,7 @@ async function codeOf(call: Promise<unknown>): Promise<string> {
   )
 }
 
-test("a user with ACLs on one topic can do only what they allow", async () => {
+test('a user with ACLs on one topic can do only what they allow', async () => {
   await using ann = clientOf('ann')
   await using producer = ann.producer()
   expect(await codeOf(producer.send('orders', { value: 'one' }))).toBe('done')
@@ -74,7 +74,7 @@ test("a user with ACLs on one topic can do only what they allow", async () => {
   expect(await codeOf(ann.admin.users.set('ann', 'x'))).toBe('CLUSTER_AUTHORIZATION_FAILED')
 })
 
-test("the same ACLs apply over HTTP, whichever node is the leader or coordinator", async () => {
+test('the same ACLs apply over HTTP, whichever node is the leader or coordinator', async () => {
   const address = running.status.nodes[0]?.http ?? ''
   const [ann, root] = [
     new WebApi(address, `ann:${passwords.ann}`),
@@ -162,7 +162,7 @@ test("the same ACLs apply over HTTP, whichever node is the leader or coordinator
   for (const name of ['readers', 'others']) await root.ask('DELETE /groups/{group}', { name })
 })
 
-test("the audit log records HTTP denials with the client address, but not items filtered from lists", async () => {
+test('the audit log records HTTP denials with the client address, but not items filtered from lists', async () => {
   const address = running.status.nodes[0]?.http ?? ''
   await admin.admin.users.set('cy', 'own')
   await admin.admin.groups.resetOffsets('unseen', 'earliest', { topic: 'orders' })
@@ -193,7 +193,7 @@ test("the audit log records HTTP denials with the client address, but not items 
 })
 
 test.runIf(hasBrowser)(
-  "the console requires a login, and the link from sluice console logs in only once",
+  'the console requires a login, and the link from sluice console logs in only once',
   async () => {
     await using browser = await launchBrowser()
     const page = await browser.newPage()
@@ -215,7 +215,7 @@ test.runIf(hasBrowser)(
   },
 )
 
-test("consumer.run reports every missing ACL at startup, with a command that grants it", async () => {
+test('consumer.run reports every missing ACL at startup, with a command that grants it', async () => {
   await admin.admin.users.set('bob', passwords.bob)
   await untilBrokersKnow(admin)
   await using bob = clientOf('bob')
@@ -280,7 +280,7 @@ const beginnings: readonly (readonly [string | ((client: Client) => Promise<unkn
   [async (client) => client.consumer({ group: 'h' }).batches('closed').next(),      'read --topic closed', 'read --group h'],
 ]
 
-test("the first denial lists all ACLs that the operation needs, and no weaker ones", async () => {
+test('the first denial lists all ACLs that the operation needs, and no weaker ones', async () => {
   const login = { username: 'dee', password: 'own' }
   await admin.admin.users.set(login.username, login.password)
   await admin.admin.createTopic('lost', { partitions: 1 })
@@ -313,7 +313,7 @@ test("the first denial lists all ACLs that the operation needs, and no weaker on
   await expectNamed('with a describe ACL')
 })
 
-test("acl suggest lists the ACLs that denied requests still lack", async () => {
+test('acl suggest lists the ACLs that denied requests still lack', async () => {
   const env = {
     SLUICE_BOOTSTRAP: running.bootstrap,
     SLUICE_USER: 'admin',
@@ -328,7 +328,7 @@ test("acl suggest lists the ACLs that denied requests still lack", async () => {
     .toContain('sluice acl add --principal User:ann --operation create --topic wanted\n')
 })
 
-test("a client with missing or wrong credentials fails immediately", async () => {
+test('a client with missing or wrong credentials fails immediately', async () => {
   await using wrong = clientOf('ann', 'a guess')
   expect(await codeOf(wrong.admin.listTopics())).toBe('SASL_AUTHENTICATION_FAILED')
   await using nobody = new Client({ bootstrap: running.bootstrap })
@@ -339,7 +339,7 @@ test("a client with missing or wrong credentials fails immediately", async () =>
 })
 
 test.each(['scram-sha-256', 'scram-sha-512', 'plain'] as const)(
-  "KafkaJS authenticates with %s, and the same ACLs apply",
+  'KafkaJS authenticates with %s, and the same ACLs apply',
   async (mechanism) => {
     const kafka = (password: string): Kafka =>
       new Kafka({
@@ -359,7 +359,7 @@ test.each(['scram-sha-256', 'scram-sha-512', 'plain'] as const)(
   },
 )
 
-test("clients re-authenticate under load until their user is removed", async () => {
+test('clients re-authenticate under load until their user is removed', async () => {
   const user = { username: 'bob', password: 'bob’s own' }
   await admin.admin.users.set(user.username, user.password)
   await admin.admin.acls.add([
@@ -388,7 +388,7 @@ test("clients re-authenticate under load until their user is removed", async () 
   await other.disconnect()
 })
 
-test("a Kafka client is denied a topic that it may not describe, whether or not the topic exists", async () => {
+test('a Kafka client is denied a topic that it may not describe, whether or not the topic exists', async () => {
   await using peer = await KafkaPeer.connect(Number(/:(\d+)/.exec(running.bootstrap)?.[1]))
   peer.send(saslHandshakeApi, 1, 1, { mechanism: 'PLAIN' })
   await peer.next()
@@ -405,7 +405,7 @@ test("a Kafka client is denied a topic that it may not describe, whether or not 
   expect(codes).toEqual([29, 29]) // TOPIC_AUTHORIZATION_FAILED
 })
 
-test("every change and every denial is recorded in the audit topic", async () => {
+test('every change and every denial is recorded in the audit topic', async () => {
   await using ann = clientOf('ann')
   expect(await codeOf(ann.admin.deleteTopic('bills'))).toBe('TOPIC_AUTHORIZATION_FAILED')
   await admin.admin.createTopic('traced', { partitions: 1 })
@@ -453,7 +453,7 @@ test("every change and every denial is recorded in the audit topic", async () =>
   expect(wanted).toEqual([])
 })
 
-test("removing an ACL stops a running consumer, even after a controller failover", async () => {
+test('removing an ACL stops a running consumer, even after a controller failover', async () => {
   await using ann = clientOf('ann')
   await using consumer = ann.consumer({ group: 'readers', from: 'earliest' })
   const values: unknown[] = []

@@ -57,7 +57,7 @@ async function readByKafka(kafka: Kafka, name: string): Promise<readonly string[
   return values
 }
 
-test("a Kafka client reads committed records from tiered storage, and from a topic restored after deletion", async () => {
+test('a Kafka client reads committed records from tiered storage, and from a topic restored after deletion', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const config = ['--config', 'remote.storage.enable=true', '--config', 'local.retention.bytes=0']
   config.push('--config', 'leader.replication.throttled.replicas=0:1')
@@ -109,7 +109,7 @@ test("a Kafka client reads committed records from tiered storage, and from a top
   })
 })
 
-test("list and restore report partitions without a backup, and restore says which topic of that name it chose", async () => {
+test('list and restore report partitions without a backup, and restore says which topic of that name it chose', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const createCopied = async (): Promise<string> => {
     await client.admin.createTopic('halved', {
@@ -134,7 +134,7 @@ test("list and restore report partitions without a backup, and restore says whic
   expect(stderr).toMatch(/several topics named halved\. Restored .*, which was deleted/)
 })
 
-test("list shows the age of the newest records, however recently they were uploaded", async () => {
+test('list shows the age of the newest records, however recently they were uploaded', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('behind', {
     partitions: 2,
@@ -155,7 +155,7 @@ test("list shows the age of the newest records, however recently they were uploa
   await client.admin.deleteTopic('behind')
 })
 
-test("list flags future timestamps, and list and restore warn of expired records before the restore", async () => {
+test('list flags future timestamps, and list and restore warn of expired records before the restore', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const config = { 'remote.storage.enable': 'true', 'retention.ms': '-1' }
   await client.admin.createTopic('aged', { partitions: 2, config })
@@ -177,7 +177,7 @@ test("list flags future timestamps, and list and restore warn of expired records
   expect(stderr).toMatch(/^\d+ bytes of aged-again are older .* run the command again with/)
 })
 
-test("a corrupt backup does not block other topics, and --skip-damaged completes its restore", async () => {
+test('a corrupt backup does not block other topics, and --skip-damaged completes its restore', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   const objectOf = async (name: string): Promise<string> => {
     await client.admin.createTopic(name, {
@@ -216,7 +216,7 @@ test("a corrupt backup does not block other topics, and --skip-damaged completes
   })
 })
 
-test("a restore includes the topic’s schemas, and is rejected if the registry has conflicting IDs", async () => {
+test('a restore includes the topic’s schemas, and is rejected if the registry has conflicting IDs', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.schemas.takeOver()
   const config = { 'remote.storage.enable': 'true' }
@@ -282,12 +282,12 @@ test.each([
   [['restore', '--store', 'URL'], 2, /Specify either the topics to restore or --all/],
   [['restore', '--all', '--as', 'x', '--store', 'URL'], 2, /--as needs exactly one topic/],
   [['restore', 'absent', '--store', 'URL'], 1, /The store has no topic absent/],
-])("sluice backup %j is rejected", async (args, status, said) => {
+])('sluice backup %j is rejected', async (args, status, said) => {
   const ended = await on('backup', ...args.map((word) => (word === 'URL' ? url : word)))
   expect(ended).toMatchObject({ status, stderr: expect.stringMatching(said) as unknown })
 })
 
-test("the first steps of backup-restore.md run as written", async () => {
+test('the first steps of backup-restore.md run as written', async () => {
   // Skip the first line, which starts a cluster like the one that is already running.
   const [, ...lines] = shellLinesOf('docs/operations/backup-restore.md', 'cluster up').map((line) =>
     line.replace('file://$PWD/store', url).replace('orders', 'guide'),

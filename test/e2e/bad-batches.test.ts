@@ -101,7 +101,7 @@ function expectSentences(topic: string, answers: readonly PartitionProduced[]): 
   for (const { error } of answers) if (error) expect(error.message).toMatch(sentence)
 }
 
-test("batches with a bad CRC, count, offset, codec or attribute are rejected individually, and the rest are stored", async () => {
+test('batches with a bad CRC, count, offset, codec or attribute are rejected individually, and the rest are stored', async () => {
   const sound = batchOf(['sound'])
   const two = batchOf(['one', 'two'])
   const wrongCrc = sound.slice()
@@ -140,7 +140,7 @@ test("batches with a bad CRC, count, offset, codec or attribute are rejected ind
   expect(await onCluster('consume', 'headers')).toBe('before\nafter\n')
 })
 
-test("decompression bombs of every codec are rejected, whether or not the topic recompresses batches", async () => {
+test('decompression bombs of every codec are rejected, whether or not the topic recompresses batches', async () => {
   const bombs = await bombsOf(batchOf(['x'.repeat(140_000_000)])) // beyond the decompression limit
   const large = await packedWith('gzip', batchOf(['y'.repeat(120_000_000)]))
   const after = batchOf(['after'])
@@ -159,7 +159,7 @@ test("decompression bombs of every codec are rejected, whether or not the topic 
   expect(lengths).toEqual([120_000_000, 5, 0])
 })
 
-test("malformed records are rejected when the topic recompresses batches", async () => {
+test('malformed records are rejected when the topic recompresses batches', async () => {
   const two = batchOf(['one', 'two'])
   const records = two.slice(header.batchHeaderBytes)
   const overlapping = records.slice()
@@ -182,7 +182,7 @@ test("malformed records are rejected when the topic recompresses batches", async
   expect(await onCluster('consume', 'records')).toBe('one\ntwo\n')
 })
 
-test("a record with a timestamp that is too old is detected anywhere in its batch", async () => {
+test('a record with a timestamp that is too old is detected anywhere in its batch', async () => {
   const nowMs = Date.now()
   const batch = (...timesMs: readonly number[]): Uint8Array => {
     const records = timesMs.map((timestampMs) => ({

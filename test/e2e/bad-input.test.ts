@@ -49,7 +49,7 @@ function expectRefusal(ended: Ended, status: number, what: RegExp): void {
   expect(ended).toMatchObject({ status, stdout: '' })
 }
 
-test("an unknown topic is named in the error", async () => {
+test('an unknown topic is named in the error', async () => {
   expectRefusal(await on(['topic', 'describe', 'ghost']), 1, /ghost/)
   expectRefusal(await on(['topic', 'delete', 'ghost']), 1, /ghost/)
   expectRefusal(await on(['consume', 'ghost']), 1, /ghost/)
@@ -70,24 +70,24 @@ test('a failure with --json is one JSON error', async () => {
   })
 })
 
-test("a topic name with illegal characters is rejected", async () => {
+test('a topic name with illegal characters is rejected', async () => {
   for (const name of ['bad/name', 'ö', '..', 'a'.repeat(250)])
     expectRefusal(await on(['topic', 'create', name]), 1, /name/i)
 })
 
-test("zero or a billion partitions are rejected", async () => {
+test('zero or a billion partitions are rejected', async () => {
   expectRefusal(await on(['topic', 'create', 'none', '--partitions', '0']), 1, /partition/i)
   expectRefusal(await on(['topic', 'create', 'all', '--partitions', '1000000000']), 1, /partition/i)
   expectRefusal(await on(['topic', 'create', 'x', '--partitions', 'six']), 2, /--partitions.*six/)
 })
 
-test("a replication factor above the broker count is rejected", async () => {
+test('a replication factor above the broker count is rejected', async () => {
   const refused = await on(['topic', 'create', 'wide', '--replication-factor', '4'])
   expectRefusal(refused, 1, /replica/i)
   expect((await on(['topic', 'list'])).stdout).not.toMatch(/wide/)
 })
 
-test("a record over max.message.bytes fails without affecting other records", async () => {
+test('a record over max.message.bytes fails without affecting other records', async () => {
   await on(['topic', 'create', 'small', '--partitions', '1', '--config', 'max.message.bytes=2000'])
   const produced = await on(['produce', 'small'], `one\n${'x'.repeat(5000)}\ntwo\n`)
   expect(produced.status).toBe(1)
@@ -96,7 +96,7 @@ test("a record over max.message.bytes fails without affecting other records", as
   expect((await on(['consume', 'small'])).stdout).toBe('one\ntwo\n')
 })
 
-test("a topic may accept larger records than the broker default", async () => {
+test('a topic may accept larger records than the broker default', async () => {
   await on(['topic', 'create', 'big', '--config', 'max.message.bytes=3000000'])
   const line = 'x'.repeat(2_500_000)
   expect((await on(['produce', 'big'], `${line}\n`)).stderr).toMatch(/^1 acknowledged/)
@@ -112,7 +112,7 @@ test('min.insync.replicas is -1 or at least 1', async () => {
   expect((await on(['config', 'set', 'topic', 'kept', 'min.insync.replicas=-1'])).status).toBe(0)
 })
 
-test("an unreachable bootstrap server is named in the error", async () => {
+test('an unreachable bootstrap server is named in the error', async () => {
   const closed = `127.0.0.1:${await freePort()}`
   const refused = await sluice(['topic', 'list', '--bootstrap', closed, '--timeout', '1s'])
   expectRefusal(refused, 1, new RegExp(`no broker responded at ${closed}`, 'i'))
@@ -121,7 +121,7 @@ test("an unreachable bootstrap server is named in the error", async () => {
   expectRefusal(await on(['topic', 'list', '--timeout', '0']), 2, /--timeout/)
 })
 
-test("an unknown setting is reported with the closest known one", async () => {
+test('an unknown setting is reported with the closest known one', async () => {
   const file = join(scratch, 'typo.properties')
   writeFileSync(file, 'log.segment.byte=100000\n')
   expectRefusal(
@@ -160,11 +160,11 @@ async function startRefused(args: readonly string[], what: RegExp): Promise<void
   expect({ status, stdout }).toEqual({ status: 1, stdout: '' })
 }
 
-test("an unformatted directory is rejected", async () => {
+test('an unformatted directory is rejected', async () => {
   await startRefused(brokerArgs('bare'), /not formatted.*sluice format/)
 })
 
-test("a directory with unrelated files is rejected and left unchanged", async () => {
+test('a directory with unrelated files is rejected and left unchanged', async () => {
   const args = brokerArgs('stray')
   mkdirSync(join(scratch, 'stray', 'metadata'))
   writeFileSync(join(scratch, 'stray', 'metadata', 'mine.txt'), 'mine')
@@ -172,7 +172,7 @@ test("a directory with unrelated files is rejected and left unchanged", async ()
   await startRefused(args, /not formatted/)
 })
 
-test("an unreachable quorum is reported after waiting for --timeout", async () => {
+test('an unreachable quorum is reported after waiting for --timeout', async () => {
   const closed = `127.0.0.1:${await freePort()}`
   const args = brokerArgs('lonely', { 'controller.quorum.bootstrap.servers': closed })
   expect((await sluice(['format', ...args])).status).toBe(0)
@@ -182,7 +182,7 @@ test("an unreachable quorum is reported after waiting for --timeout", async () =
   expect(status).toBe(3)
 })
 
-test("a directory of another node is rejected, and so is formatting it again", async () => {
+test('a directory of another node is rejected, and so is formatting it again', async () => {
   const own = brokerArgs('foreign')
   const format = ['format', '--cluster-id', running.status.clusterId]
   expect((await sluice([...format, ...own])).status).toBe(0)
@@ -190,7 +190,7 @@ test("a directory of another node is rejected, and so is formatting it again", a
   expectRefusal(await sluice([...format, ...own]), 1, /formatted/)
 })
 
-test("a directory with a newer format is rejected", async () => {
+test('a directory with a newer format is rejected', async () => {
   const args = brokerArgs('newer')
   const format = ['format', '--cluster-id', running.status.clusterId]
   expect((await sluice([...format, ...args])).status).toBe(0)
@@ -199,19 +199,19 @@ test("a directory with a newer format is rejected", async () => {
   await startRefused(args, /newer\/data\/sluice\.properties has format 99, this version reads/)
 })
 
-test("a file in place of a directory is named in the error", async () => {
+test('a file in place of a directory is named in the error', async () => {
   const args = brokerArgs('file')
   writeFileSync(join(scratch, 'file', 'data'), 'mine')
   expectRefusal(await sluice(['format', ...args]), 1, /file\/data is a file/)
 })
 
-test("a node of another cluster is rejected", async () => {
+test('a node of another cluster is rejected', async () => {
   const args = brokerArgs('stranger')
   expect((await sluice(['format', ...args])).status).toBe(0)
   await startRefused(args, /cluster/)
 })
 
-test("a second node with the same ID is rejected while the first is alive", async () => {
+test('a second node with the same ID is rejected while the first is alive', async () => {
   // The new node waits for one session timeout, in case the first node has died.
   const args = brokerArgs('double', { 'node.id': '2', 'broker.session.timeout.ms': '1000' })
   const format = ['format', '--cluster-id', running.status.clusterId]
@@ -219,7 +219,7 @@ test("a second node with the same ID is rejected while the first is alive", asyn
   await startRefused(args, /node 2|id 2|broker 2/i)
 })
 
-test("a port that is in use is named in the error", async () => {
+test('a port that is in use is named in the error', async () => {
   const [first] = running.status.nodes
   const args = brokerArgs('busy', { listeners: `CLIENT://${first?.grpc ?? ''}` })
   const format = ['format', '--cluster-id', running.status.clusterId]
@@ -238,14 +238,14 @@ test("a port that is in use is named in the error", async () => {
   expect(up.status).toBeGreaterThan(0)
 })
 
-test("a directory that another process has locked is rejected", async () => {
+test('a directory that another process has locked is rejected', async () => {
   const [first] = running.status.nodes
   const file = join(first?.dir ?? '', 'node.properties')
   const free = ['--set', 'listeners=CLIENT://127.0.0.1:0,CONTROLLER://127.0.0.1:0']
   await startRefused(['--config', file, ...free, '--set', 'http.listener='], /in use|holds|locked/i)
 })
 
-test("garbage and oversized frames on any port do not affect other clients", async () => {
+test('garbage and oversized frames on any port do not affect other clients', async () => {
   const garbage = Uint8Array.from({ length: 300_000 }, (_, index) => (index * 7919) % 256)
   const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
   const oversize = Buffer.concat([preface, Buffer.from([255, 255, 255, 0, 0, 0, 0, 0, 1]), garbage])

@@ -27,7 +27,7 @@ async function start(id: number, port: number, ...more: readonly string[]): Prom
   return stdout
 }
 
-test("the script reports its actions, joins a node through a seed, and leaves a running node alone", async () => {
+test('the script reports its actions, joins a node through a seed, and leaves a running node alone', async () => {
   const [first, second] = await planNodes({ nodeCount: 2, isSplit: false, ports: 'auto' })
   const [one, two] = [first?.ports.grpc ?? 0, second?.ports.grpc ?? 0]
   // Any gRPC port of a node works as the seed, because the new node gets the addresses of all controllers from it.
@@ -44,7 +44,7 @@ test("the script reports its actions, joins a node through a seed, and leaves a 
   expect(JSON.parse(stdout)).toMatchObject([{ state: 'running' }, { state: 'running' }])
 }, 240_000)
 
-test("the script sets up a cluster with TLS and SASL from a settings file and certificates from sluice cert", async () => {
+test('the script sets up a cluster with TLS and SASL from a settings file and certificates from sluice cert', async () => {
   const cert = async (...args: readonly string[]): Promise<Ended> =>
     sluice(['cert', ...args, '--dir', dir])
   expect((await cert('issue', 'first')).stderr).toContain('create them: sluice cert authority')

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { sendBrokenFrames } from '../broken-frames/campaign.ts'
 
-test("a malformed Kafka request affects only its own connection", async () => {
+test('a malformed Kafka request affects only its own connection', async () => {
   const options = { seed: 'gate', roundCount: 2, stride: 5 }
   const { problems, answeredCount, neighbourCount } = await sendBrokenFrames(
     options,

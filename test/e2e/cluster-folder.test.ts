@@ -30,7 +30,7 @@ afterAll(async () => {
   rmSync(scratch, { recursive: true, force: true })
 })
 
-test("concurrent commands that start nodes keep track of every node", async () => {
+test('concurrent commands that start nodes keep track of every node', async () => {
   const dir = join(scratch, 'three')
   const cluster = new LocalCluster(dir)
   try {
@@ -45,7 +45,7 @@ test("concurrent commands that start nodes keep track of every node", async () =
   expect(existsSync(dir)).toBe(false)
 }, 100_000)
 
-test("a copied directory has separate records and processes", async () => {
+test('a copied directory has separate records and processes', async () => {
   cpSync(original, copy, { recursive: true })
   expect(JSON.parse((await at(copy, 'status')).stdout)).toMatchObject({
     nodes: [{ state: 'stopped', pid: null, dir: join(copy, 'node-1') }],
@@ -65,7 +65,7 @@ test("a copied directory has separate records and processes", async () => {
   expect(await topics()).toBe('kept\n')
 }, 100_000)
 
-test("a directory that is moved, or reached through a symlink, is the same cluster", async () => {
+test('a directory that is moved, or reached through a symlink, is the same cluster', async () => {
   const link = join(scratch, 'link')
   symlinkSync(original, link)
   expect(JSON.parse((await at(link, 'status')).stdout)).toMatchObject({
@@ -80,7 +80,7 @@ test("a directory that is moved, or reached through a symlink, is the same clust
   renameSync(moved, original)
 }, 100_000)
 
-test("a directory name that a setting cannot represent is rejected before anything is created", async () => {
+test('a directory name that a setting cannot represent is rejected before anything is created', async () => {
   const dir = join(scratch, 'a,b')
   for (const args of [
     ['cluster', 'up'],

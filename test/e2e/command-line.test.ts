@@ -85,7 +85,7 @@ test('a topic is created, listed, described, altered and deleted', async () => {
   expect((await on('topic', 'describe', 'life')).status).toBe(1)
 })
 
-test("creating an existing topic fails, except with --if-not-exists", async () => {
+test('creating an existing topic fails, except with --if-not-exists', async () => {
   await on('topic', 'create', 'twice')
   const again = await on('topic', 'create', 'twice')
   expect(again).toMatchObject({ status: 1, stdout: '' })
@@ -93,7 +93,7 @@ test("creating an existing topic fails, except with --if-not-exists", async () =
   expect((await on('topic', 'create', 'twice', '--if-not-exists')).status).toBe(0)
 })
 
-test("delete-records advances the log start offset, and the remaining records can be consumed", async () => {
+test('delete-records advances the log start offset, and the remaining records can be consumed', async () => {
   await on('topic', 'create', 'cut', '--partitions', '2')
   const file = join(scratch, 'cut.txt')
   writeFileSync(file, Array.from({ length: 10 }, (_, index) => `value ${index}\n`).join(''))
@@ -128,7 +128,7 @@ test("delete-records advances the log start offset, and the remaining records ca
   expect(refused.stderr).toMatch(/cleanup.policy is compact/)
 })
 
-test("produced records are consumed with their keys and headers, and match --acked-log", async () => {
+test('produced records are consumed with their keys and headers, and match --acked-log', async () => {
   await on('topic', 'create', 'orders', '--partitions', '3')
   const lines = Array.from({ length: 500 }, (_, index) => `k${index % 7}:value ${index}`)
   const file = join(scratch, 'orders.txt')
@@ -169,7 +169,7 @@ test("produced records are consumed with their keys and headers, and match --ack
   }
 })
 
-test("consume starts and stops at the requested offsets or times", async () => {
+test('consume starts and stops at the requested offsets or times', async () => {
   await on('topic', 'create', 'places', '--partitions', '1')
   await sluiceProcess(['produce', 'places', '--bootstrap', running.bootstrap], {
     input: 'a\nb\nc\nd\ne\n',
@@ -188,7 +188,7 @@ test("consume starts and stops at the requested offsets or times", async () => {
   expect(templated.stdout).toBe('0=a\n')
 })
 
-test("bench reports how many records it produced and consumed", async () => {
+test('bench reports how many records it produced and consumed', async () => {
   await on('topic', 'create', 'measured', '--partitions', '2')
   const written = await json('bench', 'produce', 'measured', '--records', '2000')
   expect(written).toMatchObject({ acknowledged: 2000, failed: 0, latencyMs: {} })
@@ -197,7 +197,7 @@ test("bench reports how many records it produced and consumed", async () => {
   expect((await on('bench', 'produce', 'nowhere')).stderr).toMatch(/There is no topic nowhere/)
 })
 
-test("consume exits with status 3 when it times out waiting for records", async () => {
+test('consume exits with status 3 when it times out waiting for records', async () => {
   await on('topic', 'create', 'silent', '--partitions', '1')
   const waiting = ['consume', 'silent', '--follow', '--timeout', '700ms']
   const waited = await sluiceProcess([...waiting, '--bootstrap', running.bootstrap])
@@ -252,7 +252,7 @@ test('a feature is raised, and lowered only by a downgrade', async () => {
   expect((await on('features', 'downgrade', 'transaction.version=1')).status).toBe(0)
 })
 
-test("settings can be set and unset, and report their source", async () => {
+test('settings can be set and unset, and report their source', async () => {
   await on('topic', 'create', 'tuned')
   await on('config', 'set', 'topic', 'tuned', 'max.message.bytes=2000')
   expect(await json('config', 'get', 'topic', 'tuned', 'max.message.bytes')).toMatchObject([
@@ -267,7 +267,7 @@ test("settings can be set and unset, and report their source", async () => {
   expect(strange.stderr).toMatch(/max\.message\.bytes/)
 })
 
-test("metadata can be browsed as a tree, both online and from a log directory", async () => {
+test('metadata can be browsed as a tree, both online and from a log directory', async () => {
   await on('topic', 'create', 'leafy', '--partitions', '1')
   expect((await on('metadata', 'ls', '/topics')).stdout).toMatch(/^leafy\/$/m)
   expect(await json('metadata', 'cat', '/topics/leafy/partitions/0')).toMatchObject({
@@ -292,7 +292,7 @@ test("metadata can be browsed as a tree, both online and from a log directory", 
   expect(JSON.parse(offline.stdout)).toMatchObject({ partitionCount: 1 })
 })
 
-test("a log directory can be dumped while its node is running", async () => {
+test('a log directory can be dumped while its node is running', async () => {
   const { status, stdout } = await sluice([
     ...['log', 'dump', join(running.dir, 'node-1', 'data'), '--json'],
   ])
@@ -329,7 +329,7 @@ test("a log directory can be dumped while its node is running", async () => {
   expect(found.stdout).toBe(chosen.stdout)
 })
 
-test("a log can be dumped as a Kafka segment while its node is running", async () => {
+test('a log can be dumped as a Kafka segment while its node is running', async () => {
   await on('topic', 'create', 'for-kafka', '--partitions', '1', '--replication-factor', '3')
   const lines = Array.from({ length: 500 }, (_, index) => `line ${index}`)
   await sluice(['produce', 'for-kafka', '--compression', 'lz4', '--bootstrap', running.bootstrap], {
@@ -363,12 +363,12 @@ test("a log can be dumped as a Kafka segment while its node is running", async (
   expect(unsaid).toMatchObject({ status: 1, stderr: expect.stringMatching(/--topic/) as unknown })
 })
 
-test("a preferred leader election succeeds", async () => {
+test('a preferred leader election succeeds', async () => {
   await on('topic', 'create', 'elected', '--partitions', '3')
   expect((await on('elect', 'preferred', '--topic', 'elected')).status).toBe(0)
 })
 
-test("the cluster command lists, kills, pauses and restarts its nodes", async () => {
+test('the cluster command lists, kills, pauses and restarts its nodes', async () => {
   const at = async (...args: readonly string[]): Promise<Ended> =>
     sluice(['cluster', ...args, '--dir', running.dir, '--json'])
   const status = JSON.parse((await at('status')).stdout) as { nodes: { id: number; pid: number }[] }
@@ -417,7 +417,7 @@ test("the cluster command lists, kills, pauses and restarts its nodes", async ()
   )
 }, 120_000)
 
-test("why lists the events of a topic in order, also as JSON", async () => {
+test('why lists the events of a topic in order, also as JSON', async () => {
   await on('topic', 'create', 'known')
   expect(await json('why', 'topic', 'known')).toEqual([
     { at: expect.stringMatching(/^20.*Z$/) as unknown, what: 'topic known was created', why: null },
@@ -428,7 +428,7 @@ test("why lists the events of a topic in order, also as JSON", async () => {
   expect(unknown.stderr).toContain('sluice: There is no group nobody.\n')
 })
 
-test("the HTTP port reports liveness and readiness", async () => {
+test('the HTTP port reports liveness and readiness', async () => {
   const [node] = running.status.nodes
   const answers = await Promise.all(
     ['livez', 'readyz', 'nothing'].map(async (path) => fetch(`http://${node?.http ?? ''}/${path}`)),

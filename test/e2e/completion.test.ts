@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { sluice } from '../processes/command.ts'
 
-test("bash completes commands, subcommands and options from the word at the cursor", async () => {
+test('bash completes commands, subcommands and options from the word at the cursor', async () => {
   const { stdout: script } = await sluice(['completion', 'bash'])
   const complete = (...words: readonly string[]): readonly string[] => {
     const ask = 'COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _sluice; echo "${COMPREPLY[@]}"'

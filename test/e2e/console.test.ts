@@ -111,7 +111,7 @@ async function readAll(
   return records
 }
 
-test("paged search returns each record once and in order, in both directions, across transactions and large records", async () => {
+test('paged search returns each record once and in order, in both directions, across transactions and large records', async () => {
   await client.admin.createTopic('mixed', { partitions: 3 })
   const startMs = Date.now() - 100_000
   const run = (
@@ -158,7 +158,7 @@ test("paged search returns each record once and in order, in both directions, ac
   expect(await numbers({ where: 'value.n=5001', isolation: 'uncommitted' })).toEqual([5001])
 })
 
-test("a live tail returns all records after a cursor, or a sample and the number omitted", async () => {
+test('a live tail returns all records after a cursor, or a sample and the number omitted', async () => {
   await client.admin.createTopic('busy', { partitions: 2 })
   await untilServed(client, 'busy')
   let [shownCount, cursor] = [0, '']
@@ -185,7 +185,7 @@ test("a live tail returns all records after a cursor, or a sample and the number
   }
 })
 
-test("a trailing transaction marker does not make a group stuck, an open transaction can be aborted, and dead letters can be retried", async () => {
+test('a trailing transaction marker does not make a group stuck, an open transaction can be aborted, and dead letters can be retried', async () => {
   await expect(
     api.ask('POST /groups/{group}/reset', { name: group, asked: { to: '0' } }),
   ).rejects.toThrow('409 NON_EMPTY_GROUP')
@@ -236,7 +236,7 @@ test("a trailing transaction marker does not make a group stuck, an open transac
     .toEqual(['one', 'late', 'late'])
 })
 
-test("a share group reports its lag and its in-flight records", async () => {
+test('a share group reports its lag and its in-flight records', async () => {
   await client.admin.createTopic('jobs', { partitions: 1 })
   await write(
     'jobs',
@@ -257,7 +257,7 @@ test("a share group reports its lag and its in-flight records", async () => {
     .toMatchObject({ group: 'workers', lag: 10, standstill: null, shared: { inFlight, dead: 0 } })
 })
 
-test("every endpoint without path parameters matches its OpenAPI schema, and the script bundle is small", async () => {
+test('every endpoint without path parameters matches its OpenAPI schema, and the script bundle is small', async () => {
   const { paths } = (await api.ask('GET /openapi.json')) as { paths: Record<string, object> }
   const described = Object.entries(paths).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
@@ -278,7 +278,7 @@ test("every endpoint without path parameters matches its OpenAPI schema, and the
 })
 
 test.runIf(hasBrowser)(
-  "a user can find why a consumer is stuck, and view the bad record",
+  'a user can find why a consumer is stuck, and view the bad record',
   async () => {
     await page.goto(base)
     await page.getByText('is stuck at offset 1').waitFor(patiently)
@@ -308,7 +308,7 @@ test.runIf(hasBrowser)(
 )
 
 test.runIf(hasBrowser)(
-  "by keyboard, a topic is created, produced to, tailed, and deleted after typing its name",
+  'by keyboard, a topic is created, produced to, tailed, and deleted after typing its name',
   async () => {
     const dialog = page.getByRole('dialog')
     await page.goto(`${base}#/topics`)
@@ -342,7 +342,7 @@ test.runIf(hasBrowser)(
 )
 
 test.runIf(hasBrowser)(
-  "every page fits a phone screen, labels its controls, and escapes markup in data",
+  'every page fits a phone screen, labels its controls, and escapes markup in data',
   async () => {
     await page.setViewportSize({ width: 360, height: 740 })
     await page.emulateMedia({ colorScheme: 'dark' })
@@ -388,7 +388,7 @@ test.runIf(hasBrowser)(
   },
 )
 
-test("with a broker down, the API returns the available data and names what it cannot read", async () => {
+test('with a broker down, the API returns the available data and names what it cannot read', async () => {
   await client.admin.createTopic('alone', { assignments: [[1], [3]] })
   await write(
     'alone',
@@ -427,7 +427,7 @@ test("with a broker down, the API returns the available data and names what it c
     .waitFor()
 })
 
-test("settings can hide records and forbid changes; behind a proxy, the printed key opens the console once", async () => {
+test('settings can hide records and forbid changes; behind a proxy, the printed key opens the console once', async () => {
   const { dir = '', http = '' } = running.status.nodes[2] ?? {}
   const port = http.split(':')[1] ?? ''
   appendFileSync(

@@ -57,7 +57,7 @@ async function placesIn(directory: string): Promise<ReadonlyMap<string, Extent>>
   )
 }
 
-test("truncated or swapped records are reported as corrupt, and never served for another topic", async () => {
+test('truncated or swapped records are reported as corrupt, and never served for another topic', async () => {
   await running.cluster.stop(1)
   const directory = join(nodeDirOf(running.dir, 1), 'data')
   const places = await placesIn(directory)
@@ -92,7 +92,7 @@ test("truncated or swapped records are reported as corrupt, and never served for
   expect((await on(['consume', 'cut', '--from', '400'])).stdout).toBe('after\n')
 })
 
-test("a corrupt journal leaves a single-replica partition leaderless, and the CLI shows how to recover", async () => {
+test('a corrupt journal leaves a single-replica partition leaderless, and the CLI shows how to recover', async () => {
   await on(['topic', 'create', 'held', '--partitions', '1'])
   for (const line of ['first', 'second', 'third', 'fourth'])
     await on(['produce', 'held'], `${line}\n`)
@@ -120,7 +120,7 @@ test("a corrupt journal leaves a single-replica partition leaderless, and the CL
   expect((await on(['consume', 'held'])).stdout).toBe('first\nsecond\nfifth\n')
 })
 
-test("log verify detects lost rows in the segment table, even if the remaining rows are consistent", async () => {
+test('log verify detects lost rows in the segment table, even if the remaining rows are consistent', async () => {
   await running.cluster.kill(1)
   const data = join(nodeDirOf(running.dir, 1), 'data')
   const copy = join(running.dir, 'damaged-copy')

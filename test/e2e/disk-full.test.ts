@@ -24,7 +24,7 @@ afterAll(async () => {
 })
 
 test.runIf(isMounted)(
-  "a node with a full disk rejects writes, serves reads, and recovers when space is freed",
+  'a node with a full disk rejects writes, serves reads, and recovers when space is freed',
   async () => {
     const shape = { nodeCount: 1, isSplit: false, ports: 'auto', set: [] } as const
     const { bootstrap } = await new LocalCluster(dir).up(shape)
@@ -69,7 +69,7 @@ interface Described {
 }
 
 test.runIf(isMounted)(
-  "a log directory that is full at startup comes online automatically when space is freed",
+  'a log directory that is full at startup comes online automatically when space is freed',
   async () => {
     const elsewhere = mkdtempSync(join(tmpdir(), 'sluice-elsewhere-'))
     const paths = [join(elsewhere, 'data'), join(disk, 'late')]
@@ -110,11 +110,11 @@ test.runIf(isMounted)(
   120_000,
 )
 
-test.runIf(!isMounted)("the full-disk tests are skipped because no tmpfs can be mounted", () => {
+test.runIf(!isMounted)('the full-disk tests are skipped because no tmpfs can be mounted', () => {
   expect(isMounted).toBe(false)
 })
 
-test("format prints a clear error when it cannot create a directory", async () => {
+test('format prints a clear error when it cannot create a directory', async () => {
   writeFileSync(join(tmpdir(), `sluice-not-a-folder-${process.pid}`), '')
   const inFile = join(tmpdir(), `sluice-not-a-folder-${process.pid}`, 'data')
   const args = ['--set', `log.dirs=${inFile}`, '--set', `metadata.log.dir=${inFile}-m`]

@@ -81,7 +81,7 @@ test.each<[string, () => Server, string]>([
   expect(await askPort({ host: '127.0.0.1', port }, timeoutMs)).toMatchObject({ type })
 })
 
-test("an advertised address with no listener is explained, with exit status 1", async () => {
+test('an advertised address with no listener is explained, with exit status 1', async () => {
   const gone = createServer()
   const gonePort = await portOf(gone)
   gone.close()
@@ -93,7 +93,7 @@ test("an advertised address with no listener is explained, with exit status 1", 
   )
 })
 
-test("a node starts with a super.users entry that matches no principal, and doctor and config show report it", async () => {
+test('a node starts with a super.users entry that matches no principal, and doctor and config show report it', async () => {
   const users = 'User:ANONYMOUS;User:ops*'
   const settings = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',

@@ -50,7 +50,7 @@ async function trouble(tls: TlsOptions | undefined): Promise<string> {
   )
 }
 
-test("SDK and Kafka clients exchange replicated records over TLS", async () => {
+test('SDK and Kafka clients exchange replicated records over TLS', async () => {
   await using client = new Client({ bootstrap: running.bootstrap, tls: own })
   await client.admin.createTopic('orders', { partitions: 3, replicationFactor: 3 })
   await using producer = client.producer()
@@ -83,7 +83,7 @@ test("SDK and Kafka clients exchange replicated records over TLS", async () => {
   expect(values).toEqual(['from the SDK', 'from kafkajs'])
 })
 
-test("the CLI takes its certificates from options or the environment", async () => {
+test('the CLI takes its certificates from options or the environment', async () => {
   const { bootstrap } = running
   const options = ['--bootstrap', bootstrap, '--tls-ca', authority.file, '--tls-cert', alice]
   expect(await sluice([...options, 'broker', 'list'])).toMatchObject({ status: 0, stderr: '' })
@@ -98,7 +98,7 @@ test("the CLI takes its certificates from options or the environment", async () 
   )
 })
 
-test("the HTTP port identifies callers by certificate, and rejects all others", async () => {
+test('the HTTP port identifies callers by certificate, and rejects all others', async () => {
   const place = `${running.status.nodes[0]?.http ?? ''}/api/v1`
   const ask = async (path: string, cert?: string): Promise<unknown> =>
     new Promise((resolve, reject) => {
@@ -122,7 +122,7 @@ test("the HTTP port identifies callers by certificate, and rejects all others", 
   await expect(ask('/node', untrusted)).rejects.toThrow(ended)
 })
 
-test("a client that is untrusted, or does not trust the cluster, gets the reason in its error", async () => {
+test('a client that is untrusted, or does not trust the cluster, gets the reason in its error', async () => {
   const plaintext = await trouble(undefined)
   expect(plaintext).toMatch(/This port is encrypted: connect with TLS.*--tls-ca.*tls: \{ ca \}/)
   expect(plaintext).not.toContain('cluster up')

@@ -40,7 +40,7 @@ function start(name: string, lines: string): ChildProcessByStdio<null, Readable,
   })
 }
 
-test("a program completes every awaited call and then exits on its own", async () => {
+test('a program completes every awaited call and then exits on its own', async () => {
   const program = start(
     'calls',
     `const producer = client.producer()
@@ -67,7 +67,7 @@ test("a program completes every awaited call and then exits on its own", async (
   expect(partitions).toMatchObject([{ committed: 1 }]) // the finished record was committed at exit
 })
 
-test("a send that is not awaited still completes before exit", async () => {
+test('a send that is not awaited still completes before exit', async () => {
   const program = start('send', `void client.producer().send('tasks', { value: 'pending' })`)
   await once(program, 'close')
   await using client = new Client({ bootstrap: running.bootstrap })
@@ -79,7 +79,7 @@ test("a send that is not awaited still completes before exit", async () => {
   expect(values.filter((value) => value === 'pending')).toHaveLength(1)
 })
 
-test("a loop that waits for records keeps the process alive", async () => {
+test('a loop that waits for records keeps the process alive', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('rare', { partitions: 1 })
   const program = start(
@@ -102,7 +102,7 @@ test("a loop that waits for records keeps the process alive", async () => {
   expect(seen).toBe('one\ntwo\n')
 })
 
-test("consume stops at an open transaction, and reports it", async () => {
+test('consume stops at an open transaction, and reports it', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('paid', { partitions: 1 })
   await client.producer().send('paid', { value: 'before' })
@@ -120,7 +120,7 @@ test("consume stops at an open transaction, and reports it", async () => {
   })
 })
 
-test("consume --group does not report a revocation when it exits normally", async () => {
+test('consume --group does not report a revocation when it exits normally', async () => {
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('shared', { partitions: 1 })
   await client.producer().send('shared', { value: 'only' })
@@ -132,7 +132,7 @@ test("consume --group does not report a revocation when it exits normally", asyn
 })
 
 test.each(['--follow', '--group pipe'])(
-  "consume %s exits when the reader of its pipe does",
+  'consume %s exits when the reader of its pipe does',
   async (how) => {
     await using client = new Client({ bootstrap: running.bootstrap })
     const topic = how.replaceAll(/\W/g, '')

@@ -16,7 +16,7 @@ afterEach(async () => {
   rmSync(dir, { recursive: true, force: true })
 })
 
-test("a new node formats itself once, and advertises the listener that the client connected to", async () => {
+test('a new node formats itself once, and advertises the listener that the client connected to', async () => {
   const [near, far, quorum] = [await freePort(), await freePort(), await freePort()]
   const settings = {
     'log.dirs': join(dir, 'records'),
@@ -51,7 +51,7 @@ test("a new node formats itself once, and advertises the listener that the clien
   expect((await on(['produce', 'kept'], 'after\n')).stderr).toContain('1 acknowledged')
 }, 120_000)
 
-test("a broker that waits for its controllers is live, and reports why it is not ready", async () => {
+test('a broker that waits for its controllers is live, and reports why it is not ready', async () => {
   const [http, nobody] = [await freePort(), await freePort()]
   const set = Object.entries({
     'process.roles': 'broker',

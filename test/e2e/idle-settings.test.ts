@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { TestCluster } from '../../src/app/testkit/index.ts'
 import { sluice } from '../processes/command.ts'
 
-test("every command that sets an ignored setting names it, and no other setting", async () => {
+test('every command that sets an ignored setting names it, and no other setting', async () => {
   await using cluster = await TestCluster.start({ brokers: 1, ports: 'auto' })
   for (const [line, key] of [
     ['topic create t --config retention.ms=1000 --config segment.jitter.ms=1', 'segment.jitter.ms'],

@@ -120,7 +120,7 @@ afterAll(() => {
   rmSync(scratch, { recursive: true, force: true })
 })
 
-test("without optional packages, the README’s program runs when imported, required and bundled", async () => {
+test('without optional packages, the README’s program runs when imported, required and bundled', async () => {
   const origin = isFromGit ? `git+file://${checkout}` : checkout
   const tarball = run(scratch, 'npm', ['pack', '--silent', '--prefer-offline', origin]).trim()
   const project = projectWith('project', ['--omit=optional', join(scratch, tarball)])
@@ -183,7 +183,7 @@ test('the package has no script that npm runs or warns about at installation', (
   expect(Object.keys(scripts).filter((name) => /install$|prepare$/.test(name))).toEqual([])
 })
 
-test("the package includes the docs, and all their links resolve", () => {
+test('the package includes the docs, and all their links resolve', () => {
   const installed = join(scratch, 'project/node_modules/sluice')
   expect(existsSync(join(installed, 'docs/reference/configuration.md'))).toBe(true)
   expect(brokenLinks(installed)).toEqual([])

@@ -42,7 +42,7 @@ async function runShown({ command }: { readonly command: string }): Promise<void
   await typed(command, running)
 }
 
-test("invalid input is named in the error, and reading a topic does not auto-create it", async () => {
+test('invalid input is named in the error, and reading a topic does not auto-create it', async () => {
   const records = 'GET /topics/{topic}/records'
   await expect(api.ask(records, { name: 'typo' })).rejects.toThrow('404 UNKNOWN_TOPIC_OR_PARTITION')
   await expect(api.ask('GET /topics/{topic}/config', { name: 'typo' })).rejects.toThrow('404')
@@ -73,7 +73,7 @@ test("invalid input is named in the error, and reading a topic does not auto-cre
   expect((await api.ask('GET /topics')).map(({ name }) => name)).toEqual(['orders'])
 })
 
-test("a dry run changes nothing, and the command that it returns makes the change", async () => {
+test('a dry run changes nothing, and the command that it returns makes the change', async () => {
   const [name, dryRun] = ['-odd', true] as const
   const creation = await api.ask('POST /topics', {
     dryRun,
@@ -115,7 +115,7 @@ test("a dry run changes nothing, and the command that it returns makes the chang
   await runShown(await api.ask('DELETE /topics/{topic}', { name, dryRun }))
 })
 
-test("a record with a registered schema is shown as JSON, and can be produced again unchanged", async () => {
+test('a record with a registered schema is shown as JSON, and can be produced again unchanged', async () => {
   expect((await sluice(['schema', 'takeover', '--bootstrap', running.bootstrap])).status).toBe(0)
   const schema = JSON.stringify({
     type: 'record',
@@ -142,7 +142,7 @@ test("a record with a registered schema is shown as JSON, and can be produced ag
   ).toHaveLength(2)
 })
 
-test("a compacted topic is readable from either end, and unusual records are returned unchanged", async () => {
+test('a compacted topic is readable from either end, and unusual records are returned unchanged', async () => {
   const name = 'latest'
   const config = {
     'cleanup.policy': 'compact',
@@ -180,7 +180,7 @@ test("a compacted topic is readable from either end, and unusual records are ret
   expect(Object.entries(records[0]?.headers ?? {})).toEqual(Object.entries(odd.headers))
 })
 
-test("no HTTP response contains a password from a setting, a user or an invalid request", async () => {
+test('no HTTP response contains a password from a setting, a user or an invalid request', async () => {
   const answerTo = async (
     line: string,
     init: RequestInit = {},
@@ -231,7 +231,7 @@ test("no HTTP response contains a password from a setting, a user or an invalid 
 })
 
 test.runIf(spawnSync('curl', ['--version']).status === 0)(
-  "the calls in http-api.md run as written",
+  'the calls in http-api.md run as written',
   async () => {
     const [address = '', ...calls] = shellLinesOf('docs/reference/http-api.md', 'curl').map(
       (line) =>

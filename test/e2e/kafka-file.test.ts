@@ -17,7 +17,7 @@ afterAll(() => {
   rmSync(scratch, { recursive: true, force: true })
 })
 
-test("Kafka’s server.properties starts a node that auto-creates topics", async () => {
+test('Kafka’s server.properties starts a node that auto-creates topics', async () => {
   const [plan] = await planNodes({ nodeCount: 1, isSplit: false, ports: 'auto' })
   const { grpc = 0, quorum = 0, http = 0 } = plan?.ports ?? {}
   const config = join(scratch, 'server.properties')

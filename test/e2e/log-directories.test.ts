@@ -75,7 +75,7 @@ async function startWith(...paths: readonly string[]): Promise<Ended> {
   })
 }
 
-test("a log moves to another directory and back, and keeps its records", async () => {
+test('a log moves to another directory and back, and keeps its records', async () => {
   expect((await on(['produce', 'orders'], lines)).status).toBe(0)
   expect((await describe()).map(({ path, state }) => [path, state])).toEqual([
     [first, 'online'],
@@ -114,14 +114,14 @@ test.each([
   { args: ['move', 'orders-7', '--broker', '1', '--to', first], status: 1, says: /no replica of orders-7/ }, // prettier-ignore
   { args: ['move', 'orders-99999999999', '--broker', '1', '--to', first], status: 2, says: /99999999999/ }, // prettier-ignore
   { args: ['move', 'orders', '--broker', '1', '--to', first], status: 2, says: /TOPIC-PARTITION, such as orders-0, not 'orders'/ }, // prettier-ignore
-])("logdirs $args is rejected with a one-line error", async ({ args, status, says }) => {
+])('logdirs $args is rejected with a one-line error', async ({ args, status, says }) => {
   const refused = await on(['logdirs', ...args])
   expect(refused).toMatchObject({ status, stdout: '' })
   expect(refused.stderr).toMatch(says)
   expect(refused.stderr.trimEnd().split('\n')).toHaveLength(1)
 })
 
-test("a directory can be added, and an unformatted, missing or copied one is rejected by name", async () => {
+test('a directory can be added, and an unformatted, missing or copied one is rejected by name', async () => {
   await running.cluster.stop(1)
   const unformatted = await startWith(first, second, third)
   expect(unformatted.status).toBe(1)

@@ -22,7 +22,7 @@ interface Quorum {
 
 const patience = { timeout: 60_000 }
 
-test("a controller rejoins the quorum with an empty disk, and the last surviving controller recovers the quorum alone", async () => {
+test('a controller rejoins the quorum with an empty disk, and the last surviving controller recovers the quorum alone', async () => {
   await using running = await startTemporaryCluster({
     set: ['offsets.topic.replication.factor=1', 'offsets.topic.num.partitions=3'],
   })

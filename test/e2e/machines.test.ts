@@ -66,7 +66,7 @@ async function countRecords(): Promise<number> {
   return (await on('consume', 'orders')).stdout.trim().split('\n').length
 }
 
-test("both brokers lead partitions, and count as one host", async () => {
+test('both brokers lead partitions, and count as one host', async () => {
   const listed = JSON.parse((await on('broker', 'list', '--json')).stdout) as unknown
   const two = [expect.any(String), expect.any(String)] as unknown
   expect(listed).toMatchObject([
@@ -78,14 +78,14 @@ test("both brokers lead partitions, and count as one host", async () => {
   expect((await on('broker', 'drain', '1')).status).toBe(1)
 })
 
-test("log verify reads the directories of both brokers", async () => {
+test('log verify reads the directories of both brokers', async () => {
   const path = join(nodeDirOf(running.dir, 1), 'data')
   const { status, stdout } = await sluice(['log', 'verify', path])
   expect(status).toBe(0)
   expect(stdout).toMatch(/^4 logs, .*, with broker-1001: no problems found$/m)
 })
 
-test("the node’s metrics include both brokers", async () => {
+test('the node’s metrics include both brokers', async () => {
   const text = await get('/metrics')
   const counts = [...text.matchAll(/messagesin_total\{topic="orders"(,process="1001")?\} (\d+)/g)]
   expect(counts.map(([, , count]) => Number(count))).toEqual([recordCount / 2, recordCount / 2])
@@ -93,14 +93,14 @@ test("the node’s metrics include both brokers", async () => {
   expect(text.match(/^process_cpu_seconds_total/gm)).toHaveLength(2)
 })
 
-test("a killed additional broker makes its node unready, and restarts with its records", async () => {
+test('a killed additional broker makes its node unready, and restarts with its records', async () => {
   process.kill(await furtherPid(), 'SIGKILL')
   await expect.poll(async () => get('/readyz'), soon).toContain('Broker 1001 of this node')
   await expect.poll(async () => get('/readyz'), soon).toBe('ready\n')
   expect(await countRecords()).toBe(recordCount)
 })
 
-test("no broker outlives its node, whether the node is killed or stopped", async () => {
+test('no broker outlives its node, whether the node is killed or stopped', async () => {
   const first = await furtherPid()
   await running.cluster.kill(1)
   await expect.poll(() => runs(first), soon).toBe(false)

@@ -28,7 +28,7 @@ afterAll(async () => {
   await rm(parent, { recursive: true, force: true })
 })
 
-test("no acknowledged record is lost, misplaced, duplicated or reordered", () => {
+test('no acknowledged record is lost, misplaced, duplicated or reordered', () => {
   expect(report.audit).toMatchObject({
     lostCount: 0,
     misplacedCount: 0,
@@ -37,12 +37,12 @@ test("no acknowledged record is lost, misplaced, duplicated or reordered", () =>
   })
 })
 
-test("every record is eventually acknowledged, with progress in each phase of the run", () => {
+test('every record is eventually acknowledged, with progress in each phase of the run', () => {
   expect(complaintsOf(report)).toEqual([])
   expect(report.audit.acknowledgedCount).toBe(200_000)
 })
 
-test("a leader and the active controller are killed, and leadership fails over", () => {
+test('a leader and the active controller are killed, and leadership fails over', () => {
   expect(report.kills.map(({ role }) => role)).toEqual(['broker', 'controller'])
   for (const { nodeId, leadersBefore, leadersAfter } of report.kills) {
     expect(leadersBefore).toContain(nodeId)
@@ -50,7 +50,7 @@ test("a leader and the active controller are killed, and leadership fails over",
   }
 })
 
-test("the printed report shows these results", () => {
+test('the printed report shows these results', () => {
   const table = printReport(report)
   expect(table).toMatch(/lost +0\n/)
   expect(table).toMatch(/duplicates +0\n/)

@@ -21,7 +21,7 @@ const rules = (
 ).groups.flatMap((group) => group.rules)
 const limitMs = 60_000
 
-test("metrics count traffic, and each alert fires when its condition holds", async () => {
+test('metrics count traffic, and each alert fires when its condition holds', async () => {
   const running = await startTemporaryCluster({ set: ['broker.session.timeout.ms=3000'] })
   try {
     await using client = new Client({ bootstrap: running.bootstrap })
@@ -53,7 +53,7 @@ test("metrics count traffic, and each alert fires when its condition holds", asy
   }
 }, 240_000)
 
-test("alerts fire for a full disk, and for a cluster with no running node", async () => {
+test('alerts fire for a full disk, and for a cluster with no running node', async () => {
   const set = [`log.dir.reserve.bytes=${2 ** 50}`]
   const running = await startTemporaryCluster({ nodeCount: 1, set })
   try {
@@ -66,7 +66,7 @@ test("alerts fire for a full disk, and for a cluster with no running node", asyn
   }
 }, 120_000)
 
-test("the dashboard queries only metrics that exist", async () => {
+test('the dashboard queries only metrics that exist', async () => {
   const running = await startTemporaryCluster({ nodeCount: 1 })
   try {
     await using client = new Client({ bootstrap: running.bootstrap })
@@ -130,7 +130,7 @@ async function scrape({ nodes }: LocalClusterStatus): Promise<string> {
   return (await Promise.all(texts)).join('\n')
 }
 
-test("a dashboard legend distinguishes the processes of a node, unless its query aggregates them", () => {
+test('a dashboard legend distinguishes the processes of a node, unless its query aggregates them', () => {
   const dashboard = readFileSync('cluster/monitoring/grafana.json', 'utf8')
   const targets = [...dashboard.matchAll(/"expr": "(.*)",\s*"legendFormat": "(.*)"/g)]
   const single = targets.filter(([, query = '']) => !/\b(sum|max)\b/.test(query))

@@ -124,7 +124,7 @@ function byToken(secret: string): Readonly<Record<string, string>> {
   }
 }
 
-test("a misconfigured source is rejected with advice on what to change", async () => {
+test('a misconfigured source is rejected with advice on what to change', async () => {
   const wrong = [
     [
       { 'sasl.jaas.config': 'M required username="admin" password="MARKED not";' },
@@ -155,7 +155,7 @@ test("a misconfigured source is rejected with advice on what to change", async (
   expect((await run('mirror', 'status')).stdout).toBe('There is no mirror.\n')
 })
 
-test("a topic migrates with its group under every SASL mechanism, and migrates back", async () => {
+test('a topic migrates with its group under every SASL mechanism, and migrates back', async () => {
   const doctor = await run('doctor', 'migrate', ...from())
   expect(doctor.stdout).toMatch(/^ok +The source has 1 topics with 1 partitions/)
   expect(doctor.stdout).toMatch(

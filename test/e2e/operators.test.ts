@@ -21,7 +21,7 @@ async function on(...args: readonly string[]): Promise<Ended> {
   return sluice([...args, '--bootstrap', running.bootstrap])
 }
 
-test("group offsets can be reset to earliest, latest, an offset or a time, or shifted", async () => {
+test('group offsets can be reset to earliest, latest, an offset or a time, or shifted', async () => {
   await client.admin.createTopic('orders')
   await using producer = client.producer()
   const startMs = Date.now() - 60_000
@@ -47,7 +47,7 @@ test("group offsets can be reset to earliest, latest, an offset or a time, or sh
   })
 }, 100_000)
 
-test("a group is consumed, described, explained and deleted without disturbing active members", async () => {
+test('a group is consumed, described, explained and deleted without disturbing active members', async () => {
   await client.admin.createTopic('parcels')
   await using producer = client.producer()
   const send = async (value: string) => producer.send('parcels', { value: Buffer.from(value) })
@@ -89,7 +89,7 @@ test("a group is consumed, described, explained and deleted without disturbing a
   expect(gone).toMatchObject({ status: 1, stderr: 'sluice: There is no group packing.\n' })
 }, 100_000)
 
-test("a hanging transaction is found, aborted and explained", async () => {
+test('a hanging transaction is found, aborted and explained', async () => {
   await client.admin.createTopic('debits')
   const producer = client.producer({ transactionalId: 'transfers', transactionTimeoutMs: 600_000 })
   await new Promise<void>((resolve, reject) => {
@@ -128,7 +128,7 @@ test("a hanging transaction is found, aborted and explained", async () => {
   expect((await on('why', 'transaction', 'transfers')).stdout).toContain('because an operator')
 }, 100_000)
 
-test("doctor --no-loss fails with status 1 on a single-node cluster", async () => {
+test('doctor --no-loss fails with status 1 on a single-node cluster', async () => {
   await client.admin.createTopic('alone')
   const { status, stdout } = await on('doctor', '--no-loss', 'alone')
   expect(status).toBe(1)

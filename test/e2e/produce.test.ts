@@ -35,7 +35,7 @@ async function topic(name: string): Promise<void> {
   expect(made.status).toBe(0)
 }
 
-test("records contain exactly the bytes of the input", async () => {
+test('records contain exactly the bytes of the input', async () => {
   await topic('bytes')
   const odd = Buffer.concat([Buffer.from('k\r:a\u2028b\u2029c\r'), Buffer.of(0xff, 0xc3)])
   const input = Buffer.concat([odd, Buffer.from('\n\nlast')])
@@ -57,7 +57,7 @@ test("records contain exactly the bytes of the input", async () => {
   ])
 })
 
-test("only a value that equals the null marker is a tombstone", async () => {
+test('only a value that equals the null marker is a tombstone', async () => {
   await topic('tombstones')
   const args = ['produce', 'tombstones', '--key-separator', ':', '--null-marker', '-']
   expect((await on(args, 'a:-\nb:--\nc:\n')).status).toBe(0)
@@ -69,7 +69,7 @@ test("only a value that equals the null marker is a tombstone", async () => {
   expect(records.map(({ value }) => value)).toEqual([null, '--', ''])
 })
 
-test("Ctrl-C stops waiting for input and still reports the acknowledged records", async () => {
+test('Ctrl-C stops waiting for input and still reports the acknowledged records', async () => {
   await topic('waiting')
   const acked = join(scratch, 'waiting.acked')
   const args = ['produce', 'waiting', '--acked-log', acked, '--bootstrap', running.bootstrap]
@@ -86,7 +86,7 @@ test("Ctrl-C stops waiting for input and still reports the acknowledged records"
   expect(stderr).toMatch(/^2 acknowledged, 0 failed/)
 }, 60_000)
 
-test("an unreadable input file is reported before anything is sent", async () => {
+test('an unreadable input file is reported before anything is sent', async () => {
   await topic('whole')
   const file = join(scratch, 'good.txt')
   writeFileSync(file, 'a\n')
@@ -98,7 +98,7 @@ test("an unreadable input file is reported before anything is sent", async () =>
   expect((await on(['consume', 'whole'])).stdout).toBe('')
 })
 
-test("a failure is one JSON error with --json, and is reported even with --quiet", async () => {
+test('a failure is one JSON error with --json, and is reported even with --quiet', async () => {
   const asJson = await on(['produce', 'nowhere', '--json'], 'a\n')
   expect(asJson.status).toBe(1)
   expect(JSON.parse(asJson.stderr)).toMatchObject({
@@ -114,7 +114,7 @@ test("a failure is one JSON error with --json, and is reported even with --quiet
   expect(quiet.stderr).toMatch(/^sluice: 1 failed with UNKNOWN_TOPIC_OR_PARTITION.*\n$/)
 }, 60_000)
 
-test("produce exits with status 3 if records are not acknowledged within --timeout", async () => {
+test('produce exits with status 3 if records are not acknowledged within --timeout', async () => {
   await topic('slow')
   await sluice(['cluster', 'pause', '1', '--dir', running.dir])
   const late = await on(['produce', 'slow', '--timeout', '1s', '--json'], 'a\n')
@@ -123,7 +123,7 @@ test("produce exits with status 3 if records are not acknowledged within --timeo
   expect(JSON.parse(late.stderr)).toMatchObject({ error: { code: 'TIMED_OUT' } })
 }, 60_000)
 
-test("--acked-log is rejected with --acks 0, and a failure to write it is reported", async () => {
+test('--acked-log is rejected with --acks 0, and a failure to write it is reported', async () => {
   await topic('audited')
   const args = ['produce', 'audited', '--acked-log']
   expect(await on([...args, join(scratch, 'none'), '--acks', '0'], 'a\n')).toMatchObject({
@@ -135,7 +135,7 @@ test("--acked-log is rejected with --acks 0, and a failure to write it is report
   expect(full.stderr).toMatch(/^1 acknowledged.*\nsluice: Cannot write the file \/dev\/full: .*\n$/)
 })
 
-test("sluice dev and cluster up do not touch directories that they did not create", async () => {
+test('sluice dev and cluster up do not touch directories that they did not create', async () => {
   const dir = mkdtempSync(join(scratch, 'foreign-'))
   writeFileSync(join(dir, 'thesis.txt'), 'years of work')
   for (const args of [
@@ -151,7 +151,7 @@ test("sluice dev and cluster up do not touch directories that they did not creat
   }
 }, 60_000)
 
-test("sluice dev exits without an error when it is interrupted during startup", async () => {
+test('sluice dev exits without an error when it is interrupted during startup', async () => {
   const dir = join(scratch, 'interrupted')
   const args = ['dev', '--brokers', '1', '--ports', 'auto', '--dir', dir]
   const child = spawn(process.execPath, [command, ...args], { stdio: ['ignore', 'ignore', 'pipe'] })
@@ -166,7 +166,7 @@ test("sluice dev exits without an error when it is interrupted during startup", 
   expect(await said).toBe('')
 }, 60_000)
 
-test("nodes that would share a log directory are rejected, and nothing is created", async () => {
+test('nodes that would share a log directory are rejected, and nothing is created', async () => {
   const [dir, shared] = [join(scratch, 'three'), join(scratch, 'shared')]
   const refused = await sluice(['cluster', 'up', '--dir', dir, '--set', `log.dirs=${shared}`])
   expect(refused.status).toBe(2)
@@ -174,14 +174,14 @@ test("nodes that would share a log directory are rejected, and nothing is create
   expect([dir, shared].filter((path) => existsSync(path))).toEqual([])
 })
 
-test("cluster up rejects a node count that differs from the existing cluster", async () => {
+test('cluster up rejects a node count that differs from the existing cluster', async () => {
   const refused = await sluice(['cluster', 'up', '--nodes', '5', '--dir', running.dir])
   expect(refused.status).toBe(2)
   expect(refused.stderr).toMatch(/has 1 brokers, not 5/)
   expect((await sluice(['cluster', 'up', '--dir', running.dir])).status).toBe(0)
 })
 
-test("on a compacted topic, only the line without a key fails", async () => {
+test('on a compacted topic, only the line without a key fails', async () => {
   const args = [
     '--partitions',
     '1',
@@ -199,7 +199,7 @@ test("on a compacted topic, only the line without a key fails", async () => {
   expect(stdout).toBe('1\n2\n')
 })
 
-test("a header name may be repeated", async () => {
+test('a header name may be repeated', async () => {
   await topic('headed')
   const headers = ['x=1', 'y=2', 'x=2'].flatMap((header) => ['--header', header])
   expect((await on(['produce', 'headed', ...headers], 'a')).status).toBe(0)
@@ -210,7 +210,7 @@ test("a header name may be repeated", async () => {
   expect(beyond.stderr).toContain('There are no records between --from 5 and the end')
 })
 
-test("with a transactional ID, either all records are committed or none", async () => {
+test('with a transactional ID, either all records are committed or none', async () => {
   await topic('together')
   const produce = ['produce', 'together', '--transactional-id', 'import']
   const input = `lost\n${'x'.repeat(1_100_000)}\n`

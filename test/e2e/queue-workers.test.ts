@@ -15,7 +15,7 @@ const program = `
     await (attempt === 1 ? new Promise(() => {}) : queue.close())
   })`
 
-test("a killed worker’s record is redelivered to the next worker, which exits once its queue is closed", async () => {
+test('a killed worker’s record is redelivered to the next worker, which exits once its queue is closed', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   await using client = new Client({ bootstrap })

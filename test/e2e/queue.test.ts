@@ -9,7 +9,7 @@ import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { asFiles, snippetsOf } from '../snippets.ts'
 
-test("scheduled records can be sent, listed, delivered early, deleted and retried", async () => {
+test('scheduled records can be sent, listed, delivered early, deleted and retried', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const on = async (...args: string[]): ReturnType<typeof sluice> =>

@@ -11,7 +11,7 @@ const value = Buffer.alloc(50_000, 'x')
 /** Three seconds' worth of records, of which the first second is not throttled. */
 const recordCount = 12
 
-test("a client over its quota is throttled, over gRPC and over the Kafka protocol", async () => {
+test('a client over its quota is throttled, over gRPC and over the Kafka protocol', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const on = async (...args: string[]): Promise<string> =>
@@ -43,7 +43,7 @@ test("a client over its quota is throttled, over gRPC and over the Kafka protoco
   expect(await overKafka()).toBeGreaterThan(1700)
 })
 
-test("the SDK, a Kafka client and the CLI see the same user and IP quotas", async () => {
+test('the SDK, a Kafka client and the CLI see the same user and IP quotas', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const on = async (...args: string[]): Promise<string> => {
@@ -101,7 +101,7 @@ test("the SDK, a Kafka client and the CLI see the same user and IP quotas", asyn
   expect(await client.admin.quotas.list()).toHaveLength(4)
 })
 
-test("controller_mutation_rate throttles topic creation until the quota is removed", async () => {
+test('controller_mutation_rate throttles topic creation until the quota is removed', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   await using client = new Client({ bootstrap })

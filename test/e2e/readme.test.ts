@@ -56,13 +56,13 @@ async function outputOf(file: string): Promise<readonly [stdout: string, stderr:
   return Promise.all([text(program.stdout), text(program.stderr)])
 }
 
-test("the README’s example writes a record and reads it back", async () => {
+test('the README’s example writes a record and reads it back', async () => {
   const [stdout, stderr] = await outputOf(programFile(firstProgram))
   expect(stderr).toBe('')
   expect(stdout).toMatch(/^written to partition \d at offset 0\nread tea\n$/)
 })
 
-test("the late flights shown in the Streams guide match the data set", async () => {
+test('the late flights shown in the Streams guide match the data set', async () => {
   const shown = blockOf('docs/guides/stream-processing.md', 'interface Flight')
   const flightsOutput = blockOf('docs/guides/stream-processing.md', 'week of 2001')
   const flights = example('flights')
@@ -92,7 +92,7 @@ interface Flight {
 }
 const weekMs = 7 * 86_400_000
 
-test("the earthquake example joins a stream with a table, and the price example computes a moving average", async () => {
+test('the earthquake example joins a stream with a table, and the price example computes a moving average', async () => {
   const [earthquakes, prices] = await Promise.all([
     linesOf(example('earthquakes'), 6),
     linesOf(example('prices'), 8),
@@ -109,7 +109,7 @@ test("the earthquake example joins a stream with a table, and the price example 
   expect(prices[1]).toBe('AAPL on Feb 1 2005: 44.86, 89 % above its average')
 })
 
-test("without a cluster, the README’s program says what to do", async () => {
+test('without a cluster, the README’s program says what to do', async () => {
   const file = programFile(firstProgram)
   await running.close()
   const [, stderr] = await outputOf(file)

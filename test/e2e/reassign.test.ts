@@ -31,7 +31,7 @@ async function placesOf(topic: string): Promise<readonly (readonly number[])[]> 
   return partitions.map(({ replicas }) => replicas)
 }
 
-test("a plan balances a topic over four brokers, and is applied while records are produced", async () => {
+test('a plan balances a topic over four brokers, and is applied while records are produced', async () => {
   const assignments = [0, 1, 2, 3].map(() => [1, 2, 3])
   await client.admin.createTopic('orders', { assignments })
   await using producer = client.producer()
@@ -57,7 +57,7 @@ test("a plan balances a topic over four brokers, and is applied while records ar
   expect(even.stdout).toBe('Replicas and leaders are spread evenly: there is nothing to move.\n')
 }, 100_000)
 
-test("a throttle applies to all brokers, overriding their own settings, until it is removed", async () => {
+test('a throttle applies to all brokers, overriding their own settings, until it is removed', async () => {
   const key = 'leader.replication.throttled.rate'
   await client.admin.alterConfig({ type: 'broker', name: '2' }, { [key]: '1000' })
   const plan = { partitions: [{ topic: 'orders', partition: 0, replicas: [1, 2, 3] }] }
@@ -75,7 +75,7 @@ test("a throttle applies to all brokers, overriding their own settings, until it
   await expect.poll(rates, soon).toEqual(all(null))
 }, 100_000)
 
-test("KafkaJS reassigns a partition", async () => {
+test('KafkaJS reassigns a partition', async () => {
   await client.admin.createTopic('letters', { assignments: [[1, 2, 3]] })
   const kafka = new kafkajs.Kafka({ brokers: [running.bootstrap.split(',')[0] ?? ''] })
   const admin = kafka.admin()
@@ -89,7 +89,7 @@ test("KafkaJS reassigns a partition", async () => {
   await admin.disconnect()
 }, 100_000)
 
-test("a reassignment to a broker that is down is listed, and can be cancelled", async () => {
+test('a reassignment to a broker that is down is listed, and can be cancelled', async () => {
   await client.admin.createTopic('parcels', { assignments: [[1, 2, 3]] })
   await running.kill(4)
   const plan = { partitions: [{ topic: 'parcels', partition: 0, replicas: [4, 2, 3] }] }
@@ -113,7 +113,7 @@ test("a reassignment to a broker that is down is listed, and can be cancelled", 
   await running.start(4)
 }, 100_000)
 
-test("invalid plans, unknown brokers and unknown topics are reported", async () => {
+test('invalid plans, unknown brokers and unknown topics are reported', async () => {
   const mistakes: readonly (readonly [readonly string[], string, number, RegExp])[] = [
     [['apply', '-'], 'no plan', 2, /Stdin is not a valid plan\. Expected/],
     [['apply', 'nowhere.json'], '', 1, /Cannot read nowhere\.json/],
@@ -146,7 +146,7 @@ test("invalid plans, unknown brokers and unknown topics are reported", async () 
   }
 }, 100_000)
 
-test("a drained broker gets no new replicas, and is unregistered after it stops", async () => {
+test('a drained broker gets no new replicas, and is unregistered after it stops', async () => {
   await client.admin.createTopic('stamps', { assignments: [[4, 1, 2]] })
   const drained = await on(['broker', 'drain', '4'])
   expect(drained.stdout).toBe('Broker 4 is drained: it has no replicas and gets no new ones.\n')

@@ -7,7 +7,7 @@ import { untilBrokersKnow } from '../processes/brokers-know.ts'
 import { type Ended, sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
-test("schemas are added, checked and shown, and their records are produced and consumed as JSON", async () => {
+test('schemas are added, checked and shown, and their records are produced and consumed as JSON', async () => {
   await using cluster = await startTemporaryCluster({ nodeCount: 1 })
   const run = async (line: string, input = ''): Promise<Ended> =>
     sluice([...line.split(' '), '--bootstrap', cluster.bootstrap], { input, cwd: cluster.dir })
@@ -103,7 +103,7 @@ test("schemas are added, checked and shown, and their records are produced and c
   expect((await run('schema delete orders-value --permanent --yes')).status).toBe(0)
 })
 
-test("over HTTP, every broker requires authentication and ACLs on the subject’s topic", async () => {
+test('over HTTP, every broker requires authentication and ACLs on the subject’s topic', async () => {
   await using cluster = await startTemporaryCluster({
     nodeCount: 2,
     set: [

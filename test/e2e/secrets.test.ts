@@ -49,7 +49,7 @@ test.each(lines.map((words) => [words.join(' ').split('\n')[0], words] as const)
   },
 )
 
-test("a stored password appears in no description of the cluster", async () => {
+test('a stored password appears in no description of the cluster', async () => {
   const env = { SLUICE_BOOTSTRAP: cluster.bootstrap }
   await cluster.client().admin.users.set('ann', mark)
   for (const line of ['user list --json', 'metadata tree --json', 'why controller'])
@@ -66,7 +66,7 @@ test.each<readonly [string, unknown]>([
   ['a misspelt key option', { tls: { keys: key } }],
   ['credentials in the address', { bootstrap: `ann:${mark}@127.0.0.1` }],
 ])(
-  "a client with %s does not reveal it when printed, in errors or in its log",
+  'a client with %s does not reveal it when printed, in errors or in its log',
   async (_, given) => {
     const shown: unknown[] = []
     const log = (...words: readonly unknown[]): void => {

@@ -66,7 +66,7 @@ test.each(['retry', 'delete'] as const)(
 )
 
 test.runIf(process.platform === 'linux' && existsSync('/usr/bin/script'))(
-  "dlq delete keeps records that arrive during the confirmation prompt",
+  'dlq delete keeps records that arrive during the confirmation prompt',
   async () => {
     await fail('dead-confirm', ['a', 'b'])
     const words = [

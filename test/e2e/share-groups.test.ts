@@ -5,7 +5,7 @@ import { sluice } from '../processes/command.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { asFiles, snippetsOf } from '../snippets.ts'
 
-test("the guide’s program and the CLI consume a queue, and its share group is described, reset and deleted", async () => {
+test('the guide’s program and the CLI consume a queue, and its share group is described, reset and deleted', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const on = async (...args: string[]): ReturnType<typeof sluice> =>

@@ -23,7 +23,7 @@ const tiny = [
   'metadata.max.retention.bytes=0',
 ]
 
-test("killed nodes, and a node with an empty disk, catch up from a metadata snapshot", async () => {
+test('killed nodes, and a node with an empty disk, catch up from a metadata snapshot', async () => {
   await using running = await startTemporaryCluster({ set: tiny })
   const { cluster, dir, bootstrap } = running
   const on = async (...args: readonly string[]): Promise<Ended> => {

@@ -34,7 +34,7 @@ await new Promise((resolve) => process.stdin.once('data', resolve))
 process.stdin.destroy()
 `
 
-test("two threads count words, and the application can be reset once it has stopped", async () => {
+test('two threads count words, and the application can be reset once it has stopped', async () => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   const { bootstrap } = running
   const command = async (...words: readonly string[]) =>

@@ -91,7 +91,7 @@ async function codeWith(token: string | (() => Promise<string>)): Promise<string
   }
 }
 
-test("a token authenticates its subject, unless it is expired, forged, or has the wrong audience or issuer", async () => {
+test('a token authenticates its subject, unless it is expired, forged, or has the wrong audience or issuer', async () => {
   expect(await codeWith(await tokenFor('ann'))).toBe('done')
   expect(await codeWith(await tokenFor('bob'))).toBe('TOPIC_AUTHORIZATION_FAILED')
   const wrong = [
@@ -107,7 +107,7 @@ test("a token authenticates its subject, unless it is expired, forged, or has th
   )
 })
 
-test("over HTTP, a token has the ACLs of its subject, and its session expires with it", async () => {
+test('over HTTP, a token has the ACLs of its subject, and its session expires with it', async () => {
   const api = `http://${running.status.nodes[0]?.http ?? ''}/api/v1`
   const statusWith = async (authorization: string): Promise<number> =>
     (await fetch(`${api}/topics/orders`, { headers: { authorization } })).status
@@ -123,7 +123,7 @@ test("over HTTP, a token has the ACLs of its subject, and its session expires wi
   await expect.poll(async () => statusWith(session), { timeout: 60_000, interval: 500 }).toBe(401)
 })
 
-test("a command reads its token from a file", async () => {
+test('a command reads its token from a file', async () => {
   const file = join(running.dir, 'token')
   writeFileSync(file, await tokenFor('ann'))
   const { stdout } = await sluice([

@@ -38,7 +38,7 @@ const loops: Readonly<Record<string, (builder: StreamsBuilder, seen: () => void)
   },
 }
 
-test.each(Object.entries(loops))("%s delays a timer by only a record", async (name, build) => {
+test.each(Object.entries(loops))('%s delays a timer by only a record', async (name, build) => {
   await using running = await TestCluster.start({ brokers: 1, ports: 'auto' })
   await using client = new Client({ bootstrap: running.bootstrap })
   await client.admin.createTopic('inputs', { partitions: 1 })

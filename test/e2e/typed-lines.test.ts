@@ -49,20 +49,20 @@ async function follow(line: string): Promise<void> {
   await typeAll(named.slice(-1))
 }
 
-test("the command suggested below a plan applies that plan", async () => {
+test('the command suggested below a plan applies that plan', async () => {
   await client.admin.createTopic('moved', { assignments: [[1]] })
   await untilBrokersKnow(client)
   await follow('reassign plan --topics moved --brokers 2')
   expect(await typeAll(['sluice topic describe moved --json'])).toMatch(/"replicas":\[(1,)?2/)
 })
 
-test("the command suggested by doctor --no-loss changes the setting", async () => {
+test('the command suggested by doctor --no-loss changes the setting', async () => {
   await typeAll(['sluice topic create kept --replication-factor 2'])
   await follow('doctor --no-loss kept')
   expect(await typeAll(['sluice config get topic kept min.insync.replicas'])).toMatch(/\b2\b/)
 })
 
-test("the command suggested below a list of dead letters retries only those records", async () => {
+test('the command suggested below a list of dead letters retries only those records', async () => {
   await typeAll(['sluice topic create jobs', 'sluice topic create jobs.dead'])
   const producer = client.producer()
   for (const reason of ['late', 'broken']) {
@@ -78,12 +78,12 @@ test("the command suggested below a list of dead letters retries only those reco
   expect(await typeAll(['sluice consume jobs'])).toBe('late\n')
 })
 
-test("the command suggested for a missing CA creates it in the right directory", async () => {
+test('the command suggested for a missing CA creates it in the right directory', async () => {
   await follow('cert issue first --dir keys')
   await typeAll(['sluice cert issue first --dir keys'])
 })
 
-test("the first steps of schema-registry.md and its program run as written", async () => {
+test('the first steps of schema-registry.md and its program run as written', async () => {
   const page = 'docs/guides/schema-registry.md'
   expect(await typeAll(shellLinesOf(page, 'schema add'))).toContain('"value":{"item":"tea"}')
   const programs = snippetsOf(page).map((program) =>
@@ -100,6 +100,6 @@ test.each([
   ['docs/operations/scaling.md', 'reassign plan'],
   ['docs/operations/scaling.md', '--throttle 50MB'],
   ['docs/operations/troubleshooting.md', '--under-replicated'],
-])("the block of %s with %s runs as written", async (page, text) => {
+])('the block of %s with %s runs as written', async (page, text) => {
   await typeAll(shellLinesOf(page, text))
 })

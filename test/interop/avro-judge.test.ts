@@ -15,7 +15,7 @@ const pom = `<project><modelVersion>4.0.0</modelVersion><groupId>sluice</groupId
 <dependencies><dependency><groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>${version}</version></dependency></dependencies></project>`
 
 test.skipIf(process.env['INTEROP'] !== 'all' || !isPresent('mvn', '--version'))(
-  "Avro’s SchemaCompatibility agrees with Sluice on 40,000 schema pairs (only in `npm run interop`; needs Maven and a JDK)",
+  'Avro’s SchemaCompatibility agrees with Sluice on 40,000 schema pairs (only in `npm run interop`; needs Maven and a JDK)',
   async () => {
     const dir = await fetched(`avro-${version}`, async (to) => {
       await writeFile(join(to, 'pom.xml'), pom)

@@ -28,7 +28,7 @@ function startWordCount({ bootstrap, dir }: TemporaryCluster, life: number): Chi
 }
 
 test.skipIf(!isWanted)(
-  "Kafka Streams counts words exactly once while it and a broker are killed",
+  'Kafka Streams counts words exactly once while it and a broker are killed',
   { timeout: limitMs + 60_000 },
   async () => {
     await using running = await startTemporaryCluster()

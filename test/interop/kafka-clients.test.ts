@@ -68,7 +68,7 @@ async function kcatReads(topic: string): Promise<readonly string[]> {
   return text.trim().split('\n').sort()
 }
 
-test("KafkaJS creates a topic, produces to it, describes it and deletes it", async () => {
+test('KafkaJS creates a topic, produces to it, describes it and deletes it', async () => {
   const client = kafkaJs()
   const admin = client.admin()
   const producer = client.producer({ createPartitioner: Partitioners.DefaultPartitioner })
@@ -102,7 +102,7 @@ test("KafkaJS creates a topic, produces to it, describes it and deletes it", asy
   await Promise.all([admin.disconnect(), producer.disconnect()])
 })
 
-test("KafkaJS transactions commit consumer offsets, and an aborted transaction has no effect", async () => {
+test('KafkaJS transactions commit consumer offsets, and an aborted transaction has no effect', async () => {
   await create('paid-by-kafkajs')
   const of = { topic: 'paid-by-kafkajs', partition: 0 }
   const producer = kafkaJs().producer({
@@ -170,7 +170,7 @@ async function readWith(consumer: KafkaJsConsumer, count: number): Promise<reado
   return values.sort()
 }
 
-test("a KafkaJS group commits its offsets, and can be reset and deleted", async () => {
+test('a KafkaJS group commits its offsets, and can be reset and deleted', async () => {
   await create('group-kafkajs')
   await fill('group-kafkajs', 6)
   const of = { groupId: 'kafkajs', topic: 'group-kafkajs' }
@@ -200,7 +200,7 @@ test("a KafkaJS group commits its offsets, and can be reset and deleted", async 
 })
 
 test.each(['classic', 'consumer'] as const)(
-  "a %s group of @platformatic/kafka resumes from its committed offsets",
+  'a %s group of @platformatic/kafka resumes from its committed offsets',
   async (groupProtocol) => {
     const topic = `group-platformatic-${groupProtocol}`
     await create(topic)
@@ -236,7 +236,7 @@ function platformatic(
   return new Consumer({ ...options, groupId, groupProtocol })
 }
 
-test("KafkaJS and @platformatic/kafka share the partitions of a topic in one group", async () => {
+test('KafkaJS and @platformatic/kafka share the partitions of a topic in one group', async () => {
   await create('group-mixed')
   const other = platformatic('mixed', 'classic')
   const stream = await other.consume({ topics: ['group-mixed'], mode: 'earliest' })
@@ -266,7 +266,7 @@ test("KafkaJS and @platformatic/kafka share the partitions of a topic in one gro
   await other.close(true)
 })
 
-test("@platformatic/kafka produces with every codec, and Sluice’s client reads it", async () => {
+test('@platformatic/kafka produces with every codec, and Sluice’s client reads it', async () => {
   await create('from-platformatic')
   const producer = new Producer({
     clientId: 'interop',
@@ -284,7 +284,7 @@ test("@platformatic/kafka produces with every codec, and Sluice’s client reads
 })
 
 test.skipIf(!hasKcat)(
-  "kcat and Sluice’s client read each other’s records in every codec (skipped without: apt-get install kcat)",
+  'kcat and Sluice’s client read each other’s records in every codec (skipped without: apt-get install kcat)',
   async () => {
     await create('from-sluice')
     await create('from-kcat')
@@ -318,7 +318,7 @@ for _ in range(500):
 `
 
 test.skipIf(python === undefined)(
-  "confluent-kafka for Python produces idempotently and consumes (skipped without: apt-get install python3-confluent-kafka)",
+  'confluent-kafka for Python produces idempotently and consumes (skipped without: apt-get install python3-confluent-kafka)',
   async () => {
     await create('from-python')
     await outputOf(python ?? '', ['-c', pythonProgram, running.bootstrap, 'from-python'])
@@ -327,7 +327,7 @@ test.skipIf(python === undefined)(
 )
 
 test.skipIf(!isWhole || !isPresent('go', 'version'))(
-  "franz-go produces and consumes (only in `npm run interop`; skipped without Go)",
+  'franz-go produces and consumes (only in `npm run interop`; skipped without Go)',
   async () => {
     await create('from-go')
     const cwd = new URL('franz-go', import.meta.url).pathname

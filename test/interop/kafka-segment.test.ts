@@ -31,7 +31,7 @@ const topics = [
 ]
 
 test.skipIf(process.env['INTEROP'] !== 'all' || kafka === undefined)(
-  "Kafka’s DumpLogSegments reads exported logs in every codec, as produced and recompressed (only in `npm run interop`)",
+  'Kafka’s DumpLogSegments reads exported logs in every codec, as produced and recompressed (only in `npm run interop`)',
   async () => {
     await using running = await startTemporaryCluster({ nodeCount: 1 })
     const target = await mkdtemp(join(tmpdir(), 'sluice-segments-'))

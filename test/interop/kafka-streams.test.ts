@@ -10,7 +10,7 @@ const classPath = fetchedKafka()?.classPath
 const program = new URL('StreamsWordCount.java', import.meta.url).pathname
 
 test.skipIf(!isWhole || classPath === undefined)(
-  "a Kafka Streams application gets its tasks through the streams protocol (only in `npm run interop`; skipped until `npm run bench -- --against kafka` has downloaded Kafka)",
+  'a Kafka Streams application gets its tasks through the streams protocol (only in `npm run interop`; skipped until `npm run bench -- --against kafka` has downloaded Kafka)',
   async () => {
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     const on = ['--bootstrap', cluster.bootstrap]

@@ -235,7 +235,7 @@ async function openTransaction(): Promise<void> {
 }
 
 describe.skipIf(!isWanted)(
-  "Kafka’s tools (only in `npm run interop`; skipped without Maven)",
+  'Kafka’s tools (only in `npm run interop`; skipped without Maven)',
   () => {
     beforeAll(async () => {
       const { classPath } = await fetchKafka()

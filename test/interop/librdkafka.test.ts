@@ -58,7 +58,7 @@ async function build(): Promise<void> {
 }
 
 describe.skipIf(!isWanted)(
-  "librdkafka (only in `npm run interop`; skipped without make and g++)",
+  'librdkafka (only in `npm run interop`; skipped without make and g++)',
   () => {
     let cluster: TemporaryCluster
 

@@ -16,7 +16,7 @@ import { startJava } from './java-process.ts'
 const patiently = { timeout: 300_000, interval: 500 }
 const limitMs = 900_000
 
-describe.skipIf(process.env['INTEROP'] !== 'all')("with Apache Kafka", () => {
+describe.skipIf(process.env['INTEROP'] !== 'all')('with Apache Kafka', () => {
   let kafka: KafkaCluster
   let here: TemporaryCluster
 
@@ -41,7 +41,7 @@ describe.skipIf(process.env['INTEROP'] !== 'all')("with Apache Kafka", () => {
   }
 
   test(
-    "producers, a consumer group and a Kafka Streams application resume on Sluice with only a new bootstrap address",
+    'producers, a consumer group and a Kafka Streams application resume on Sluice with only a new bootstrap address',
     { timeout: limitMs },
     async () => {
       using programs = await startJava([
@@ -82,7 +82,7 @@ describe.skipIf(process.env['INTEROP'] !== 'all')("with Apache Kafka", () => {
   )
 
   test(
-    "MirrorMaker 2 mirrors a topic back to Kafka, with its settings and group offsets",
+    'MirrorMaker 2 mirrors a topic back to Kafka, with its settings and group offsets',
     { timeout: limitMs },
     async () => {
       await run([
@@ -151,7 +151,7 @@ describe.skipIf(process.env['INTEROP'] !== 'all')("with Apache Kafka", () => {
   )
 
   test(
-    "distributed Kafka Connect copies a file through a topic exactly once, across a connector stop",
+    'distributed Kafka Connect copies a file through a topic exactly once, across a connector stop',
     { timeout: limitMs },
     async () => {
       const url = `http://127.0.0.1:${await freePort()}`

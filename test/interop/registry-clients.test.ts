@@ -66,7 +66,7 @@ test.skipIf(process.env['INTEROP'] !== 'all').for([
   ['confluent', runNode],
   ['python', runPython],
 ] as const)(
-  "the %s client and the SDK read each other’s records, and register the same schemas (only in `npm run interop`)",
+  'the %s client and the SDK read each other’s records, and register the same schemas (only in `npm run interop`)',
   async ([name, run]) => {
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     await using client = new Client({ bootstrap: cluster.bootstrap })

@@ -41,7 +41,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
 
     objectStoreContract(async (work) => work(await open()), 1010)
 
-    test("a range of a 40 MB object reads back unchanged", async () => {
+    test('a range of a 40 MB object reads back unchanged', async () => {
       const store = await open()
       const slices = Array.from({ length: 10 }, () => randomBytes(4_000_000))
       await store.put('large', slices, signal)
@@ -54,7 +54,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
     })
 
     test.each(['busy', 'reset', 'cut', 'hung'] as const)(
-      "with the fault %s, every call throws and none is retried",
+      'with the fault %s, every call throws and none is retried',
       async (fault) => {
         const store = await open()
         await store.put('a', [randomBytes(300_000)], signal)
@@ -79,7 +79,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
       },
     )
 
-    test("wrong credentials or a missing bucket are reported with advice and without secrets, and an AWS profile works", async () => {
+    test('wrong credentials or a missing bucket are reported with advice and without secrets, and an AWS profile works', async () => {
       const list = async (url: string, env: Readonly<Record<string, string>>) =>
         sluiceProcess(['backup', 'list', '--store', url, '--endpoint', server.endpoint], {
           env: { ...s3Login, ...env },
@@ -110,14 +110,14 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
       }
     })
 
-    test("a node does not start on a store that ignores conditional writes", async () => {
+    test('a node does not start on a store that ignores conditional writes', async () => {
       server.faults = () => 'unconditional'
       await expect(
         startTemporaryCluster({ nodeCount: 1, set: settingsFor(freshUrl()) }),
       ).rejects.toThrow(/does not enforce conditional writes/)
     })
 
-    test("records are uploaded to a flaky store, read from it, and restored in another cluster", async () => {
+    test('records are uploaded to a flaky store, read from it, and restored in another cluster', async () => {
       const url = freshUrl()
       const lines = Array.from({ length: 3000 }, (_, index) => String(index).padEnd(500, '.'))
       const expected = `${lines.join('\n')}\n`

@@ -8,7 +8,7 @@ import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 const isWhole = process.env['INTEROP'] === 'all'
 
 test.skipIf(!isWhole || fetchedKafka() === undefined)(
-  "kafka-console-share-consumer.sh and kafka-share-groups.sh work (only in `npm run interop`; skipped until `npm run bench -- --against kafka` has downloaded Kafka)",
+  'kafka-console-share-consumer.sh and kafka-share-groups.sh work (only in `npm run interop`; skipped until `npm run bench -- --against kafka` has downloaded Kafka)',
   async () => {
     await using cluster = await startTemporaryCluster({ nodeCount: 1 })
     const on = ['--bootstrap', cluster.bootstrap]

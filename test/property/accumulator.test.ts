@@ -184,7 +184,10 @@ class Numbers {
   epoch = 0
 
   judge(run: Run<number>): 'next' | 'known' | 'gap' {
-    const { id, epoch, baseSequence } = present(run.batches[0]?.numbered, 'a sequence number').producer
+    const { id, epoch, baseSequence } = present(
+      run.batches[0]?.numbered,
+      'a sequence number',
+    ).producer
     expect(id).toBe(7)
     if (epoch < this.epoch) return 'gap'
     const next = this.#next.get(String(epoch)) ?? 0
@@ -278,7 +281,7 @@ class NumberedModel {
   }
 }
 
-test("an idempotent producer writes records once and in order, despite lost requests and reordered responses", () => {
+test('an idempotent producer writes records once and in order, despite lost requests and reordered responses', () => {
   const act = fc.oneof(
     { weight: 9, arbitrary: fc.record({ type: fc.constant('put' as const), n: fc.integer({ min: 1, max: 1500 }) }) }, // prettier-ignore
     { weight: 8, arbitrary: fc.record({ type: fc.constant('send' as const), n: fc.nat(3) }) },
@@ -311,7 +314,7 @@ test("an idempotent producer writes records once and in order, despite lost requ
   expect(greatestFrameCount).toBe(5)
 })
 
-test("once the broker accepts requests again, every record is written in order and all memory is released", () => {
+test('once the broker accepts requests again, every record is written in order and all memory is released', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const model = new Model()

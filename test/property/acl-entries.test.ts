@@ -54,7 +54,7 @@ function seen(host: string): string {
   return shown.startsWith('::ffff:') ? '10.0.0.1' : shown
 }
 
-test("every accepted ACL matches some request", () => {
+test('every accepted ACL matches some request', () => {
   const acls = fc.record({
     resourceType: fc.constantFrom(...resourceTypes),
     patternType: fc.constantFrom(...patternTypes),
@@ -95,11 +95,11 @@ test.each<[Partial<Acl>, string]>([
   [{ principal: 'User:C = DE, O = Example, CN = eve' }, 'User:CN=ann,O=Example,C=DE'],
   [{ operation: 'cluster-action' }, 'Valid operations: read, write,'],
   [{ name: 'a b' }, 'not a valid topic name'],
-])("%j is rejected with a hint", (wrong, meant) => {
+])('%j is rejected with a hint', (wrong, meant) => {
   expect(refuseEntry({ ...entry, ...wrong })?.message).toContain(meant)
 })
 
-test("an IPv6 address is normalized to Node’s canonical form", () => {
+test('an IPv6 address is normalized to Node’s canonical form', () => {
   fc.assert(
     fc.property(fc.ipV6(), (address) => {
       const spelled = new URL(`http://[${address}]`).hostname.slice(1, -1)
@@ -110,7 +110,7 @@ test("an IPv6 address is normalized to Node’s canonical form", () => {
   )
 })
 
-test("a mirror’s topic pattern is rejected exactly when no valid topic name matches it", () => {
+test('a mirror’s topic pattern is rejected exactly when no valid topic name matches it', () => {
   const atom = fc.constantFrom(
     'a',
     '.',
@@ -146,7 +146,7 @@ test("a mirror’s topic pattern is rejected exactly when no valid topic name ma
   )
 })
 
-test("a group pattern is rejected exactly when no name matches it, in any alphabet", () => {
+test('a group pattern is rejected exactly when no name matches it, in any alphabet', () => {
   const atom = fc.constantFrom(';', 'ü', '^', '$', '[^\\s\\S]', '[^\u0000-ü]', '[^\u0000-\uffff]')
   const piece = fc.tuple(atom, fc.constantFrom('', '?', '+')).map((two) => two.join(''))
   const pattern = fc.array(piece, { minLength: 1, maxLength: 3 }).map((all) => `(${all.join('')})`)

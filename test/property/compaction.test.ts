@@ -165,7 +165,7 @@ function stateOf(records: readonly Seen[]): ReadonlyMap<string, Seen> {
   return newest
 }
 
-test("the newest record of each key survives unchanged, and tombstones get a delete horizon", () => {
+test('the newest record of each key survives unchanged, and tombstones get a delete horizon', () => {
   fc.assert(
     fc.property(batches, (plan) => {
       const all = encode(plan)
@@ -183,7 +183,7 @@ test("the newest record of each key survives unchanged, and tombstones get a del
   )
 })
 
-test("the materialized state is the same before and after compaction, and after tombstones are removed", () => {
+test('the materialized state is the same before and after compaction, and after tombstones are removed', () => {
   fc.assert(
     fc.property(batches, (plan) => {
       const all = encode(plan)
@@ -214,7 +214,7 @@ test('compacting again changes nothing', () => {
   )
 })
 
-test("batches keep their offsets, and the end offsets of epochs, producers and the log are preserved", () => {
+test('batches keep their offsets, and the end offsets of epochs, producers and the log are preserved', () => {
   fc.assert(
     fc.property(batches, (plan) => {
       const all = encode(plan)
@@ -244,7 +244,7 @@ test("batches keep their offsets, and the end offsets of epochs, producers and t
   )
 })
 
-test("with a small offset map, no newest record is lost, and repeated passes reach the same result", () => {
+test('with a small offset map, no newest record is lost, and repeated passes reach the same result', () => {
   const many = fc.array(fc.nat(5000), { minLength: 1200, maxLength: 1500 })
   fc.assert(
     fc.property(many, (keys) => {
@@ -275,7 +275,7 @@ test("with a small offset map, no newest record is lost, and repeated passes rea
   )
 })
 
-test("the offset map distinguishes and finds any number of keys, whatever their hashes", () => {
+test('the offset map distinguishes and finds any number of keys, whatever their hashes', () => {
   const key = fc.uint8Array({ maxLength: 3 })
   fc.assert(
     fc.property(fc.array(key, { maxLength: 3000 }), fc.integer(), (list, seed) => {

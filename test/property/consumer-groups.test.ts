@@ -113,7 +113,7 @@ function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): v
   else member.heartbeat(clerk, random.below(5) === 0)
 }
 
-test("no partition ever has two owners, and all are assigned once the group is stable", () => {
+test('no partition ever has two owners, and all are assigned once the group is stable', () => {
   for (let seed = 0; seed < 100; seed++) {
     const random = seededRandom(`groups-${seed}`)
     const clerk = new GroupClerk()
@@ -139,7 +139,7 @@ test("no partition ever has two owners, and all are assigned once the group is s
   }
 })
 
-test("replaying only the newest record of each key gives the same group state as replaying all records", () => {
+test('replaying only the newest record of each key gives the same group state as replaying all records', () => {
   const random = seededRandom('compacted')
   const clerk = new GroupClerk()
   for (const name of topics) clerk.setTopic(name, 5)

@@ -37,7 +37,8 @@ function checkPartition(
   const target = targetReplicas(partition)
   expect(target, 'a reassignment has target replicas').not.toEqual([])
   const isOver = target.every((id) => isr.includes(id))
-  if (isMoving(partition)) expect(isOver, 'a reassignment completes when all target replicas are in sync').toBe(false)
+  if (isMoving(partition))
+    expect(isOver, 'a reassignment completes when all target replicas are in sync').toBe(false)
 }
 
 /** When replicas are removed, the leader epoch must increase, and some remaining replica must have the records. */
@@ -65,7 +66,7 @@ function checkStep(before: MetadataImage, after: MetadataImage): void {
   }
 }
 
-test("the partition invariants P1, P2, P5 and P6 hold after every step", () => {
+test('the partition invariants P1, P2, P5 and P6 hold after every step', () => {
   fc.assert(
     fc.property(fc.array(anyAct, { minLength: 1, maxLength: 60 }), (acts) => {
       const clerk = new Clerk()

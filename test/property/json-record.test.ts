@@ -29,7 +29,7 @@ function contentOf({ key, value, headers, ...place }: PrintableRecord): object {
   return { partition, timestampMs, key: plain(key), value: plain(value), headers: list }
 }
 
-test("arbitrary bytes in the key, value, header names and header values survive the round trip", () => {
+test('arbitrary bytes in the key, value, header names and header values survive the round trip', () => {
   fc.assert(
     fc.property(record, (given) => {
       const line = utf8(JSON.stringify(jsonOf(given)))
@@ -40,7 +40,7 @@ test("arbitrary bytes in the key, value, header names and header values survive 
   )
 })
 
-test("headers are printed as an object by name, with headerOrder if a name is repeated", () => {
+test('headers are printed as an object by name, with headerOrder if a name is repeated', () => {
   const headers = [
     { name: 'a', value: utf8('1') },
     { name: 'b', value: undefined },
@@ -60,7 +60,7 @@ test("headers are printed as an object by name, with headerOrder if a name is re
   expect(printed).toHaveProperty('headerOrder', ['a', 'b', 'a'])
 })
 
-test("a line that is not a valid record is rejected with the reason", () => {
+test('a line that is not a valid record is rejected with the reason', () => {
   const refused = {
     'not JSON': '{"value":',
     'not a JSON object': '[1]',

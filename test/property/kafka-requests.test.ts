@@ -100,7 +100,7 @@ function respondTo(
 }
 
 test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
-  "%s: any request can be planned, and its error response can be encoded",
+  '%s: any request can be planned, and its error response can be encoded',
   (_, api) => {
     const { schema } = api
     const asked = fc.tuple(versionsOf(api), arbitraryOf(schema.request))
@@ -168,7 +168,7 @@ function numbersIn(response: unknown): readonly number[] {
 }
 
 test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
-  "%s: a response has only error codes that clients of its version know",
+  '%s: a response has only error codes that clients of its version know',
   (_, api) => {
     const asked = fc.tuple(versionsOf(api), arbitraryOf(api.schema.request))
     fc.assert(
@@ -183,7 +183,7 @@ test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
 )
 
 test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
-  "%s: corrupt bytes either decode or are rejected as malformed",
+  '%s: corrupt bytes either decode or are rejected as malformed',
   (_, api) => {
     const { schema } = api
     const damage = fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 }), fc.nat({ max: 3 }))

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { decodeRecord, encodeRecord } from '../../src/core/metadata/record-codec.ts'
 import { anyRecord } from './metadata-arbitrary.ts'
 
-test("every record survives encoding and decoding", () => {
+test('every record survives encoding and decoding', () => {
   fc.assert(
     fc.property(anyRecord, (record) => {
       expect(decodeRecord(encodeRecord(record))).toEqual({ ok: true, record })
@@ -13,7 +13,7 @@ test("every record survives encoding and decoding", () => {
   )
 })
 
-test("a truncated or padded record is rejected, never partly decoded", () => {
+test('a truncated or padded record is rejected, never partly decoded', () => {
   fc.assert(
     fc.property(anyRecord, fc.nat(), (record, cut) => {
       const bytes = encodeRecord(record)
@@ -24,7 +24,7 @@ test("a truncated or padded record is rejected, never partly decoded", () => {
   )
 })
 
-test("arbitrary bytes either decode or are rejected with a message, and never throw", () => {
+test('arbitrary bytes either decode or are rejected with a message, and never throw', () => {
   fc.assert(
     fc.property(
       fc.constantFrom(0, 2, 3, 4, 5, 9, 11, 12, 17, 18, 19, 20, 22),

@@ -21,7 +21,7 @@ const request = fc.record({
   producerEpoch: fc.oneof(fc.integer({ min: -1, max: 3 }), fc.constant(32_767)),
 })
 
-test("no two callers get the same producer ID", async () => {
+test('no two callers get the same producer ID', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(request, { minLength: 2, maxLength: 12 }), async (requests) => {
       await onBrokers(1, async (stage) => {
@@ -113,7 +113,7 @@ const reading = {
 }
 
 // Under KIP-848 a member may choose its ID, so the ID in a request counts as the caller's.
-test("a member gets either a fresh ID or the one that it sent, even after a restart", async () => {
+test('a member gets either a fresh ID or the one that it sent, even after a restart', async () => {
   const join = fc.record({
     kind: fc.constantFrom(...Object.entries<Join>(joins)),
     names: fc.option(fc.nat(), { freq: 2 }),
@@ -154,7 +154,7 @@ test("a member gets either a fresh ID or the one that it sent, even after a rest
 })
 
 // The tests of `core/schema` cover IDs that a request chooses, compaction, and restored logs.
-test("no two schemas get the same ID, despite concurrent callers, deletions and a restart", async () => {
+test('no two schemas get the same ID, despite concurrent callers, deletions and a restart', async () => {
   await using cluster = await startCluster(1)
   const { schemas } = cluster.client().admin
   await schemas.takeOver()

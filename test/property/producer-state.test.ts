@@ -70,7 +70,7 @@ function append(log: LogRecord[], states: readonly ProducerState[], wanted: Prod
     log.push({ id, epoch, sequence: firstSequence + index })
 }
 
-test("verdicts match a model that scans the whole log, including after a snapshot is restored", () => {
+test('verdicts match a model that scans the whole log, including after a snapshot is restored', () => {
   fc.assert(
     fc.property(
       fc.array(step, { maxLength: 60, size: 'max' }),

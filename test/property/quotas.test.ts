@@ -16,7 +16,7 @@ const anyEntity: fc.Arbitrary<QuotaEntity> = fc.oneof(
   fc.record({ type: fc.constant('user' as const), name: anyName, clientId: anyName }),
 )
 
-test("the most specific quota applies: user before client ID, and an exact name before the default before none", () => {
+test('the most specific quota applies: user before client ID, and an exact name before the default before none', () => {
   const quotas = fc.uniqueArray(anyEntity, { selector: quotaResource })
   const caller = fc.record({ user: anyName.filter((name) => name !== ''), clientId: anyName })
   fc.assert(
@@ -45,7 +45,7 @@ test("the most specific quota applies: user before client ID, and an exact name 
   )
 })
 
-test("an entity survives the round trip through its key, whatever characters its names contain", () => {
+test('an entity survives the round trip through its key, whatever characters its names contain', () => {
   const anyText = fc.string({ unit: fc.constantFrom('a', '/', '%', '2', 'F', '5', 'client') })
   const anyOne = fc.oneof(
     fc.record({ type: fc.constantFrom('client', 'ip', 'user'), name: anyText }),

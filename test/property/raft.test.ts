@@ -20,7 +20,7 @@ test('two majorities of a voter set always share a voter', () => {
   )
 })
 
-test("the high watermark is the greatest offset synced by a majority, once it covers a record of the current epoch", () => {
+test('the high watermark is the greatest offset synced by a majority, once it covers a record of the current epoch', () => {
   const facts = fc.record({
     syncedEnds: fc.array(offsets, { minLength: 1, maxLength: 7 }),
     epochStartOffset: offsets,
@@ -39,7 +39,7 @@ test("the high watermark is the greatest offset synced by a majority, once it co
   )
 })
 
-test("epoch end offsets match a list of the epoch of every record", () => {
+test('epoch end offsets match a list of the epoch of every record', () => {
   const lengths = fc.array(
     fc.record({ epochStep: fc.integer({ min: 1, max: 3 }), count: fc.integer({ min: 1, max: 5 }) }),
     { maxLength: 6 },

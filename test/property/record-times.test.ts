@@ -101,7 +101,7 @@ async function encoded(of: {
   return bytes
 }
 
-test("a timestamp lookup finds the first visible record with that timestamp or a later one", async () => {
+test('a timestamp lookup finds the first visible record with that timestamp or a later one', async () => {
   await fc.assert(
     fc.asyncProperty(
       history,
@@ -121,7 +121,7 @@ test("a timestamp lookup finds the first visible record with that timestamp or a
   )
 })
 
-test("the max-timestamp lookup finds the first visible record with the greatest timestamp", async () => {
+test('the max-timestamp lookup finds the first visible record with the greatest timestamp', async () => {
   await fc.assert(
     fc.asyncProperty(history, async (of) => {
       await onLog(of, async ({ log, records, upTo, lookup }) => {

@@ -55,7 +55,7 @@ function readAll(batch: Uint8Array): void {
   }
 }
 
-test("records survive encoding and decoding", () => {
+test('records survive encoding and decoding', () => {
   fc.assert(
     fc.property(records, fc.nat(), (list, from) => {
       const batch = encode(list, from)
@@ -76,7 +76,7 @@ test("records survive encoding and decoding", () => {
   )
 })
 
-test("truncation or a flipped bit is detected, except in the base offset and leader epoch", () => {
+test('truncation or a flipped bit is detected, except in the base offset and leader epoch', () => {
   fc.assert(
     fc.property(records, fc.nat(), fc.nat(), (list, at, bit) => {
       const batch = encode(list)
@@ -90,7 +90,7 @@ test("truncation or a flipped bit is detected, except in the base offset and lea
   )
 })
 
-test("records that are corrupt under a valid header are read or rejected, and reading terminates", () => {
+test('records that are corrupt under a valid header are read or rejected, and reading terminates', () => {
   fc.assert(
     fc.property(
       records,
@@ -107,7 +107,7 @@ test("records that are corrupt under a valid header are read or rejected, and re
   )
 })
 
-test("reading arbitrary bytes after a valid header terminates", () => {
+test('reading arbitrary bytes after a valid header terminates', () => {
   fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 400 }),
@@ -130,7 +130,7 @@ test("reading arbitrary bytes after a valid header terminates", () => {
   )
 })
 
-test("arbitrary bytes from a client fail validation without throwing", () => {
+test('arbitrary bytes from a client fail validation without throwing', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.boolean(), (noise, looksRight) => {
       if (looksRight && noise.length > 16) noise[16] = 2

@@ -59,7 +59,7 @@ function observe(trio: Trio, committed: Committed): void {
   }
 }
 
-test("a committed record stays on every ISR member, in any order of steps", () => {
+test('a committed record stays on every ISR member, in any order of steps', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 120 }), (steps) => {
       const trio = new Trio()
@@ -73,7 +73,7 @@ test("a committed record stays on every ISR member, in any order of steps", () =
   )
 })
 
-test("a leader’s high watermark never decreases", () => {
+test('a leader’s high watermark never decreases', () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 80 }), (steps) => {
       const trio = new Trio()

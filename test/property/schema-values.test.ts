@@ -84,7 +84,7 @@ test.each(serdes)('%s', (_, of) => {
   expect(takenCount).toBeGreaterThan(0)
 })
 
-test("a Uint8Array in a union with a map is written as bytes, although it is not a Buffer", () => {
+test('a Uint8Array in a union with a map is written as bytes, although it is not a Buffer', () => {
   const read = readBack(avro(['bytes', map]), { field: Uint8Array.of(1) })
   expect(read).toEqual({ field: Buffer.of(1) })
 })
@@ -130,12 +130,12 @@ test.each<[string, Serde<unknown>, unknown]>([
   ],
   ['paid is string 7', order, { paid: '7' }],
   ['paid.value is number 7', order, { paid: { case: 'card', value: 7 } }],
-])("a value is rejected because %s", (sentence, of, value) => {
+])('a value is rejected because %s', (sentence, of, value) => {
   expect(() => readBack(of, value)).toThrow(sentence)
 })
 
 test.each([{ order_id: undefined }, { card: null }, { paid: {} }])(
-  "a field without a value is accepted, whatever its name: %j",
+  'a field without a value is accepted, whatever its name: %j',
   (value) => {
     expect(readBack(order, value)).toMatchObject({ orderId: '', paid: { case: undefined } })
   },
@@ -149,6 +149,6 @@ test.each<[Serde<unknown>, object]>([
   [protobuf('repeated google.protobuf.StringValue'), { field: [{ value: 'x' }] }],
   [avro([map, inner]), { field: { Inner: { x: 7 } } }],
   [avro({ type: 'map', values: 'bytes' }), { field: { a: Buffer.of(1) } }],
-])("a decoded value can be encoded again: %#", (of, value) => {
+])('a decoded value can be encoded again: %#', (of, value) => {
   expect(readBack(of, readBack(of, value))).toMatchObject(value)
 })

@@ -110,7 +110,7 @@ function each(range: { first: number; last: number; deliveryCount: number }): re
   return Array.from({ length: last - first + 1 }, (_, at) => `${first + at}/${deliveryCount}`)
 }
 
-test("the same records are acquired as in the model, for any acknowledgements and leader changes", () => {
+test('the same records are acquired as in the model, for any acknowledgements and leader changes', () => {
   const property = fc.property(fc.array(acts, { maxLength: 80, size: 'max' }), (all) => {
     const model = new Model()
     const facts = () => ({ nowMs: model.nowMs, wallMs: model.nowMs, logEndOffset })
@@ -150,7 +150,7 @@ test("the same records are acquired as in the model, for any acknowledgements an
   fc.assert(property, { numRuns: 300 })
 })
 
-test("if the log loses its tail, the group’s end offset moves back so that new records are not skipped", () => {
+test('if the log loses its tail, the group’s end offset moves back so that new records are not skipped', () => {
   const open = [
     { first: 3, last: 8, deliveryCount: 1, phase: 'free', waitMs: 0, workerId: '' },
   ] as const
@@ -161,7 +161,7 @@ test("if the log loses its tail, the group’s end offset moves back so that new
   expect(share.saved(0, 0)).toMatchObject({ endOffset: 5, open: [{ first: 3, last: 4 }] })
 })
 
-test("a redelivery delay is not extended when the new leader’s clock is behind", () => {
+test('a redelivery delay is not extended when the new leader’s clock is behind', () => {
   const open = [
     { first: 0, last: 0, deliveryCount: 1, phase: 'free', waitMs: 500, workerId: '' },
   ] as const

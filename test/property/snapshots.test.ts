@@ -61,7 +61,7 @@ const others: readonly MetadataRecord[] = [
   })),
 ]
 
-test("a snapshot decodes to the original image, which encodes to the same bytes again", () => {
+test('a snapshot decodes to the original image, which encodes to the same bytes again', () => {
   fc.assert(
     fc.property(fc.array(anyAct, { maxLength: 40 }), (acts) => {
       const clerk = new Clerk()
@@ -81,7 +81,7 @@ test("a snapshot decodes to the original image, which encodes to the same bytes 
   )
 })
 
-test("a truncated or corrupt snapshot is rejected, never partly read", () => {
+test('a truncated or corrupt snapshot is rejected, never partly read', () => {
   const clerk = new Clerk()
   clerk.bringUp(1, 2, 3)
   clerk.create('a', { partitions: 700, replication: 3 })
@@ -105,7 +105,7 @@ test("a truncated or corrupt snapshot is rejected, never partly read", () => {
   }
 })
 
-test("an empty image survives the round trip", () => {
+test('an empty image survives the round trip', () => {
   const { image } = applyRecords(new Clerk().image(), [], { offset: offset(9), epoch: epoch(1) })
   const bytes = concatBytes([...encodeSnapshot({ image, voters })])
   expect(imageText(read(bytes, image).image)).toBe(imageText(image))

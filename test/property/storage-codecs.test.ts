@@ -72,7 +72,7 @@ test('a journal group reads back as it was written', () => {
   )
 })
 
-test("a journal group with one flipped bit does not decode", () => {
+test('a journal group with one flipped bit does not decode', () => {
   fc.assert(
     fc.property(aHeader, fc.array(anEntry, { maxLength: 5 }), fc.nat(), (header, entries, at) => {
       const { bytes } = encodeGroup(header, entries, { bodiesBytes: 0, seed: 7 })
@@ -83,7 +83,7 @@ test("a journal group with one flipped bit does not decode", () => {
   )
 })
 
-test("table rows survive the round trip, and an extent row with a flipped bit or another key does not decode", () => {
+test('table rows survive the round trip, and an extent row with a flipped bit or another key does not decode', () => {
   const anExtent: fc.Arbitrary<Extent> = fc
     .record({ run: aRun, segmentId: word, fileId: word, position: count })
     .filter(({ run }) => run.next > 0)

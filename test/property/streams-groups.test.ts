@@ -163,7 +163,7 @@ function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): v
   else member.heartbeat(clerk, random.below(5) === 0)
 }
 
-test("no task ever has two owners, and a stable group runs all tasks with standbys in other processes", () => {
+test('no task ever has two owners, and a stable group runs all tasks with standbys in other processes', () => {
   for (let seed = 0; seed < 15; seed++) {
     const random = seededRandom(`streams-groups-${seed}`)
     const clerk = new GroupClerk()
@@ -197,7 +197,7 @@ test("no task ever has two owners, and a stable group runs all tasks with standb
   }
 })
 
-test("replaying only the newest record of each key, in Kafka’s format, gives the same group as replaying all records", () => {
+test('replaying only the newest record of each key, in Kafka’s format, gives the same group as replaying all records', () => {
   const random = seededRandom('compacted-streams')
   const clerk = new GroupClerk()
   clerk.setTopic('a', 5)

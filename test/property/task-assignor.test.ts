@@ -126,11 +126,11 @@ function checkLife(seed: number): void {
   }
 }
 
-test("each task has one owner and standbys in other processes, and the load is balanced as members change", () => {
+test('each task has one owner and standbys in other processes, and the load is balanced as members change', () => {
   for (let seed = 0; seed < 20; seed++) checkLife(seed)
 })
 
-test("a rebalance moves no more tasks than balance requires", () => {
+test('a rebalance moves no more tasks than balance requires', () => {
   for (let seed = 0; seed < 100; seed++) {
     const random = seededRandom(`moves-${seed}`)
     const taskCount = 1 + random.below(30)
@@ -156,7 +156,7 @@ test("a rebalance moves no more tasks than balance requires", () => {
   }
 })
 
-test("members that rejoin in any order get the tasks whose state they have, with no warm-up", () => {
+test('members that rejoin in any order get the tasks whose state they have, with no warm-up', () => {
   for (let seed = 0; seed < 200; seed++) {
     const random = seededRandom(`back-${seed}`)
     const memberCount = 2 + random.below(5)

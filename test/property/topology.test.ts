@@ -95,31 +95,35 @@ test.each(seeds)('window sums equal a batch recomputation (seed %i)', (seed) => 
   expect(rowsOf('visits')).toEqual(visits)
 })
 
-test.each(seeds)("a table store equals a plain map while its cache evicts rows (seed %i)", (seed) => {
-  const random = seededRandom(seed)
-  const rows = new MemoryRows()
-  const model = new Map<string, number>()
-  const table = new TableStore({ rows, rowsMax: 8 }, serde.string, serde.int64)
-  for (let step = 0; step < 3000; step++) {
-    const key = String(random.below(20))
-    if (random.chance(0.6)) expect(table.get(key)?.value).toBe(model.get(key))
-    if (random.chance(0.2)) for (let other = 0; other < 10; other++) table.put(`-${other}`, step, 0)
-    if (random.chance(0.1)) table.flush()
-    if (random.chance(0.2)) {
-      model.delete(key)
-      table.put(key, undefined, step)
-    } else if (random.chance(0.8)) {
-      model.set(key, step)
-      table.put(key, step, step)
+test.each(seeds)(
+  'a table store equals a plain map while its cache evicts rows (seed %i)',
+  (seed) => {
+    const random = seededRandom(seed)
+    const rows = new MemoryRows()
+    const model = new Map<string, number>()
+    const table = new TableStore({ rows, rowsMax: 8 }, serde.string, serde.int64)
+    for (let step = 0; step < 3000; step++) {
+      const key = String(random.below(20))
+      if (random.chance(0.6)) expect(table.get(key)?.value).toBe(model.get(key))
+      if (random.chance(0.2))
+        for (let other = 0; other < 10; other++) table.put(`-${other}`, step, 0)
+      if (random.chance(0.1)) table.flush()
+      if (random.chance(0.2)) {
+        model.delete(key)
+        table.put(key, undefined, step)
+      } else if (random.chance(0.8)) {
+        model.set(key, step)
+        table.put(key, step, step)
+      }
     }
-  }
-  table.flush()
-  const again = new TableStore({ rows, rowsMax: 8 }, serde.string, serde.int64)
-  for (let key = 0; key < 20; key++)
-    expect(again.get(String(key))?.value).toBe(model.get(String(key)))
-})
+    table.flush()
+    const again = new TableStore({ rows, rowsMax: 8 }, serde.string, serde.int64)
+    for (let key = 0; key < 20; key++)
+      expect(again.get(String(key))?.value).toBe(model.get(String(key)))
+  },
+)
 
-test.each(seeds)("ordered rows equal a sorted map, including after reopening (seed %i)", (seed) => {
+test.each(seeds)('ordered rows equal a sorted map, including after reopening (seed %i)', (seed) => {
   const random = seededRandom(seed)
   const rows = new MemoryRows()
   const model = new Map<string, string>()
@@ -190,46 +194,51 @@ function writesOf(random: Random, round: number): readonly Write[] {
   })
 }
 
-test.each(seeds)("ordered rows lose nothing, wherever a crash truncates their changelog (seed %i)", (seed) => {
-  const random = seededRandom(seed)
-  const linesOf = (model: ReadonlyMap<string, string | undefined>): string[] =>
-    [...model]
-      .flatMap(([text, value]) => (value === undefined ? [] : `${text}=${value.trim()}`))
-      .sort()
-  let changelog: Put[] = []
-  let model = new Map<string, string | undefined>()
-  let running = restored(changelog)
-  for (let round = 0; round < 15; round++) {
-    const writes = writesOf(random, round)
-    const next = new Map([...model, ...writes])
-    const committedCount = changelog.length
-    running.apply(writes)
-    const [before, after] = [linesOf(model), linesOf(next)]
-    const allowed = new Set([...before, ...after])
-    const staying = [...next.keys()].filter(
-      (text) => model.get(text) !== undefined && next.get(text) !== undefined,
-    )
-    for (let count = committedCount; count <= changelog.length; count++) {
-      const crashed = restored(changelog.slice(0, count))
-      const [queried, listed] = [crashed.queried(), crashed.listed()]
-      expect(queried).toEqual(listed)
-      expect(listed.filter((line) => !allowed.has(line))).toEqual([])
-      expect(staying.filter((text) => crashed.ordered.get(text) === undefined)).toEqual([])
-      const repeated = changelog.slice(0, count)
-      restored(repeated).apply(writes)
-      expect(restored(repeated).listed()).toEqual(after)
+test.each(seeds)(
+  'ordered rows lose nothing, wherever a crash truncates their changelog (seed %i)',
+  (seed) => {
+    const random = seededRandom(seed)
+    const linesOf = (model: ReadonlyMap<string, string | undefined>): string[] =>
+      [...model]
+        .flatMap(([text, value]) => (value === undefined ? [] : `${text}=${value.trim()}`))
+        .sort()
+    let changelog: Put[] = []
+    let model = new Map<string, string | undefined>()
+    let running = restored(changelog)
+    for (let round = 0; round < 15; round++) {
+      const writes = writesOf(random, round)
+      const next = new Map([...model, ...writes])
+      const committedCount = changelog.length
+      running.apply(writes)
+      const [before, after] = [linesOf(model), linesOf(next)]
+      const allowed = new Set([...before, ...after])
+      const staying = [...next.keys()].filter(
+        (text) => model.get(text) !== undefined && next.get(text) !== undefined,
+      )
+      for (let count = committedCount; count <= changelog.length; count++) {
+        const crashed = restored(changelog.slice(0, count))
+        const [queried, listed] = [crashed.queried(), crashed.listed()]
+        expect(queried).toEqual(listed)
+        expect(listed.filter((line) => !allowed.has(line))).toEqual([])
+        expect(staying.filter((text) => crashed.ordered.get(text) === undefined)).toEqual([])
+        const repeated = changelog.slice(0, count)
+        restored(repeated).apply(writes)
+        expect(restored(repeated).listed()).toEqual(after)
+      }
+      model = next
+      if (random.chance(0.3)) continue
+      // A processor may write something else after a crash, so the next round starts from whatever the crash left.
+      const count = committedCount + random.below(changelog.length - committedCount + 1)
+      changelog = [
+        ...new Map(changelog.slice(0, count).map((row) => [textOf(row[0]), row])).values(),
+      ]
+      model = new Map(Array.from(restored(changelog).ordered.range(), (at) => [at.text, at.value]))
+      running = restored(changelog)
     }
-    model = next
-    if (random.chance(0.3)) continue
-    // A processor may write something else after a crash, so the next round starts from whatever the crash left.
-    const count = committedCount + random.below(changelog.length - committedCount + 1)
-    changelog = [...new Map(changelog.slice(0, count).map((row) => [textOf(row[0]), row])).values()]
-    model = new Map(Array.from(restored(changelog).ordered.range(), (at) => [at.text, at.value]))
-    running = restored(changelog)
-  }
-})
+  },
+)
 
-test("ordered rows permanently delete an entry that a crash left in two rows", () => {
+test('ordered rows permanently delete an entry that a crash left in two rows', () => {
   const changelog: Put[] = []
   const { apply } = restored(changelog)
   apply(Array.from({ length: 64 }, (_, at) => [String(100 + at), 'good']))
@@ -239,20 +248,23 @@ test("ordered rows permanently delete an entry that a crash left in two rows", (
   expect(restored(changelog).listed().at(-1)).toBe('162=good')
 })
 
-test.each(['100', '163'])("ordered rows keep a split page when its entry %s is rejected", (text) => {
-  const changelog: Put[] = []
-  const { ordered, apply, listed } = restored(changelog)
-  apply(Array.from({ length: 64 }, (_, at) => [String(100 + at), 'good']))
-  const before = listed()
-  ordered.set(text, 'bad')
-  ordered.set('0', 'good')
-  expect(ordered.flush.bind(ordered)).toThrow(RowRefusedError)
-  ordered.flush()
-  expect(listed().slice(-64)).toEqual(before)
-  expect(restored(changelog).listed()).toEqual(listed())
-})
+test.each(['100', '163'])(
+  'ordered rows keep a split page when its entry %s is rejected',
+  (text) => {
+    const changelog: Put[] = []
+    const { ordered, apply, listed } = restored(changelog)
+    apply(Array.from({ length: 64 }, (_, at) => [String(100 + at), 'good']))
+    const before = listed()
+    ordered.set(text, 'bad')
+    ordered.set('0', 'good')
+    expect(ordered.flush.bind(ordered)).toThrow(RowRefusedError)
+    ordered.flush()
+    expect(listed().slice(-64)).toEqual(before)
+    expect(restored(changelog).listed()).toEqual(listed())
+  },
+)
 
-test("ordered rows with long values are split into rows small enough for a changelog", () => {
+test('ordered rows with long values are split into rows small enough for a changelog', () => {
   const rows = new MemoryRows()
   const ordered = new OrderedRows({ rows, rowsMax: 64 }, serde.string)
   const texts = Array.from({ length: 200 }, (_, at) => String(1000 + at))
@@ -264,7 +276,7 @@ test("ordered rows with long values are split into rows small enough for a chang
   expect([...again.range()].map(({ text }) => text)).toEqual(texts)
 })
 
-test.each([0, 1, 2])("a byte map equals a plain map (seed %i)", (seed) => {
+test.each([0, 1, 2])('a byte map equals a plain map (seed %i)', (seed) => {
   const random = seededRandom(seed)
   const bytes = new ByteMap()
   const model = new Map<string, string>()

@@ -1,0 +1,141 @@
+/**
+ * Injects violations of the static checks in `npm run check`, and verifies that the responsible tool reports each one.
+ * All violations go into one copy of the tree, so that each tool runs only once.
+ */
+import { spawn } from 'node:child_process'
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+
+const root = new URL('../..', import.meta.url).pathname
+const copy = mkdtempSync(join(tmpdir(), 'sluice-violations-'))
+
+/** This is an error only under `noUncheckedIndexedAccess`, so it shows that the project's compiler options apply. */
+const wrongType = '/** Injected. */\n/** Injected. */\nexport const injected: number = [1][0]\n'
+
+const breaches: Readonly<Record<string, string>> = {
+  'src/core/replica/injected-host.ts':
+    "/** Injected. */\nimport { readFileSync } from 'node:fs'\n/** Injected. */\nexport const injected = readFileSync\n",
+  'src/core/replica/injected-clock.ts':
+    '/** Injected. */\n/** Injected. */\nexport const startedAtMs = Date.now()\n',
+  'src/engine/broker/injected-layer.ts':
+    "/** Injected. */\nexport { target as injected } from '../client/injected-target.ts'\n",
+  'src/engine/client/injected-target.ts': '/** Injected. */\nexport const target = 1\n',
+  'src/engine/broker/injected-promise.ts':
+    '/** Injected. */\nconst work = async (): Promise<void> => Promise.resolve()\n/** Injected. */\nexport function start(): void {\n  work()\n}\n',
+  'src/engine/broker/injected-spread.ts':
+    '/** Injected. */\n/** Injected. */\nexport const injected = { ...{ lingerMs: 1 }, ackMs: 2 }\n',
+  'src/engine/broker/injected-type.ts': wrongType,
+  'src/console/injected-type.ts': wrongType,
+  'scripts/injected-type.ts': wrongType,
+}
+
+/** Tests have their own lint configuration. The file has a type error and a floating promise. */
+const testBreach = {
+  path: 'test/unit/injected-test.ts',
+  text: `${wrongType}Promise.resolve()\n`,
+}
+
+/** An unused export, appended to a file that is otherwise in use. */
+const deadExport = {
+  path: 'src/base/assert.ts',
+  text: '\n/** Injected. */\nexport const injectedDead = 1\n',
+}
+
+const outputs = new Map<string, string>()
+
+beforeAll(async () => {
+  for (const name of ['src', 'scripts', 'test', 'proto', 'package.json', 'tsconfig.json'])
+    cpSync(join(root, name), join(copy, name), { recursive: true })
+  cpSync(join(root, '.gitignore'), join(copy, '.gitignore'))
+  symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'))
+  for (const [path, text] of Object.entries(breaches)) {
+    mkdirSync(dirname(join(copy, path)), { recursive: true })
+    writeFileSync(join(copy, path), text)
+  }
+  writeFileSync(join(copy, testBreach.path), testBreach.text)
+  appendFileSync(join(copy, deadExport.path), deadExport.text)
+  // Use the project's compiler options, but only on the injected files. The static checks cover all other files.
+  const pure = { extends: './tsconfig.pure.json', include: ['../../src/core/replica/injected-*'] }
+  writeFileSync(join(copy, 'scripts/lint/injected.json'), JSON.stringify(pure))
+  const injected = Object.keys(breaches)
+  const lint = 'scripts/lint'
+  await Promise.all([
+    run('lint', ['oxlint/bin/oxlint', '-c', `${lint}/oxlint.json`, '-f', 'unix', ...injected]).then(
+      async () => run('knip', ['knip/bin/knip.js', '--config', `${lint}/knip.json`]),
+    ),
+    run('tests', ['oxlint/bin/oxlint', '-c', `${lint}/oxlint-tests.json`, testBreach.path]),
+    run('layers', [
+      'dependency-cruiser/bin/dependency-cruiser.mjs',
+      ...['--config', `${lint}/layers.cjs`, ...injected],
+    ]).then(async () => run('pure', ['typescript-7/bin/tsc', '-p', `${lint}/injected.json`])),
+  ])
+})
+
+afterAll(() => {
+  rmSync(copy, { recursive: true, force: true })
+})
+
+test('the core cannot import node:fs', () => {
+  expect(outputs.get('layers')).toMatch(
+    /base and core touch no host: src\/core\/replica\/injected-host\.ts/,
+  )
+  expect(outputs.get('pure')).toMatch(/injected-host\.ts.*error TS/)
+})
+
+test('the core cannot read the clock', () => {
+  expect(linted('injected-clock.ts')).toContain('no-restricted-properties')
+})
+
+test('the broker cannot import the client', () => {
+  expect(outputs.get('layers')).toMatch(/error engine\/broker imports only: .*injected-layer\.ts/)
+})
+
+test.each(['src/engine/broker', 'src/console', 'scripts'])('types are checked in %s', (folder) => {
+  expect(linted(`${folder}/injected-type.ts`)).toContain('TS2322')
+})
+
+test('tests are linted, but not type-checked', () => {
+  expect(outputs.get('tests')).toContain('no-floating-promises')
+  expect(outputs.get('tests')).not.toContain('TS2322')
+})
+
+test('a floating promise is reported', () => {
+  expect(linted('injected-promise.ts')).toContain('no-floating-promises')
+})
+
+test('a spread object literal, which hides fields from the compiler, is reported', () => {
+  expect(linted('injected-spread.ts')).toContain('plain-fields')
+})
+
+test('an unused export is reported', () => {
+  expect(outputs.get('knip')).toMatch(/injectedDead .*src\/base\/assert\.ts/)
+})
+
+function linted(name: string): string {
+  const lines = (outputs.get('lint') ?? '').split('\n')
+  return lines.filter((line) => line.includes(name)).join('\n')
+}
+
+async function run(name: string, command: readonly string[]): Promise<void> {
+  const [script = '', ...rest] = command
+  const child = spawn(process.execPath, [join(copy, 'node_modules', script), ...rest], {
+    cwd: copy,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  })
+  let output = ''
+  child.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()))
+  child.stderr.on('data', (chunk: Buffer) => (output += chunk.toString()))
+  const code = await new Promise<number | null>((resolve) => child.on('close', resolve))
+  outputs.set(name, output)
+  if (code === 0) throw new Error(`${name} reported no violation`)
+}
