@@ -31,7 +31,7 @@ COPY scripts/entry scripts/entry
 COPY cluster/container cluster/container
 COPY --from=built /sluice/dist/console dist/console
 
-# Group 0 may write there, since some platforms run images as any user of that group.
+# Group 0 needs write access, because some platforms run images as an arbitrary user in that group.
 RUN node -e "for (const path of ['/data', '/sluice/.compiled']) { fs.mkdirSync(path); fs.chownSync(path, 1000, 0); fs.chmodSync(path, 0o775) }"
 USER 1000:1000
 # Warming Node's compile cache here shortens each start and saves 25 MB of memory.

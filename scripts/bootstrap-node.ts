@@ -1,6 +1,6 @@
 /**
- * `./scripts/bootstrap-node`: one node on a machine of its own. Says what it will do, then formats, joins and
- * starts; what is done already is left alone, so that running it again changes nothing.
+ * `./scripts/bootstrap-node`: sets up one node on this host. It prints its plan, formats the directories, joins the
+ * cluster and starts the node. Completed steps are skipped, so the script is idempotent.
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { createConnection } from 'node:net'
@@ -29,36 +29,36 @@ import { openNodeTls } from '../src/edge/tls/node-tls.ts'
 import { clusterAt } from '../src/engine/node/directories.ts'
 import { formatNode } from '../src/engine/node/format-node.ts'
 
-const help = `Sets up a node on this machine and starts it in the background.
+const help = `Sets up a node on this host and starts it in the background.
 
-  ./scripts/bootstrap-node --id 1                        the first node: a cluster by itself
-  ./scripts/bootstrap-node --id 2 --seed 10.0.0.1:7093   joins as a broker; the seed is any node that runs
+  ./scripts/bootstrap-node --id 1                        create a single-node cluster
+  ./scripts/bootstrap-node --id 2 --seed 10.0.0.1:7093   join as a broker; the seed is any running node
 
-  --host ADDRESS   what others are told (default: the address that reaches the seed)
-  --port PORT      for clients and brokers (default 7092); quorum is one more, HTTP twelve less
-  --dir DIR        configuration, log and data (default .sluice/node-ID)
-  --settings FILE  settings that the nodes share: encryption, logins, rights. The file of another node will do
-  --set KEY=VALUE  one more, or another value, such as this node's ssl.keystore.location (repeatable)
-  --dry-run        only says what it would do`
+  --host ADDRESS   advertised address (default: the local address that reaches the seed)
+  --port PORT      client and inter-broker port (default 7092); the controller uses PORT+1, HTTP PORT-12
+  --dir DIR        directory for the configuration, log and data (default .sluice/node-ID)
+  --settings FILE  cluster-wide settings (TLS, authentication, ACLs); can be another node's configuration file
+  --set KEY=VALUE  add or override a setting, such as this node's ssl.keystore.location (repeatable)
+  --dry-run        print the plan without applying it`
 
 const readyMsMax = 120_000
 const answerMsMax = 10_000
-/** A node that runs asks the quorum for news several times a second. */
+/** A node counts as running if it fetched from the quorum this recently. Running nodes fetch several times a second. */
 const aliveMsMax = 5000
 const defaultPort = 7092
-/** The keys that this command decides, by its other options. */
+/** The settings that this script derives from its other options. */
 const ownKeys =
   /^(node\.id|broker\.id|process\.roles|(advertised\.)?listeners|http\.listener|controller\.quorum\.(voters|bootstrap\.servers)|log\.dirs?|metadata\.log\.dir)$/
 
 interface Wanted {
   readonly id: number
   readonly seed: Address | undefined
-  /** Absent when the command does not say. */
+  /** `host` and `port` are undefined unless they are given on the command line. */
   readonly host: string | undefined
   readonly port: number | undefined
   readonly dir: string
   readonly isDryRun: boolean
-  /** Path of the settings that the nodes share. */
+  /** Path of the file with the cluster-wide settings (`--settings`). */
   readonly shared: string | undefined
   readonly set: readonly string[]
 }
@@ -83,22 +83,27 @@ async function bootstrap(wanted: Wanted): Promise<void> {
   if (!isNew) await requireSame(wanted)
   const running = await processOf(dir)
   if (running !== undefined) {
-    console.log(`Node ${id} runs already (process ${running.pid}, ${dir}). Nothing was changed.`)
+    console.log(
+      `Node ${id} is already running (process ${running.pid}, ${dir}). Nothing was changed.`,
+    )
     return
   }
   if (isNew) await prepare(wanted)
-  else console.log(`Node ${id} is set up in ${dir}: it is started as it is.`)
+  else
+    console.log(
+      `Node ${id} is already set up in ${dir} and starts with its existing configuration.`,
+    )
   if (isDryRun) return
   const started = spawnNode(dir)
   await writeFile(processFileOf(dir), JSON.stringify(started.identity))
-  // A broker may come before its quorum; then it waits, and this command with it.
+  // A broker may start before its quorum is available. It then waits for the quorum, and so does this script.
   await waitForReady(started, { limitMs: readyMsMax, hasQuorum: async () => Promise.resolve(true) })
   console.log(`Node ${id} is ready (process ${started.identity.pid}, log ${logFileOf(dir)}).`)
-  console.log(`To stop it: kill ${started.identity.pid}. To start it again: the same command.`)
+  console.log(`To stop it, run: kill ${started.identity.pid}. To restart it, repeat this command.`)
   for (const sentence of await fullDisks([{ id, dir }])) console.log(sentence)
 }
 
-/** Refuses options that a node which is set up already would not follow. */
+/** Throws if the options conflict with the configuration of a node that is already set up. */
 async function requireSame(wanted: Wanted): Promise<void> {
   const { id, host, port, dir } = wanted
   const file = configFileOf(dir)
@@ -110,7 +115,7 @@ async function requireSame(wanted: Wanted): Promise<void> {
     Object.entries(await givenValues(wanted)).find(([key, value]) => written[key] !== value) ?? []
   if (other !== undefined)
     throw new Error(
-      `node ${id} is set up already, with another ${other}: leave it out, or change ${file}`,
+      `node ${id} is already set up with a different ${other}: omit the setting, or edit ${file}`,
     )
   const { listeners, 'advertised.listeners': told } = settings
   const isSame =
@@ -118,17 +123,17 @@ async function requireSame(wanted: Wanted): Promise<void> {
     (host === undefined || told.some((one) => one.includes(`//${bracketed(host)}:`)))
   if (isSame) return
   throw new Error(
-    `node ${id} is set up already, with another --host or --port: leave them out, or change ${file}`,
+    `node ${id} is already set up with a different --host or --port: omit them, or edit ${file}`,
   )
 }
 
-/** Prints what is to be done, then writes the configuration and formats the directories. */
+/** Prints the plan, then formats the directories and writes the configuration. */
 async function prepare(wanted: Wanted): Promise<void> {
   const { id, seed, port = defaultPort, dir, isDryRun } = wanted
   const needed = { grpc: port, http: port - 12, ...(seed === undefined && { quorum: port + 1 }) }
   const used = await firstUsedPort([{ ports: needed }])
   if (used !== undefined)
-    throw new Error(`port ${used} is in use on this machine: choose others with --port`)
+    throw new Error(`port ${used} is in use on this host: choose another with --port`)
   const isFirst = seed === undefined
   const given = await givenValues(wanted)
   const between = given['inter.broker.listener.name']?.trim() ?? 'CLIENT'
@@ -143,12 +148,13 @@ async function prepare(wanted: Wanted): Promise<void> {
   const host = wanted.host ?? found?.localAddress ?? ownAddress()
   const data = join(dir, 'data')
   const ports = storagePorts()
-  // Directories without a configuration are of a run that was interrupted: it goes on where that one ended.
+  // Formatted directories without a configuration file come from an interrupted run. Reuse their cluster ID to resume
+  // it.
   const known = await clusterAt(ports.files, join(data, 'metadata'))
   const cluster = known ?? found?.clusterId ?? ports.entropy.uuid()
   if (found !== undefined && found.clusterId !== cluster)
     throw new Error(
-      `${dir} is of cluster ${cluster}, the seed of ${found.clusterId}: take another --dir`,
+      `${dir} belongs to cluster ${cluster}, but the seed belongs to ${found.clusterId}: choose another --dir`,
     )
   const quorum = found?.controllers ?? [{ host, port: port + 1 }]
   const values: Readonly<Record<string, string>> = {
@@ -164,10 +170,10 @@ async function prepare(wanted: Wanted): Promise<void> {
   }
   console.log(
     seed === undefined
-      ? `Node ${id} begins cluster ${cluster} as broker and controller:`
+      ? `Node ${id} creates cluster ${cluster} as broker and controller:`
       : `Node ${id} joins cluster ${cluster} as a broker:`,
   )
-  console.log(`  others reach it at ${bracketed(host)}:${port} (another address: --host)`)
+  console.log(`  advertised address: ${bracketed(host)}:${port} (override it with --host)`)
   console.log(`  configuration, log and data are in ${dir}, which is formatted first`)
   if (isDryRun) return
   const settings = await settingsOf(values)
@@ -185,20 +191,21 @@ async function prepare(wanted: Wanted): Promise<void> {
     initialControllers: seed === undefined ? [self] : [],
     ignoreFormatted: true,
   })
-  // Written last: a node that has this file is set up. A setting may be a password.
-  const text = `# Made by scripts/bootstrap-node\n${writeProperties(values)}`
+  // The file is written last, because its presence marks the node as set up. It is private because it may contain
+  // passwords.
+  const text = `# Generated by scripts/bootstrap-node\n${writeProperties(values)}`
   await writeFile(configFileOf(dir), text, { mode: 0o600 })
 }
 
 type Values = Readonly<Record<string, string>>
 
-/** The values of `--settings` and `--set`. */
+/** Merges the settings from `--settings` and `--set`. `--set` takes precedence. */
 async function givenValues({ shared, set }: Wanted): Promise<Values> {
   const pairs = set.map(pairOf)
   const [decided] = pairs.find(([key]) => ownKeys.test(key)) ?? []
   if (decided !== undefined)
     throw new Error(
-      `${decided} follows from --id, --seed, --host, --port and --dir: leave it out of --set`,
+      `${decided} is derived from --id, --seed, --host, --port and --dir: remove it from --set`,
     )
   const inFile = shared === undefined ? {} : readProperties(await readFile(shared, 'utf8'))
   return Object.fromEntries([
@@ -212,7 +219,7 @@ async function settingsOf(values: Values): Promise<Settings> {
   return (await readConfig({ set })).settings
 }
 
-/** Calls other nodes as the new one will: with its certificate and its login. */
+/** Calls other nodes with the certificate and credentials that the new node will use. */
 interface Asker {
   readonly id: number
   readonly settings: Settings
@@ -236,20 +243,20 @@ interface Address {
   readonly port: number
 }
 
-/** A cluster as a new node needs to know it. */
+/** The cluster information that a new node needs in order to join. */
 interface Met {
   readonly clusterId: string
-  /** The address of this machine that reached the seed. */
+  /** The local address of the connection to the seed. */
   readonly localAddress: string
-  /** All of them, since each may be down when the node starts again, or when it looks for a new leader. */
+  /** All controllers, because any of them may be down when the node restarts or looks for a new leader. */
   readonly controllers: readonly Address[]
 }
 
-/** Asks the seed for its cluster. Throws when node `id` of that cluster runs somewhere. */
+/** Discovers the cluster through the seed. Throws if a node with the same ID is already running in that cluster. */
 async function meet(seed: Address, asker: Asker): Promise<Met> {
   const { id, settings } = asker
   const localAddress = await reach(seed)
-  // The seed may be a port for brokers or one of the quorum, and the two may differ in what they ask of callers.
+  // The seed may be a broker listener or a controller listener, and their security protocols may differ. Try both.
   const forBrokers = { ...seed, listener: settings['inter.broker.listener.name'] }
   const first = await ask(forBrokers, asker).catch(async (cause: unknown) =>
     ask(seed, asker).catch(() => {
@@ -259,7 +266,7 @@ async function meet(seed: Address, asker: Asker): Promise<Met> {
   const { quorum } = first.leader === undefined ? first : await ask(first.leader, asker)
   const replicas = [...(quorum?.voters ?? []), ...(quorum?.observers ?? [])]
   if (replicas.some(({ nodeId: other, lastFetchMs }) => other === id && lastFetchMs < aliveMsMax))
-    throw new Error(`node ${id} of this cluster runs elsewhere: take another --id`)
+    throw new Error(`node ${id} of this cluster is running elsewhere: choose another --id`)
   const controllers = quorum?.voters.flatMap(({ endpoint }) => endpoint ?? []) ?? []
   return {
     clusterId: first.clusterId,
@@ -268,7 +275,7 @@ async function meet(seed: Address, asker: Asker): Promise<Met> {
   }
 }
 
-/** Connects, and returns the address of this machine that did. */
+/** Connects to the seed and returns the local address of the connection. */
 async function reach(seed: Address): Promise<string> {
   return new Promise<string>((resolvePromise, reject) => {
     const socket = createConnection({ ...seed, timeout: answerMsMax })
@@ -280,9 +287,9 @@ async function reach(seed: Address): Promise<string> {
       socket.destroy()
       const isUnknown = cause?.syscall === 'getaddrinfo'
       const reason = isUnknown
-        ? `the name ${seed.host} leads nowhere from this machine`
-        : `nobody answers at ${nameOf(seed)}`
-      reject(new Error(`${reason}: --seed takes the address of a node that runs`))
+        ? `cannot resolve the host name ${seed.host}`
+        : `cannot connect to ${nameOf(seed)}`
+      reject(new Error(`${reason}: --seed takes the address of a running node`))
     }
     socket.once('error', fail)
     socket.once('timeout', () => {
@@ -291,7 +298,10 @@ async function reach(seed: Address): Promise<string> {
   })
 }
 
-/** Asks one node for the quorum. A controller that does not lead it names the leader instead. */
+/**
+ * Sends DescribeQuorum to one node. If the node is a controller but not the quorum leader, returns the leader's address
+ * instead.
+ */
 async function ask(
   address: Address & { readonly listener?: string },
   { id, transport }: Asker,
@@ -303,7 +313,7 @@ async function ask(
   const { entropy } = storagePorts()
   const channel = transport.connect({
     ...address,
-    role: 'broker', // as the new node itself; and the process waits for its answers
+    role: 'broker', // Connect as the new node will. This role also keeps the process alive for the responses.
     hello: {
       protocolMin: protocolVersions.min,
       protocolMax: protocolVersions.max,
@@ -317,9 +327,9 @@ async function ask(
     const found = channel.peer()?.clusterId
     if (!described.ok && (found === undefined || described.code === 'CLUSTER_AUTHORIZATION_FAILED'))
       throw new Error(described.message)
-    if (found === undefined) throw new Error('it does not say which cluster it is of')
+    if (found === undefined) throw new Error('it did not report a cluster ID')
     if (described.ok) return { clusterId: found, quorum: described.value }
-    // The first question of every new node: from the start of the log, and waiting for nothing.
+    // Find the leader as a new node does: fetch from offset 0, without waiting for records.
     const fetched = await channel.request(
       'quorum-fetch',
       {
@@ -339,8 +349,8 @@ async function ask(
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause)
     const hint =
-      'A cluster with encryption or logins takes --settings with the file of one of its nodes.'
-    throw new Error(`${nameOf(address)} does not answer as a node of Sluice: ${reason}\n${hint}`, {
+      'For a cluster with TLS or authentication, this script takes --settings with the configuration file of one of its nodes.'
+    throw new Error(`${nameOf(address)} did not respond as a Sluice node: ${reason}\n${hint}`, {
       cause,
     })
   } finally {
@@ -364,10 +374,10 @@ function read(): Wanted | undefined {
   })
   if (values.help) return undefined
   if (!/^\d{1,9}$/.test(values.id ?? ''))
-    throw new Error('--id takes the number of this node, unlike that of every other: --id 2')
+    throw new Error('--id takes a node ID that is unique in the cluster, such as --id 2')
   const id = Number(values.id)
   const own = values.port === undefined ? undefined : Number(values.port)
-  // The ports beside it must exist too.
+  // The HTTP port (12 lower) and the controller port (1 higher) must be valid too.
   if (own !== undefined && !(Number.isInteger(own) && own > 12 && own < 65_535))
     throw new Error(`--port takes a port from 13 to 65534, not '${values.port ?? ''}'`)
   const [, host = '', port = ''] = /^\[?(.+?)\]?:(\d+)$/.exec(values.seed ?? '') ?? []
@@ -375,7 +385,9 @@ function read(): Wanted | undefined {
     throw new Error(`--seed takes HOST:PORT of a node, such as 10.0.0.1:7093, not '${values.seed}'`)
   const dir = resolve(values.dir ?? join('.sluice', `node-${id}`))
   if (/[,\p{Cc}]/u.test(dir))
-    throw new Error(`${JSON.stringify(dir)} has a comma in its name, and log.dirs is a list`)
+    throw new Error(
+      `${JSON.stringify(dir)} contains a comma or a control character, which log.dirs does not allow: choose another --dir`,
+    )
   return {
     id,
     host: values.host,
@@ -395,7 +407,7 @@ function processFileOf(dir: string): string {
 async function processOf(dir: string): Promise<ProcessIdentity | undefined> {
   const text = await readFile(processFileOf(dir), 'utf8').catch(() => undefined)
   if (text === undefined) return undefined
-  // Written by `bootstrap` alone.
+  // The cast is safe because only `bootstrap` writes this file.
   const identity = JSON.parse(text) as ProcessIdentity
   return stateOf(identity) === 'gone' ? undefined : identity
 }
@@ -407,7 +419,7 @@ async function isThere(path: string): Promise<boolean> {
   )
 }
 
-/** The first address of this machine that others may reach. */
+/** Returns this host's first external IPv4 address, or the loopback address if it has none. */
 function ownAddress(): string {
   const all = Object.values(networkInterfaces()).flatMap((found) => found ?? [])
   return all.find(({ internal, family }) => !internal && family === 'IPv4')?.address ?? '127.0.0.1'

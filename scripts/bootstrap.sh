@@ -1,8 +1,8 @@
-# Sourced by the scripts beside it, in the root of the checkout: brings every dependency, Node 24
-# included, through npm (only when the lock file changed since), and puts that Node first in PATH.
+# Sourced by the other shell scripts from the root of the checkout. Installs all dependencies, including Node 24, through
+# npm if the lock file has changed since the last install. Then puts that Node first in PATH.
 installed=node_modules/.package-lock.json
 if [ -L node_modules ]; then
-  echo "node_modules is a link to $(readlink node_modules): npm would empty that folder. Remove the link, then run this again." >&2
+  echo "node_modules is a link to $(readlink node_modules): npm would empty that directory. Remove the link, then run this again." >&2
   exit 1
 fi
 if [ ! -x node_modules/node/bin/node ] || [ ! -e "$installed" ] || [ package-lock.json -nt "$installed" ]; then
@@ -14,7 +14,7 @@ if [ ! -x node_modules/node/bin/node ] || [ ! -e "$installed" ] || [ package-loc
     npm ci --no-audit --no-fund --loglevel=error --maxsockets=40 >&2
   )
   touch "$installed"
-  # npm has done this only if its own Node is new enough.
+  # Warm the compile cache. The `prepare` script does so only if npm itself runs on Node 24 or later.
   node_modules/node/bin/node scripts/entry/compile.js > /dev/null 2>&1 &
 fi
 [ -e node_modules/.bin/sluice ] || node scripts/entry/link.js

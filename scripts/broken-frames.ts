@@ -1,6 +1,7 @@
 /**
- * `npm run broken-frames`: sends broken requests of the Kafka protocol to a broker that it starts for that. The last line is the
- * verdict; the exit status is 1 when a frame did more than end its own connection, and then the frames stand above.
+ * `npm run broken-frames`: starts a broker and sends it malformed Kafka requests. The last line of output is the
+ * result. The exit status is 1 if a frame had any effect beyond closing its own connection, and the offending frames
+ * are then printed above the result.
  *
  *   npm run broken-frames -- [--rounds 20] [--seed X]
  */
@@ -24,7 +25,7 @@ async function main(): Promise<number> {
   }
   const { rounds, seed } = values
   if (!/^[1-9]\d{0,5}$/.test(rounds)) {
-    console.error(`broken-frames: --rounds takes a whole number from 1 on, not '${rounds}'.`)
+    console.error(`broken-frames: --rounds takes a positive integer, not '${rounds}'.`)
     return 2
   }
   const verdict = await sendBrokenFrames({ seed, roundCount: Number(rounds) }, (line) => {
@@ -34,9 +35,9 @@ async function main(): Promise<number> {
   const { frameCount, answeredCount, neighbourCount, heapMib, problems } = verdict
   const [before, after] = heapMib.map((mib) => mib.toFixed(1))
   console.log(
-    `broken frames, seed ${seed}: ${frameCount} sent, ${answeredCount} answered, ` +
-      `${neighbourCount} records of a neighbour written and read, heap ${before} to ${after} MiB: ` +
-      (problems.length === 0 ? 'nobody was harmed' : `${problems.length} problems`),
+    `broken frames, seed ${seed}: ${frameCount} sent, ${answeredCount} responses, ` +
+      `${neighbourCount} records produced and consumed by another client, heap ${before} to ${after} MiB: ` +
+      (problems.length === 0 ? 'no problems' : `${problems.length} problems`),
   )
   return problems.length === 0 ? 0 : 1
 }

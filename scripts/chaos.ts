@@ -1,6 +1,6 @@
 /**
- * `npm run chaos`: clusters of containers that are broken in every way while clients work, and a judge of
- * what the clients saw. Each run prints its plan first; the last line is the verdict.
+ * `npm run chaos`: injects faults into clusters of containers under client load, then checks what the clients observed.
+ * Each run prints its fault plan first. The last line of output is the result.
  *
  *   npm run chaos -- [--process] [--store] [--runs N] [--seconds S] [--seed X] [--only kill,cut]
  *                    [--partitions N] [--members N] [--member-life S]
@@ -59,7 +59,9 @@ async function main(): Promise<number> {
     }
     const docker = values.process ? undefined : await openDocker()
     if (typeof docker === 'string')
-      throw new Error(`containers not run: ${docker}. --process does the same on plain processes.`)
+      throw new Error(
+        `containers not run: ${docker}. Use --process to run the nodes as local processes.`,
+      )
     const verdict = await chaosCampaign({ ...campaign, ...(docker && { docker }) }, say).finally(
       docker?.janitor.close,
     )
@@ -73,6 +75,6 @@ async function main(): Promise<number> {
 
 function wholeNumber(text: string, option: string): number {
   if (!/^[1-9]\d{0,5}$/.test(text))
-    throw new Error(`${option} takes a whole number from 1 on, not '${text}'`)
+    throw new Error(`${option} takes a positive integer, not '${text}'`)
   return Number(text)
 }

@@ -14,17 +14,17 @@ interface Step {
   readonly command: readonly string[]
 }
 
-/** In the background a program has the lowest priority, and its output is kept for later. */
+/** A background program runs at the lowest priority, and its output is buffered. */
 type Ground = 'foreground' | 'background'
 
 const root = new URL('..', import.meta.url).pathname
 const tool = (path: string): string => join(root, 'node_modules', path)
 const lint = join(root, 'scripts/lint')
 
-/** Several threads would each check the shared types again. */
+/** With multiple threads, each thread would check the shared types again. */
 const tsc = [tool('typescript-7/bin/tsc'), '--singleThreaded', '-p']
 
-// The linter and the compiler are Go programs, which would collect their garbage whenever their heap has doubled.
+// The linter and the compiler are Go programs, which by default collect garbage whenever their heap doubles.
 process.env['GOGC'] ??= '400'
 
 const steps: readonly Step[] = [
@@ -37,7 +37,7 @@ const steps: readonly Step[] = [
     command: [tool('oxlint/bin/oxlint'), '-c', `${lint}/oxlint-tests.json`, 'test'],
   },
   {
-    name: 'types of base, core, engine and sim without a host',
+    name: 'types of base, core, engine and sim without Node APIs',
     command: [...tsc, `${lint}/tsconfig.pure.json`],
   },
   { name: 'format', command: [tool('oxfmt/bin/oxfmt'), '--check', '.'] },
@@ -56,7 +56,7 @@ async function main(): Promise<void> {
   const startedAtMs = performance.now()
   const total = process.argv.includes('--static') ? await runAll(steps) : await runWithTests()
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(0)
-  process.stdout.write(`\nThe gate took ${seconds} s.\n`)
+  process.stdout.write(`\nThe checks took ${seconds} s.\n`)
   process.stdout.write(describeOutcome(total))
   process.exitCode = total.failures.length === 0 ? 0 : 1
 }
@@ -80,7 +80,7 @@ async function runWithTests(): Promise<Outcome> {
   return [waited, computed].reduce(add, checked)
 }
 
-/** Two at a time: the machine that runs the gate may have two cores only. */
+/** Runs two steps at a time, because a CI host may have only two cores. */
 async function runAll(all: readonly Step[]): Promise<Outcome> {
   let next = 0
   let total: Outcome = { passed: 0, failures: [] }
@@ -122,7 +122,7 @@ async function runTests(
     )
     const { passed, failures } = outcomeOfReport(readFileSync(report, 'utf8'), root)
     if (status === 0 || failures.length > 0) return { passed, failures, output }
-    const why = `Vitest ended with status ${status} though no test failed: see "Unhandled Errors" above.`
+    const why = `Vitest exited with status ${status} although no test failed: see "Unhandled Errors" above.`
     return { passed, failures: [{ name: `the projects ${projects.join(', ')}`, why }], output }
   } finally {
     rmSync(folder, { recursive: true, force: true })

@@ -1,8 +1,8 @@
 /**
- * `npm run crash`: storage processes on real files that are killed, and lose their power, again and
- * again. The last line is the verdict; the exit status is 1 when something was lost, and then the
- * seed and the command that repeats it stand above; or when 100 cycles and more left out a line of
- * the crash matrix (`test/crash/README.md`).
+ * `npm run crash`: repeatedly kills storage processes that use real files, and simulates power loss. The last line of
+ * output is the result. The exit status is 1 if data was lost, in which case the seed and the command to reproduce it
+ * are printed above. It is also 1 if a run of 100 or more cycles missed a row of the crash matrix
+ * (`test/crash/README.md`).
  *
  *   npm run crash -- [--cycles 1000] [--seed X]
  *   npm run crash -- --mutants [--cycles 200]
@@ -31,11 +31,11 @@ async function main(): Promise<number> {
   const { seed, mutants } = values
   const cycles = values.cycles ?? (mutants ? '200' : '1000')
   if (!/^[1-9]\d{0,8}$/.test(cycles)) {
-    console.error(`crash: --cycles takes a whole number from 1 on, not '${cycles}'.`)
+    console.error(`crash: --cycles takes a positive integer, not '${cycles}'.`)
     return 2
   }
   if (mutants) return findMutants(Number(cycles))
-  // A few cycles, as when a seed is repeated, need not go through the whole crash matrix.
+  // A short run, such as the replay of a seed, need not cover the whole crash matrix.
   const mustCount = Number(cycles) < 100 ? [] : matrix
   const verdict = await crashCycles({ seed, cycleCount: Number(cycles), mustCount }, (line) => {
     console.log(line)

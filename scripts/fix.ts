@@ -1,4 +1,4 @@
-/** Writes what tools can write by themselves (`npm run fix`): generated types, the reference, lint fixes, format. */
+/** `npm run fix`: regenerates the gRPC types and the reference pages, applies lint fixes and formats the tree. */
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 

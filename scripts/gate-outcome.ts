@@ -1,4 +1,4 @@
-/** What the gate has found: how much passed, and what failed and why. */
+/** Collects the results of static checks and test runs, and formats the summary that `check.ts` prints. */
 import { relative } from 'node:path'
 import type { JsonTestResult, JsonTestResults } from 'vitest/node'
 
@@ -7,29 +7,28 @@ interface Failure {
   readonly why: string
 }
 
-/** The outcome of one step, one run of tests, or the sum of several. */
+/** The outcome of one step, one test run, or several of them combined. */
 export interface Outcome {
   readonly passed: number
   readonly failures: readonly Failure[]
 }
 
-/** Logs of continuous integration are often cut to their last hundred lines. */
+/** Limits the summary, because CI logs are often truncated to their last hundred lines. */
 const linesOfReasons = 60
 const charactersOfLine = 240
 
-/** Both outcomes as one. */
 export function add(one: Outcome, other: Outcome): Outcome {
   return { passed: one.passed + other.passed, failures: [...one.failures, ...other.failures] }
 }
 
-/** Reads what Vitest's reporter `json` wrote. Files are named from `root`. */
+/** Parses the output of Vitest's `json` reporter. File names in the result are relative to `root`. */
 export function outcomeOfReport(json: string, root: string): Outcome {
   const report = JSON.parse(json) as JsonTestResults
   const failures = report.testResults.flatMap((file) => failuresOf(file, relative(root, file.name)))
   return { passed: report.numPassedTests, failures }
 }
 
-/** A file that does not load, or whose hook throws, fails without a failed test. */
+/** A file that fails to load, or whose hook throws, is a failure even though none of its tests failed. */
 function failuresOf(file: JsonTestResult, path: string): Failure[] {
   const tests = file.assertionResults
     .filter((test) => test.status === 'failed')
@@ -42,7 +41,7 @@ function failuresOf(file: JsonTestResult, path: string): Failure[] {
     : tests
 }
 
-/** Each failure with the beginning of its reason, then the line `N passed, N failed`. */
+/** Formats each failure with the first lines of its reason, followed by the line `N passed, N failed`. */
 export function describeOutcome({ passed, failures }: Outcome): string {
   const linesOfEach = Math.floor(linesOfReasons / failures.length)
   const told = failures.flatMap(({ name, why }) => [

@@ -1,4 +1,7 @@
-/** `npm run locking`: an open cluster gets encryption, logins and rights as `docs/security/securing-a-running-cluster.md` says, and goes back. */
+/**
+ * `npm run locking`: enables TLS, authentication and ACLs on a running cluster, then reverts them. It follows the steps
+ * in `docs/security/securing-a-running-cluster.md`.
+ */
 import { walkLocking } from '../test/rolling/locking.ts'
 
 try {

@@ -1,6 +1,6 @@
 /**
- * `./scripts/quickstart`: the main job, seen with your own eyes. Exit status 1 if a record was lost,
- * duplicated or disordered. Leaves nothing running unless --keep.
+ * `./scripts/quickstart`: runs the failover demo and prints its report. The exit status is 1 if a record was lost,
+ * duplicated or reordered. The cluster is removed afterwards unless `--keep` is given.
  */
 import { parseArgs } from 'node:util'
 import { requireClusterOrEmpty } from '../src/app/local-cluster/cluster-dir.ts'
@@ -44,18 +44,18 @@ async function main(): Promise<void> {
 
 function verdict(complaints: readonly string[]): string {
   if (complaints.length === 0)
-    return 'Every acknowledged record is there, once and in order, although two leaders were killed.'
+    return 'Every acknowledged record was read back exactly once and in order, although two leaders were killed.'
   return `FAILED: ${complaints.join('; ')}.`
 }
 
-/** Removes what an interrupted run left behind; refuses a directory with anything else in it. */
+/** Removes the cluster of an interrupted run. Throws if the directory contains anything else. */
 async function removeEarlier(cluster: LocalCluster): Promise<void> {
   await requireClusterOrEmpty(values.dir)
   if ((await readState(values.dir)) !== undefined) await cluster.wipe()
   await requireClusterOrEmpty(values.dir)
 }
 
-/** The default ports when they are free, so that the commands find a cluster that --keep leaves running. */
+/** Prefers the default ports, so that CLI commands find a cluster that `--keep` leaves running. */
 async function portsToUse(): Promise<'default' | 'auto'> {
   const nodes = await planNodes({ nodeCount: 3, isSplit: false, ports: 'default' })
   return (await firstUsedPort(nodes)) === undefined ? 'default' : 'auto'

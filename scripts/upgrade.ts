@@ -1,6 +1,6 @@
 /**
- * `npm run upgrade`: clusters of each released version become this one node by node, and go back, while programs of all versions
- * work. `test/rolling/README.md` has the steps and the letters of an order.
+ * `npm run upgrade`: performs a rolling upgrade from each released version to this one, and a rollback, while clients
+ * of all versions run. `test/rolling/README.md` describes the steps and the letters of `--order`.
  *
  *   npm run upgrade -- [--from COMMIT] [--order bbbccC | --all]
  */
@@ -31,7 +31,7 @@ async function main(): Promise<number> {
     throw new Error(`--from takes ${names.join(' or ')}, not '${values.from}'`)
   for (const release of releases)
     if (!(await isInHistory(release)))
-      throw new Error(`git does not have ${release.name} here: run git fetch --unshallow`)
+      throw new Error(`${release.name} is not in this clone's history: run git fetch --unshallow`)
   const builds = await Promise.all(releases.map(buildOf))
   const programs = [...builds, thisBuild]
   const walks = builds
@@ -48,6 +48,6 @@ async function main(): Promise<number> {
       console.log(`  FAILED: ${cause instanceof Error ? cause.message : String(cause)}`)
     }
   }
-  console.log(`upgrade: ${walks.length} walks, ${failedCount} failed`)
+  console.log(`upgrade: ${walks.length} runs, ${failedCount} failed`)
   return failedCount === 0 ? 0 : 1
 }

@@ -1,10 +1,10 @@
-/** Writes a file that a script made, in the format of the tree. */
+/** Writes a generated file, formatted with the project's formatter settings. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { format, type FormatConfig } from 'oxfmt'
 
 const style = new URL('../.oxfmtrc.json', import.meta.url)
 
-/** Throws when the text is no valid source. */
+/** Throws if `text` has a syntax error. */
 export async function writeFormatted(path: string, text: string): Promise<void> {
   const { code, errors } = await format(
     path,

@@ -32,7 +32,7 @@ spec:
     - name: http
       port: 7080
 ---
-# One node at a time: two of three keep every partition writable.
+# Evict one node at a time: the other two keep every partition writable.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -50,7 +50,7 @@ metadata:
 spec:
   serviceName: sluice
   replicas: 3
-  # The first node is ready only when a second one runs.
+  # The first node is ready only once a second node is running.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -110,7 +110,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-            # With the namespace, so that clients in other namespaces can resolve the nodes.
+            # Includes the namespace, so that clients in other namespaces can resolve the nodes.
             - name: SLUICE_ADVERTISED_LISTENERS
               value: CLIENT://$(POD).sluice.$(NAMESPACE):7092,CONTROLLER://$(POD).sluice:7093
             # Broker processes per pod: half of its cores. Raise `resources` by the same factor. Additional ones listen on 7192, 7292, … of

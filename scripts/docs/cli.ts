@@ -1,4 +1,4 @@
-/** Builds the CLI reference from the command tree, so that it says what `--help` says. */
+/** Builds the CLI reference from the command tree, so that it always matches `--help`. */
 import { type Command } from 'commander'
 import { addCommand as addCompletion } from '../../src/app/cli/commands/completion.ts'
 import { fullNameOf, loadProgram, trailingHelp } from '../../src/app/cli/program.ts'

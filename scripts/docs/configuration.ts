@@ -134,7 +134,7 @@ const sizeUnits = [
   ['KiB', 2 ** 10],
 ] as const
 
-/** The default, followed by a round duration or size in a larger unit. */
+/** Formats the default value. A round duration or size is also shown in a larger unit. */
 function defaultOf(key: string, { default: value }: Setting): string {
   const text = code(printSettingValue(value))
   if (typeof value !== 'number' || value <= 0) return text

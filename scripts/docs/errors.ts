@@ -56,7 +56,7 @@ export function errorsPage(): Page {
   return referencePage('errors', blocks, undescribed(all.map((name) => [name, describe(name)])))
 }
 
-/** The doc comment above each `CODE:` entry of a source file. */
+/** Extracts the doc comment above each `CODE:` entry of a source file. */
 function commentsIn(path: string): readonly (readonly [string, string])[] {
   const text = readFileSync(join(root, 'src', path), 'utf8')
   return Array.from(

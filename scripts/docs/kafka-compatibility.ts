@@ -63,7 +63,7 @@ export function compatibilityPage(): Page {
   return referencePage('kafka-compatibility', blocks, problems)
 }
 
-/** The lines of a golden file, split into words. */
+/** Reads a golden file and splits each line into words. */
 function goldenRows(name: string): readonly Row[] {
   return readFileSync(join(root, 'test/golden/config', `${name}-of-kafka-4.3.txt`), 'utf8')
     .split('\n')
@@ -90,7 +90,10 @@ function apiRows(): { readonly served: readonly Row[]; readonly missing: readonl
   return { served, missing }
 }
 
-/** Kafka's default for these names its own files and listeners. The golden file has `x` where Kafka has no default. */
+/**
+ * Settings whose Kafka defaults name Kafka's own files and listeners. The golden file has `x` where Kafka has no
+ * default.
+ */
 const specificToNode =
   /listener|^(broker\.(id|rack)|node\.id|log\.dirs?|metadata\.log\.dir|ssl\.cipher\.suites|controller\.quorum\.(voters|bootstrap\.servers)|security\.inter\.broker\.protocol)$/
 
@@ -105,7 +108,7 @@ function parsed(
   return result
 }
 
-/** Sets each of Kafka's defaults in turn, and sees which effective setting changes. */
+/** Applies each of Kafka's defaults in turn, and returns the effective settings that change. */
 function differingDefaults(): readonly Row[] {
   const valuesWith = (values: Readonly<Record<string, string>>): ReadonlyMap<string, string> =>
     new Map(parsed(values).sourced.map(({ key, value }) => [key, printSettingValue(value)]))

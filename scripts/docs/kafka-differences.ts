@@ -1,9 +1,9 @@
-/** The facts of the Kafka compatibility page that no table of the server holds: what each difference means for a user. */
+/** The handwritten content of the Kafka compatibility page: what each difference means for a user. */
 
 const internal =
   'Used only between Kafka nodes. Sluice nodes use gRPC, so they cannot join a Kafka cluster.'
 
-/** Every API of Kafka that is not served must be here. */
+/** Must list every Kafka API that Sluice does not serve. */
 export const missingApis: readonly (readonly [RegExp, string])[] = [
   [/DelegationToken$/, 'No delegation tokens. Use SCRAM or OAUTHBEARER.'],
   [/Telemetry/, 'Clients do not push their metrics to brokers (KIP-714). They work normally.'],
@@ -17,7 +17,7 @@ export const missingApis: readonly (readonly [RegExp, string])[] = [
   ],
 ]
 
-/** Every API that is served in fewer versions than Kafka's must be here. */
+/** Must list every API for which Sluice supports fewer versions than Kafka. */
 export const versionNotes: Readonly<Record<string, string>> = {
   Fetch: 'Version 18 concerns only Kafka’s own replicas.',
   ListOffsets:
@@ -29,7 +29,7 @@ export const versionNotes: Readonly<Record<string, string>> = {
   DescribeLogDirs: 'Version 5 reports cordoned directories. Clients fall back to version 4.',
 }
 
-/** Every setting whose default differs from Kafka's must be here. */
+/** Must list every setting whose default differs from Kafka's. */
 export const defaultNotes: Readonly<Record<string, string>> = {
   'auto.create.topics.enable': 'Create a topic before its first use, or turn this on.',
   'controller.quorum.election.timeout.ms': 'Faster controller failover.',
@@ -52,7 +52,7 @@ export const defaultNotes: Readonly<Record<string, string>> = {
   'share.coordinator.state.topic.num.partitions': 'Fewer internal partitions.',
 }
 
-/** KIP, feature, status. */
+/** Each row is a KIP, its feature and its status. */
 export const kips: readonly (readonly [string, string, string])[] = [
   [
     '13, 55, 124, 219, 599, 612',
@@ -104,7 +104,7 @@ export const kips: readonly (readonly [string, string, string])[] = [
   ],
 ]
 
-/** Client, version, how it is tested. */
+/** Each row is a client, its version and how it is tested. */
 export const testedClients: readonly (readonly [string, string, string])[] = [
   ['kafkajs', '2.2.4', 'Every CI run'],
   ['@platformatic/kafka', '2.15.0', 'Every CI run'],

@@ -2,7 +2,7 @@
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join, normalize } from 'node:path'
 
-/** One line for each relative link whose file or heading does not exist. External links are not followed. */
+/** Returns one message for each relative link whose file or heading does not exist. External links are not checked. */
 export function brokenLinks(root: string): readonly string[] {
   const { files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
     readonly files: readonly string[]
@@ -43,7 +43,9 @@ function linksOf(markdown: string): readonly string[] {
   return links.filter((link) => !/^[a-z]+:/.test(link))
 }
 
-/** The anchors that GitHub gives to the headings, and explicit ones. A repeated heading gets a number. */
+/**
+ * Returns the explicit anchors and those that GitHub generates for headings. A repeated heading gets a numeric suffix.
+ */
 function anchorsOf(markdown: string): ReadonlySet<string> {
   const prose = withoutCodeBlocks(markdown)
   const anchors = new Set(Array.from(prose.matchAll(/<a id="([^"]+)"/g), ([, id = '']) => id))

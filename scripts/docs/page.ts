@@ -1,4 +1,4 @@
-/** What the generators of the reference pages share: the page type and Markdown building blocks. */
+/** The page type and the Markdown building blocks that the reference generators share. */
 import { fileURLToPath } from 'node:url'
 
 export const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -12,7 +12,7 @@ export interface Page {
   readonly problems: readonly string[]
 }
 
-/** A page of `docs/reference`, made of blocks separated by blank lines. */
+/** Builds a page of `docs/reference` from blocks, separated by blank lines. */
 export function referencePage(
   name: string,
   blocks: readonly string[],
@@ -23,7 +23,7 @@ export function referencePage(
   return { path: `docs/reference/${name}.md`, text, problems }
 }
 
-/** A table without column padding, so that a change to one row changes one line. */
+/** Formats a table without column padding, so that a change to one row changes only one line. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   return [head, head.map(() => '---'), ...rows]
     .map((cells) => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`)
@@ -34,12 +34,12 @@ export function code(text: string): string {
   return text === '' ? '' : `\`${text}\``
 }
 
-/** Plain text as Markdown. */
+/** Escapes plain text for Markdown. */
 export function escaped(text: string): string {
   return text.replaceAll(/[\\*_<>[\]$]/g, '\\$&')
 }
 
-/** One problem for each entry whose description is empty. */
+/** Returns one problem for each entry whose description is empty. */
 export function undescribed(entries: readonly (readonly [string, string])[]): readonly string[] {
   return entries.flatMap(([name, text]) => (text.trim() === '' ? `${name} has no description` : []))
 }

@@ -131,7 +131,7 @@ export async function sdkPages(): Promise<readonly Page[]> {
   }
 }
 
-/** Users get instances of a class that is exported only as a type from another call, so its constructor is not API. */
+/** Users never construct a class that is exported only as a type, so its constructor is not public API. */
 function removeInternalConstructors(project: ProjectReflection): void {
   const sources = entryPoints
     .map(({ directory }) => readFileSync(join(root, `src/app/${directory}/index.ts`), 'utf8'))
@@ -142,13 +142,13 @@ function removeInternalConstructors(project: ProjectReflection): void {
   }
 }
 
-/** An interface lists its inherited members itself, and the one that it extends may not be public. */
+/** Hides `extends` clauses. An interface already lists its inherited members, and its base may not be public. */
 function removeInheritance(project: ProjectReflection): void {
   for (const reflection of project.getReflectionsByKind(ReflectionKind.Interface))
     if (reflection instanceof DeclarationReflection) delete reflection.extendedTypes
 }
 
-/** TypeDoc's page without its title, and with links to our names of the other pages. */
+/** Removes the title of a TypeDoc page, and rewrites its links to use the names of the generated pages. */
 function withPageLinks(text: string): string {
   return entryPoints.reduce(
     (result, { directory, page }) => result.replaceAll(`](${directory}.md`, `](${page}.md`),

@@ -1,6 +1,6 @@
-// Builds the package in dist/: the command and the nodes in a few files (dist/app), and what programs import as one
-// CommonJS library with its types, by plain tsc (dist/library). `import` gets the same library through a
-// small module, so that a program which does both has one `SluiceError`.
+// Builds the package in dist/. The CLI and the server are bundled into dist/app. The importable entry points are
+// compiled by tsc into one CommonJS library with declarations, dist/library. `import` loads the same library through a
+// thin ES module, so a program that uses both `import` and `require` sees one `SluiceError` class.
 import { spawn } from 'node:child_process'
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -17,7 +17,7 @@ export async function build() {
   rmSync(dist, { recursive: true, force: true })
   await Promise.all([bundle(), compileLibrary()])
   writeFileSync(join(library, 'package.json'), '{ "type": "commonjs" }\n')
-  dropTypesOfOthers()
+  pruneDeclarations()
   const require = createRequire(import.meta.url)
   for (const { file, source } of entries) {
     const names = Object.keys(require(join(library, `${source}.js`)))
@@ -27,7 +27,10 @@ export async function build() {
   }
 }
 
-/** Compiles the files that the entries import, from a copy in which CommonJS finds its own words. */
+/**
+ * Compiles the entry points and their imports, from a copy of the source in which ESM-only syntax is rewritten for
+ * CommonJS.
+ */
 async function compileLibrary() {
   const source = join(library, 'source')
   cpSync(join(root, 'src'), source, { recursive: true })
@@ -35,10 +38,10 @@ async function compileLibrary() {
     if (!name.endsWith('.ts')) continue
     const path = join(source, name)
     const text = readFileSync(path, 'utf8')
-    const said = text
+    const rewritten = text
       .replaceAll('import.meta.url', "require('node:url').pathToFileURL(__filename).href")
       .replaceAll(" with { type: 'json' }", '')
-    if (said !== text) writeFileSync(path, said)
+    if (rewritten !== text) writeFileSync(path, rewritten)
   }
   const config = {
     extends: '../../../scripts/build/tsconfig.commonjs.json',
@@ -51,19 +54,19 @@ async function compileLibrary() {
   rmSync(source, { recursive: true })
 }
 
-/** The gate checks the types. Checking them here again would take longer than all the rest of a build. */
+/** Skips type checking, which CI does separately and which would take longer than the rest of the build. */
 async function compile(config) {
   const tsc = join(root, 'node_modules/typescript-7/bin/tsc')
   const child = spawn(process.execPath, [tsc, '--noCheck', '--singleThreaded', '-p', config], {
     stdio: 'inherit',
   })
-  const status = await new Promise((settle) => child.on('close', settle))
-  if (status !== 0) throw new Error(`tsc ended with status ${status} for ${config}`)
+  const status = await new Promise((onExit) => child.on('close', onExit))
+  if (status !== 0) throw new Error(`tsc exited with status ${status} for ${config}`)
 }
 
-// Types are there for the entries: those that none of them leads to are left out. Paths in the others end in .js,
-// which every version and setting of TypeScript finds.
-function dropTypesOfOthers() {
+// Deletes the declaration files that no entry point reaches. In the rest, rewrites import paths to end in .js, which
+// every TypeScript version and configuration can resolve.
+function pruneDeclarations() {
   const reached = new Set()
   const visit = (path) => {
     if (reached.has(path) || !existsSync(path)) return

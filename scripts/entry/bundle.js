@@ -1,5 +1,5 @@
-// Puts the command and the nodes into a few files, dist/app: a command loads them in half the time that it takes for
-// some 180 modules. Packages stay outside. The pages of the console, which nodes serve, are built with them.
+// Bundles the CLI and the server into a few files in dist/app, which load in half the time of about 180 separate
+// modules. npm dependencies stay external. Also builds the web console, which nodes serve.
 import { rmSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { rolldown } from 'rolldown'
@@ -9,16 +9,16 @@ const root = fileURLToPath(new URL('../../', import.meta.url))
 const programs = ['cli/main', 'server/main', 'server/schema-thread', 'web/search-thread']
 
 export async function bundle() {
-  const folder = `${root}dist/app`
-  rmSync(folder, { recursive: true, force: true })
+  const directory = `${root}dist/app`
+  rmSync(directory, { recursive: true, force: true })
   const bundled = await rolldown({
     input: Object.fromEntries(programs.map((name) => [name, `${root}src/app/${name}.ts`])),
     platform: 'node',
     external: (id) => !/^[./]/.test(id),
   })
-  // Modules look for others and for files from where they are: all of them lie as deep as src/app/cli.
+  // Modules locate files relative to their own path, so every output file must be as deeply nested as src/app/cli.
   const names = { entryFileNames: '[name].js', chunkFileNames: 'shared/[name]-[hash].js' }
-  await bundled.write({ dir: folder, format: 'esm', ...names })
+  await bundled.write({ dir: directory, format: 'esm', ...names })
   await bundled.close()
   await buildPages()
 }

@@ -1,4 +1,5 @@
-// Fills Node's compile cache with what a node runs, so that its first start is as fast and as small as the second.
+// Warms Node's compile cache with the server's modules, so that a node's first start takes no more time or memory than
+// later ones.
 import { enableCompileCache } from 'node:module'
 
 enableCompileCache()

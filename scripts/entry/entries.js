@@ -1,13 +1,18 @@
-// The entries of the package that a program can import, one a row: `name` as in `exports` of package.json,
-// `file` under dist/, and `source` under src/. A test compares package.json with them.
+/**
+ * Defines the package's importable entry points, and derives the matching fields of package.json. A test compares the
+ * two.
+ */
+
+// `name` is the key in the `exports` of package.json, `file` is the path under dist/, and `source` is the path under
+// src/.
 export const entries = [
   { name: '.', file: 'index', source: 'app/sdk/index' },
   { name: './streams', file: 'streams', source: 'app/streams/index' },
   { name: './testkit', file: 'testkit', source: 'app/testkit/index' },
 ]
 
-// The fields of package.json that follow from the rows. Whoever asks by `exports` gets an ES module or a CommonJS
-// one; `main`, `types` and `typesVersions` are for tools that do not read `exports` (moduleResolution node10).
+// Returns the fields of package.json that derive from `entries`. `exports` resolves to an ES module or a CommonJS
+// module. `main`, `types` and `typesVersions` are for tools that do not read `exports` (moduleResolution node10).
 export function packageFields() {
   const library = ({ source }) => `./dist/library/${source}`
   const [main, ...others] = entries

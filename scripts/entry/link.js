@@ -1,7 +1,8 @@
-// Script `prepare`, never run at users of the published package. npm runs it in two cases:
-// - it makes a package, for `npm pack` as for who installs from a git URL: dist/ is built;
-// - `npm ci` in a checkout, which is usable without a build step then: `npx sluice` finds the command,
-//   `import 'sluice'` and `require('sluice')` the sources, a node the pages of the console.
+// The `prepare` and `postpack` script. It never runs for users of the published package. npm runs `prepare` in two
+// cases:
+// - When it creates a package, for `npm pack` or an install from a git URL. The script builds dist/.
+// - On `npm ci` in a checkout. The script links `npx sluice`, `import 'sluice'` and `require('sluice')` to the sources
+//   and builds the web console, so that the checkout needs no build step.
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, relative } from 'node:path'
@@ -12,10 +13,10 @@ import { removePrepareScript, restorePrepareScript } from './prepare-script.js'
 const root = new URL('../../', import.meta.url)
 const manifest = new URL('package.json', root)
 
-// npm names the package's origin to `prepare` only when it makes a package.
+// npm passes `npm_package_resolved` to `prepare` only when it creates a package.
 if (process.env.npm_lifecycle_event === 'prepare' && process.env.npm_package_resolved) {
   if (!existsSync(new URL('node_modules/rolldown', root)))
-    throw new Error('The packages that build this one are missing: run npm ci first.')
+    throw new Error('The build dependencies are missing: run npm ci first.')
   const { build } = await import('./build.js')
   await build()
   // Only these commands run `postpack`, which restores the script.

@@ -1,5 +1,5 @@
-// Prints the lock file with the address of each package's archive at the registry given as argument. The lock file names no
-// registry, and without addresses npm first fetches the list of all versions of every package.
+// Prints the lock file with each package's tarball URL at the registry given as an argument. The lock file names no
+// registry, and without these URLs npm first fetches the full version list of every package.
 import { readFileSync } from 'node:fs'
 
 const registry = process.argv[2].replace(/\/$/, '')

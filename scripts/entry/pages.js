@@ -1,12 +1,13 @@
-// Builds the console, src/console, into dist/console: one page, one script and one style sheet, the last two with a hash in their names.
-// `node scripts/entry/pages.js` does it by hand; a node in a checkout does that itself when a source is newer than the page.
+// Builds the web console from src/console into dist/console: an HTML page, and a script and a style sheet with content
+// hashes in their names. Run it with `node scripts/entry/pages.js`. A node that runs from a checkout rebuilds the
+// console when a source file is newer than the page.
 import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { rolldown } from 'rolldown'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
-const folder = `${root}dist/console`
+const directory = `${root}dist/console`
 const read = (path) => readFileSync(`${root}${path}`, 'utf8')
 
 export async function buildPages() {
@@ -32,14 +33,15 @@ export async function buildPages() {
     page = page.replace(`console.${extension}`, name)
   }
   files.set('index.html', page)
-  mkdirSync(folder, { recursive: true })
-  // Several nodes of one checkout may build at once: each file appears whole, and the page last.
+  mkdirSync(directory, { recursive: true })
+  // Several nodes of one checkout may build concurrently, so each file is replaced atomically, and the page is written
+  // last.
   for (const [name, text] of files) {
-    writeFileSync(`${folder}-${process.pid}`, text)
-    renameSync(`${folder}-${process.pid}`, `${folder}/${name}`)
+    writeFileSync(`${directory}-${process.pid}`, text)
+    renameSync(`${directory}-${process.pid}`, `${directory}/${name}`)
   }
-  for (const name of readdirSync(folder))
-    if (!files.has(name)) rmSync(`${folder}/${name}`, { force: true })
+  for (const name of readdirSync(directory))
+    if (!files.has(name)) rmSync(`${directory}/${name}`, { force: true })
 }
 
 if (import.meta.main) await buildPages()

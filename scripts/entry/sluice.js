@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// The `sluice` command. A checkout runs the TypeScript sources (Node strips the types), the published
-// package its compiled ones, because Node refuses .ts files below node_modules. Imports almost
-// nothing, so that `sluice --help` answers at once.
+// Entry point of the `sluice` command. A checkout runs the TypeScript sources with Node's type stripping. The published
+// package runs the bundle, because Node does not load .ts files under node_modules. This file imports almost nothing,
+// so that `sluice --help` starts quickly.
 import { existsSync } from 'node:fs'
 import * as nodeModule from 'node:module'
 import { constants } from 'node:os'
@@ -11,19 +11,19 @@ const root = new URL('../../', import.meta.url)
 const source = new URL('src/app/cli/main.ts', root)
 const [major = 0] = process.versions.node.split('.').map(Number)
 
-// From the second start on, neither the compiler nor the type stripper (25 MB) is needed.
+// With the compile cache, later starts skip compilation and do not load the type stripper (25 MB).
 nodeModule.enableCompileCache?.()
 
 if (major < 24) await runUnderNewerNode()
 else await import(existsSync(source) ? source.href : new URL('dist/app/cli/main.js', root).href)
 
-/** An older Node hands over to the one of the npm package `node`, which a checkout has after `npm ci`. */
+/** Reruns the command with the Node binary from the npm package `node`, which a checkout has after `npm ci`. */
 async function runUnderNewerNode() {
   const node = newerNode()
   if (node === undefined) {
     const next = existsSync(source)
       ? 'run npm ci first'
-      : 'install one, or npm install node@24 here'
+      : 'upgrade Node, or run npm install node@24 here'
     process.stderr.write(
       `The sluice command needs Node 24 or later, and this is ${process.versions.node}: ${next}. Programs that import sluice run with Node 20 too.\n`,
     )
@@ -34,7 +34,7 @@ async function runUnderNewerNode() {
     stdio: 'inherit',
   })
   for (const signal of ['SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill(signal))
-  // A terminal sends Ctrl-C to both; passed on it would count as two.
+  // The terminal sends Ctrl-C to both processes. Forwarding it would deliver it to the child twice.
   process.on('SIGINT', () => undefined)
   child.on('exit', (code, signal) => {
     process.exit(code ?? 128 + constants.signals[signal])

@@ -1,11 +1,11 @@
 /**
- * The input of the main job: 200,000 real flights (npm package vega-datasets). The file is sorted
- * by time of day, which would send a second's worth of records to one partition; a fixed stride
- * mixes the hours, as they would come from many days, and every run has the same order.
+ * The input of the failover demo: 200,000 real flights from the npm package vega-datasets. The file is sorted by time
+ * of day, so in file order each second's records would go to one partition. A fixed stride mixes the hours, and gives
+ * every run the same order.
  */
 import { readFile } from 'node:fs/promises'
 
-/** One record: its place in the run and what is sent. */
+/** One record of the demo. `index` is its position in the send order. */
 export interface Flight {
   readonly index: number
   /** Hour of departure, 0 to 23. */
@@ -20,12 +20,12 @@ interface Row {
 }
 
 const source = new URL('../../node_modules/vega-datasets/data/flights-200k.json', import.meta.url)
-/** Prime, so that it visits every row once. */
+/** A prime that does not divide the row count, so that every row is visited exactly once. */
 const stride = 7919
 
-/** All flights, in the order in which they are sent. */
+/** Returns all flights in send order. */
 export async function readFlights(): Promise<readonly Flight[]> {
-  // The file of the package, of a pinned version.
+  // The cast is safe because the package version is pinned.
   const rows = JSON.parse(await readFile(source, 'utf8')) as readonly Row[]
   return rows.map((_, index) => {
     const { delay, distance, time } = rows[(index * stride) % rows.length] ?? {

@@ -1,33 +1,33 @@
 /**
- * Remembers which record was acknowledged where and when, and which was read back. From this come the
- * verdicts: records lost, duplicated or out of order, and the longest pauses.
+ * Records the time, partition and offset of each acknowledgement in the failover demo. Comparing these with the records
+ * that were read back reveals lost, duplicated and reordered records. The times give the longest pauses.
  */
 
-/** Where a record was read. */
+/** A record that was read back, with its partition and offset. */
 export interface ReadRecord {
   readonly partition: number
   readonly offset: number
   readonly index: number
 }
 
-/** The audit of a whole run. */
+/** The result of verifying a run. */
 export interface Audit {
   readonly acknowledgedCount: number
   readonly failedCount: number
-  /** The message of the first failed send; empty when none failed. */
+  /** The error message of the first failed send, or empty if none failed. */
   readonly firstFailure: string
   readonly readCount: number
-  /** Acknowledged and never read. */
+  /** Records that were acknowledged but never read. */
   readonly lostCount: number
-  /** Read more than once: a retried batch. */
+  /** Repeated occurrences of a record, as a retried batch would cause. */
   readonly duplicateCount: number
-  /** First occurrences of a partition that are not in the order of sending. */
+  /** Records whose first occurrence in a partition is out of send order. */
   readonly disorderCount: number
-  /** Read at another place than the acknowledgement said. */
+  /** Acknowledged records that were not read at their acknowledged partition and offset. */
   readonly misplacedCount: number
 }
 
-/** Records of one run, by index. */
+/** Tracks the records of one run by index. */
 export class Ledger {
   readonly #ackedAtMs: Float64Array
   readonly #ackedPartition: Int32Array
@@ -44,22 +44,19 @@ export class Ledger {
     this.#ackedOffset = new Float64Array(recordCount).fill(-1)
   }
 
-  /** How many records are acknowledged so far. */
   get acknowledgedCount(): number {
     return this.#acknowledgedCount
   }
 
-  /** How many sends failed so far. */
   get failedCount(): number {
     return this.#failedCount
   }
 
-  /** A record was handed to the producer. */
+  /** Records that a record was passed to the producer. */
   sent(index: number, nowMs: number): void {
     this.#sentAtMs[index] = nowMs
   }
 
-  /** A record was acknowledged. */
   acknowledged(
     index: number,
     at: { readonly partition: number; readonly offset: number; readonly nowMs: number },
@@ -70,14 +67,14 @@ export class Ledger {
     this.#acknowledgedCount += 1
   }
 
-  /** A send ended without an acknowledgement. */
+  /** Records that a send failed without an acknowledgement. */
   failed(cause: unknown): void {
     if (this.#failedCount === 0)
       this.#firstFailure = cause instanceof Error ? cause.message : String(cause)
     this.#failedCount += 1
   }
 
-  /** How many were acknowledged from one moment to before another. */
+  /** Counts the records acknowledged in [fromMs, toMs). */
   countBetween(fromMs: number, toMs: number): number {
     return this.#ackedAtMs.reduce(
       (count, atMs) => (atMs >= fromMs && atMs < toMs ? count + 1 : count),
@@ -86,8 +83,8 @@ export class Ledger {
   }
 
   /**
-   * The longest time, on any partition, that passed without an acknowledgement although a record
-   * waited for one; only pauses that lie, in part at least, between the two moments.
+   * Returns the longest time that any partition had a pending record but received no acknowledgement. Only pauses that
+   * overlap [fromMs, toMs) count.
    */
   longestPauseMs(fromMs: number, toMs: number): number {
     let longestMs = 0
@@ -103,7 +100,7 @@ export class Ledger {
     return longestMs
   }
 
-  /** Compares what was acknowledged with what was read, which must be in offset order per partition. */
+  /** Compares the acknowledgements with `read`, which must be in offset order within each partition. */
   audit(read: readonly ReadRecord[]): Audit {
     const seen = new Set<number>()
     const lastFirst = new Map<number, number>()

@@ -1,9 +1,9 @@
 /**
- * How many records of the main job may be sent by now: a steady rate, which waits at a mark until the kill that belongs
- * there has happened. So both kills come in the middle of the work, however long a busy machine takes for them.
+ * Paces the failover demo's producer. It sends at a steady rate, but pauses at fixed points until the next kill has
+ * happened. Both kills therefore occur under load, however slow the host is.
  */
 
-/** Shares of the records up to which they are sent before the first kill, before the second one, and after both. */
+/** The fraction of the records that may be sent before the first kill, before the second kill, and after both. */
 const marks = [0.4, 0.8, 1]
 
 export class Pace {
@@ -23,17 +23,17 @@ export class Pace {
     this.#lookedAtMs = options.nowMs
   }
 
-  /** A node was killed. */
+  /** Records a kill, which raises the send limit. */
   killed(): void {
     this.#killCount += 1
   }
 
-  /** No more kills will come, so the rest waits for none. */
+  /** Lifts the send limit, because no more kills will happen. */
   endKills(): void {
     this.#killCount = marks.length
   }
 
-  /** The number of records to have been sent at this time; the rate stays as it is after a wait. */
+  /** Returns how many records should have been sent by `nowMs`. There is no catch-up burst after a pause. */
   due(nowMs: number): number {
     const passedMs = nowMs - this.#lookedAtMs
     this.#lookedAtMs = nowMs

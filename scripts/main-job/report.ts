@@ -1,10 +1,10 @@
-/** The verdict on a run of the main job, and the table that people see. */
+/** Decides whether a run of the failover demo passed, and formats its report. */
 import { type KillReport, type MainJobReport } from './run.ts'
 
-/** Least share of the records that must be acknowledged before, between and after the kills. */
+/** The minimum fraction of the records that must be acknowledged in each phase: before, between and after the kills. */
 const phaseShareMin = 0.1
 
-/** Why the run does not count as good; nothing when it does. */
+/** Returns the reasons why the run failed, or an empty list if it passed. */
 export function complaintsOf(report: MainJobReport): readonly string[] {
   const { audit } = report
   const phases = [
@@ -14,10 +14,10 @@ export function complaintsOf(report: MainJobReport): readonly string[] {
   ] as const
   return [
     ...(audit.lostCount > 0 ? [`${audit.lostCount} acknowledged records are lost`] : []),
-    ...(audit.duplicateCount > 0 ? [`${audit.duplicateCount} records are there twice`] : []),
+    ...(audit.duplicateCount > 0 ? [`${audit.duplicateCount} records are duplicated`] : []),
     ...(audit.disorderCount > 0 ? [`${audit.disorderCount} records are out of order`] : []),
     ...(audit.misplacedCount > 0
-      ? [`${audit.misplacedCount} records are not where their acknowledgement said`]
+      ? [`${audit.misplacedCount} records are not at their acknowledged offset`]
       : []),
     ...(audit.failedCount > 0
       ? [`${audit.failedCount} records were not acknowledged (${audit.firstFailure})`]
@@ -28,7 +28,7 @@ export function complaintsOf(report: MainJobReport): readonly string[] {
   ]
 }
 
-/** The table. */
+/** Formats the report as a two-column table. */
 export function printReport(report: MainJobReport): string {
   const { audit, kills } = report
   const [first, second] = kills

@@ -1,8 +1,7 @@
 /**
- * The main job on real processes: produce every flight at a steady rate with acks=all through the
- * SDK; meanwhile kill -9 a broker that leads partitions, bring it back, kill -9 the active
- * controller, bring it back; read everything and audit it. The work waits for a kill that is late.
- * Used by the quickstart and its e2e test.
+ * The failover demo, which the quickstart and its e2e test run on real processes. It produces every flight at a steady
+ * rate with acks=all. Meanwhile it kills (SIGKILL) and restarts first a partition leader, then the active controller.
+ * Finally it reads the topic back and verifies every record.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { Client, serde } from '../../src/app/sdk/index.ts'
@@ -15,16 +14,16 @@ export interface MainJobOptions {
   readonly dir: string
   readonly ports: 'default' | 'auto'
   readonly recordsPerSecond: number
-  /** Called now and then with what is going on. */
+  /** Called periodically with a progress message. */
   readonly onProgress: (text: string) => void
 }
 
-/** One kill, and how the cluster took it. */
+/** One kill and its effect on the cluster. */
 export interface KillReport {
   readonly nodeId: number
   readonly role: 'broker' | 'controller'
   readonly longestPauseMs: number
-  /** Leader of each partition just before, and once the cluster has settled. */
+  /** The leader of each partition just before the kill, and after failover. */
   readonly leadersBefore: readonly (number | undefined)[]
   readonly leadersAfter: readonly (number | undefined)[]
 }
@@ -41,13 +40,13 @@ export interface MainJobReport {
 const topicName = 'flights'
 const partitionCount = 6
 const tickMs = 10
-/** Shares of the records that are acknowledged when the first and the second kill happen. */
+/** The fraction of the sends that have completed when each kill happens. */
 const firstKillShare = 0.25
 const secondKillShare = 0.6
 const downMs = 1500
 const settleLimitMs = 60_000
 
-/** Runs the main job on a fresh cluster in `dir`, which is left running. */
+/** Runs the demo on a new cluster in `dir`, and leaves the cluster running. */
 export async function runMainJob(options: MainJobOptions): Promise<MainJobReport> {
   const startedAtMs = performance.now()
   const cluster = new LocalCluster(options.dir)
@@ -98,7 +97,7 @@ interface Job {
 
 type Kill = Omit<KillReport, 'longestPauseMs'> & { readonly atMs: number }
 
-/** Resolves when every send has ended, well or badly. */
+/** Resolves when every send has succeeded or failed. */
 async function produceAll({ options, client, ledger, flights, pace }: Job): Promise<void> {
   const topic = client.topic(topicName, { key: serde.string, value: serde.string })
   await using producer = client.producer({ acks: 'all' })
@@ -128,9 +127,10 @@ async function produceAll({ options, client, ledger, flights, pace }: Job): Prom
 async function killTwice(job: Job, producing: Promise<void>): Promise<readonly Kill[]> {
   const { ledger, flights } = job
   const until = async (share: number): Promise<void> => {
-    // Failed sends count too: the work waits for the kill, and would never come to enough acknowledgements.
+    // Failed sends count too. The producer pauses until the kill, so acknowledgements alone might never reach the
+    // threshold.
     while (ledger.acknowledgedCount + ledger.failedCount < flights.length * share)
-      await Promise.race([producing, pause(tickMs)]) // it fails when the producer does
+      await Promise.race([producing, pause(tickMs)]) // rejects if the producer fails
   }
   await until(firstKillShare)
   const first = await kill(job, 'broker')
@@ -139,13 +139,16 @@ async function killTwice(job: Job, producing: Promise<void>): Promise<readonly K
   return [first, second]
 }
 
-/** Kills a node of a role, brings it back after a while, and waits until every partition is led and in sync. */
+/** Kills a node with the given role, restarts it after failover, and waits until every partition has a full ISR. */
 async function kill({ options, cluster, client, pace }: Job, role: Kill['role']): Promise<Kill> {
   const { leaderId } = await client.admin.describeQuorum()
   const leadersBefore = await leadersOf(client)
   const leaders = leadersBefore.filter((id) => id !== undefined && id !== leaderId)
   const nodeId = role === 'controller' ? leaderId : leaders[0]
-  if (nodeId === undefined) throw new Error('No broker but the active controller leads partitions.')
+  if (nodeId === undefined)
+    throw new Error(
+      'Only the active controller leads partitions, so there is no other leader to kill.',
+    )
   const atMs = performance.now()
   await cluster.kill(nodeId)
   pace.killed()
@@ -164,7 +167,7 @@ async function leadersOf(client: Client): Promise<readonly (number | undefined)[
   return partitions.map(({ leader }) => leader)
 }
 
-/** The leaders once none of them is the killed node; as they are when that takes too long. */
+/** Waits until the killed node leads no partition, and returns the leaders. On timeout, returns the current leaders. */
 async function leadersWithout(
   client: Client,
   killedId: number,
@@ -184,12 +187,12 @@ async function waitUntilInSync(client: Client): Promise<void> {
     const isWhole = partitions.every(({ isr, replicas }) => isr.length === replicas.length)
     if (isWhole) return
     if (performance.now() > limitAtMs)
-      throw new Error('The restarted node did not get in sync within a minute.')
+      throw new Error('The restarted node did not rejoin the ISR within a minute.')
     await pause(100)
   }
 }
 
-/** Every record of the topic, in offset order per partition. */
+/** Reads every record of the topic, in offset order within each partition. */
 async function readAll({ options, client, flights }: Job): Promise<readonly ReadRecord[]> {
   const topic = client.topic(topicName, {
     key: serde.string,

@@ -32,11 +32,11 @@ test('the script reports its actions, joins a node through a seed, and leaves a 
   const [one, two] = [first?.ports.grpc ?? 0, second?.ports.grpc ?? 0]
   // Any gRPC port of a node works as the seed, because the new node gets the addresses of all controllers from it.
   const seed = ['--seed', `127.0.0.1:${one}`]
-  expect(await start(1, one, '--host', '127.0.0.1')).toMatch(/^Node 1 begins cluster .*is ready/s)
+  expect(await start(1, one, '--host', '127.0.0.1')).toMatch(/^Node 1 creates cluster .*is ready/s)
   expect(await start(2, two, ...seed, '--dry-run')).toMatch(/^Node 2 joins cluster/)
   expect(await start(2, two, ...seed)).toMatch(/^Node 2 joins cluster .*127\.0\.0\.1.*is ready/s)
-  expect(await start(2, two, ...seed)).toContain('runs already')
-  await expect(start(2, two + 1)).rejects.toThrow('node 2 is set up already')
+  expect(await start(2, two, ...seed)).toContain('is already running')
+  await expect(start(2, two + 1)).rejects.toThrow('node 2 is already set up')
   await expect(start(3, two, ...seed)).rejects.toThrow(`port ${two} is in use`)
   expect(existsSync(join(dir, '3'))).toBe(false)
   expect(pids.size).toBe(2)

@@ -87,7 +87,7 @@ afterAll(() => {
 
 test('the core cannot import node:fs', () => {
   expect(outputs.get('layers')).toMatch(
-    /base and core touch no host: src\/core\/replica\/injected-host\.ts/,
+    /base and core import no Node or npm modules: src\/core\/replica\/injected-host\.ts/,
   )
   expect(outputs.get('pure')).toMatch(/injected-host\.ts.*error TS/)
 })
@@ -114,7 +114,7 @@ test('a floating promise is reported', () => {
 })
 
 test('a spread object literal, which hides fields from the compiler, is reported', () => {
-  expect(linted('injected-spread.ts')).toContain('plain-fields')
+  expect(linted('injected-spread.ts')).toContain('no-spread-literal')
 })
 
 test('an unused export is reported', () => {

@@ -11,7 +11,7 @@ class Money {
   }
 }
 
-// eslint-disable-next-line house/syntax -- users extend what they like
+// eslint-disable-next-line sluice/restricted-syntax -- users extend what they like
 class Counter extends Map<string, number> {
   sum(): number {
     return [...this.values()].reduce((one, other) => one + other, 0)

@@ -1,5 +1,7 @@
-/** The rule `house/syntax`: refuses what its selectors match, each with a message of its own. */
-const syntax = {
+/** The project's custom lint rules, as an oxlint plugin. `oxlint.json` configures them. */
+
+/** `sluice/restricted-syntax`: reports each node that matches a configured selector, with that selector's message. */
+const restrictedSyntax = {
   meta: { schema: false },
   create: (context) =>
     Object.fromEntries(
@@ -13,10 +15,10 @@ const syntax = {
 }
 
 /**
- * The rule `house/plain-fields`: refuses `{ ...{ a, b }, c }`. The fields stand in the outer literal, where the
- * compiler finds a misspelt one.
+ * `sluice/no-spread-literal`: rejects `{ ...{ a, b }, c }`. The compiler detects a misspelled field only if it is
+ * written directly in the outer literal.
  */
-const plainFields = {
+const noSpreadLiteral = {
   meta: { schema: false, fixable: 'code' },
   create: (context) => ({
     'ObjectExpression > SpreadElement': (node) => {
@@ -25,12 +27,15 @@ const plainFields = {
       if (literal.type !== 'ObjectExpression') return
       const message = 'Write the fields without `...{ }` around them.'
       const text = context.sourceCode.getText(literal).slice(1, -1)
-      const isMended =
+      const isFixable =
         literal === node.argument && literal.properties.length > 0 && !/\/[/*]/.test(text)
       const fix = (fixer) => fixer.replaceText(node, text.replace(/,?\s*$/, '').trimStart())
-      context.report({ node, message, ...(isMended && { fix }) })
+      context.report({ node, message, ...(isFixable && { fix }) })
     },
   }),
 }
 
-export default { meta: { name: 'house' }, rules: { syntax, 'plain-fields': plainFields } }
+export default {
+  meta: { name: 'sluice' },
+  rules: { 'restricted-syntax': restrictedSyntax, 'no-spread-literal': noSpreadLiteral },
+}
