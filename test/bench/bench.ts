@@ -1,6 +1,6 @@
 /**
- * `npm run bench`: figures on real processes, one suite after the other, also beside Apache Kafka.
- * Run it on an idle machine: whatever else runs there is in the figures.
+ * The entry point of `npm run bench`. Runs benchmark suites in sequence on real processes, optionally against Apache
+ * Kafka or an earlier release. Use an idle machine, because any other load distorts the results.
  */
 import { parseArgs } from 'node:util'
 import { aloneSuite } from './cases/alone.ts'
@@ -65,7 +65,7 @@ const ofProduce = (nodeCount: number): readonly Case[] =>
 const ofSuite = (name: Case['suite']): readonly Case[] =>
   cases.filter(({ suite }) => suite === name)
 
-/** Suites that start Kafka themselves, to have Sluice and a rival in one run. */
+/** Suites that start Kafka themselves and measure both systems in one run. */
 const besideKafka: Readonly<Record<string, Suite>> = {
   'kafka-tools': kafkaTools,
   connections,
@@ -116,23 +116,23 @@ const versusSuites = [...new Set(cases.map(({ suite }) => suite))]
 
 const help = `npm run bench -- [suite…] [options]
 
-  suites             ${Object.keys(suites).join(', ')}; default: all but endurance and those beside Kafka
-  beside Kafka       ${Object.keys(besideKafka).join(', ')}: measure both sides, with or without --against; large only with it
-  --against kafka    the workloads of ${versusSuites.join(', ')} on Apache Kafka too, by turns
-  --against ${lastRelease.name} the same on the last release, with its own SDK
-  --case NAME        with --against: only this one (may be repeated): ${cases.map(({ name }) => name).join(', ')}
-  --pairs N          with --against: pairs of runs a case (default 3; quick 1)
+  suites             ${Object.keys(suites).join(', ')}; default: all but endurance and those with Kafka
+  with Kafka         ${Object.keys(besideKafka).join(', ')}: always measure both brokers, except large, which needs --against for that
+  --against kafka    the workloads of ${versusSuites.join(', ')} alternately on Sluice and Apache Kafka
+  --against ${lastRelease.name} the same against the last release, with that release's SDK
+  --case NAME        with --against: run only this case (repeatable): ${cases.map(({ name }) => name).join(', ')}
+  --pairs N          with --against: pairs of runs per case (default 3; quick 1)
   --seconds S        with --against: length of a measured run (default 8; quick 2)
   --minutes M        length of each part of endurance (default 10)
-  --partitions N     size of large (default 5000)
-  --groups N         groups of large (default 5000)
-  --quick            seconds a suite: for trying it out, the figures do not count
+  --partitions N     partitions in the large suite (default 5000)
+  --groups N         groups in the large suite (default 5000)
+  --quick            a smoke test of a few seconds per suite; the results are not meaningful
   --json             rows as JSON: {name, value, unit, baseline?, ratio?, goal?, floorShare?}
   --markdown         rows as a Markdown table, with machine, date and command
-  --help             this text
+  --help             show this help
 
-A ratio above 1 means that Sluice is better, latencies included. Whatever has Kafka needs a JDK (17 or newer) and
-Maven; Kafka is kept in $BENCH_KAFKA_CACHE (default ~/.cache/sluice-bench).
+A ratio above 1 means that Sluice is better, latencies included. Runs with Kafka need JDK 17 or newer and
+Maven; Kafka is cached in $BENCH_KAFKA_CACHE (default ~/.cache/sluice-bench).
 `
 
 function usage(message: string): never {
@@ -147,11 +147,11 @@ function numberOf(text: string | undefined, otherwise: number): number {
 
 function chosenCases(): readonly Case[] {
   const named = values.case.map(
-    (name) => cases.find((load) => load.name === name) ?? usage(`there is no case ${name}`),
+    (name) => cases.find((load) => load.name === name) ?? usage(`unknown case ${name}`),
   )
   if (named.length > 0) return named
   const stranger = positionals.find((name) => versusSuites.every((suite) => suite !== name))
-  if (stranger !== undefined) usage(`suite ${stranger} has no side of Kafka's`)
+  if (stranger !== undefined) usage(`suite ${stranger} does not support --against`)
   return cases.filter(({ suite }) => positionals.length === 0 || positionals.includes(suite))
 }
 
@@ -172,7 +172,7 @@ async function against(): Promise<readonly Row[]> {
   const names = releases.map(({ name }) => name).join(', ')
   const release =
     releases.find(({ name }) => name === values.against) ??
-    usage(`--against takes kafka or one of ${names}, not ${values.against ?? ''}`)
+    usage(`--against must be kafka or one of ${names}, not ${values.against ?? ''}`)
   const rows = await versus(chosenCases(), {
     ...runs,
     brokerWarmUpSeconds: 8,
@@ -187,7 +187,7 @@ async function alone(): Promise<readonly Row[]> {
       ? Object.keys(suites).filter((name) => name !== 'endurance' && !(name in besideKafka))
       : positionals
   const stranger = chosen.find((name) => suites[name] === undefined)
-  if (stranger !== undefined) usage(`there is no suite ${stranger}`)
+  if (stranger !== undefined) usage(`unknown suite ${stranger}`)
   const rows: Row[] = []
   for (const name of chosen) {
     process.stderr.write(`${name} …\n`)
@@ -215,7 +215,7 @@ if (values.help) {
   }
 }
 
-/** Prints one sentence about a wrong option, without a stack trace, and exits with status 2. */
+/** Runs `parse`. On an invalid option, prints the message without a stack trace and exits with status 2. */
 function orExplain<T>(parse: () => T): T {
   try {
     return parse()

@@ -1,16 +1,16 @@
-/** Child processes: each with a limit of time, killed when the bench ends before it. */
+/** Runs child processes with a timeout, and kills them if the benchmark exits first. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { remember } from './leftovers.ts'
 import { cpuSeconds } from './proc.ts'
 
-/** How a child ended. */
+/** The output and CPU time of a child process that has exited. */
 export interface Ended {
   readonly stdout: string
   readonly stderr: string
   readonly cpuSeconds: number
 }
 
-/** Runs a program to its end; throws when it fails or takes longer than the limit. */
+/** Runs a program to completion. Throws if it fails or exceeds the time limit. */
 export async function run(
   command: string,
   args: readonly string[],
@@ -36,7 +36,7 @@ export async function run(
       child.on('close', resolve)
     })
     if (status === 0) return { stdout, stderr, cpuSeconds: used }
-    const why = status === null ? `did not end within ${options.limitSeconds} s` : 'failed'
+    const why = status === null ? `timed out after ${options.limitSeconds} s` : 'failed'
     throw new Error(`${options.what} ${why}:\n${(stderr + stdout).slice(-2000)}`)
   } finally {
     clearInterval(watch)
@@ -44,7 +44,7 @@ export async function run(
   }
 }
 
-/** Ends a child: asks, then insists. */
+/** Sends SIGTERM, then SIGKILL after the timeout. With a timeout of 0, sends SIGKILL immediately. */
 export async function stopChild(child: ChildProcess, patienceMs = 0): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) return
   const gone = new Promise((resolve) => child.once('exit', resolve))
@@ -58,6 +58,6 @@ function usedBy(pid: number, before: number): number {
   try {
     return cpuSeconds([pid])
   } catch {
-    return before // it has just ended
+    return before // The process has just exited.
   }
 }

@@ -1,12 +1,12 @@
 /**
- * Removes clusters, child processes and folders at the end of a run, in reverse order, also when the run is
- * interrupted.
+ * A registry of cleanup actions for clusters, child processes and directories. They run in reverse order when the
+ * benchmark finishes or is interrupted.
  */
 
 const removals = new Set<() => Promise<void>>()
 let isInterrupted = false
 
-/** Registers a removal and returns a function that performs it once; further calls wait for its end. */
+/** Registers a cleanup action and returns a function that runs it at most once. Later calls wait for the first one. */
 export function remember(remove: () => Promise<void>): () => Promise<void> {
   let removing: Promise<void> | undefined
   const once = async (): Promise<void> => {
@@ -17,16 +17,16 @@ export function remember(remove: () => Promise<void>): () => Promise<void> {
   return once
 }
 
-/** Removes all that is left. */
+/** Runs all cleanup actions that are still registered. */
 export async function removeLeftovers(): Promise<void> {
   for (const remove of [...removals].reverse()) {
     await remove().catch((cause: unknown) => {
-      process.stderr.write(`bench: could not clean up: ${String(cause)}\n`)
+      process.stderr.write(`bench: cleanup failed: ${String(cause)}\n`)
     })
   }
 }
 
-/** From now on an interrupted run cleans up before it ends. */
+/** Installs signal handlers that clean up before the process exits. */
 export function cleanUpOnSignals(): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.on(signal, () => {

@@ -1,12 +1,12 @@
 /**
- * How long the event loop is kept from everybody else: the time of each of its turns. It looks after
- * every turn, so the loop is never idle meanwhile. What else runs on the machine counts, too.
+ * Measures how long each event loop iteration blocks. It samples after every iteration, so the loop is never idle
+ * during a measurement. Time lost to other processes on the host is included.
  */
 
-/** Turns shorter than this did nothing but look. */
+/** Iterations shorter than this ran only the sampler. */
 const idleMsMax = 0.02
 
-/** Watches the event loop from `start` to `stop`. */
+/** Records iteration times between `start` and `stop`. */
 export class LoopSlices {
   readonly #sliceMs: number[] = []
   #isOn = false
@@ -31,12 +31,12 @@ export class LoopSlices {
     this.#sliceMs.sort((left, right) => left - right)
   }
 
-  /** The longest but for this share of them. */
+  /** The longest iteration, ignoring the given fraction of the slowest ones: 0.001 gives p99.9. */
   longestMs(exceptShare = 0): number {
     return this.#sliceMs[Math.ceil(this.#sliceMs.length * (1 - exceptShare)) - 1] ?? 0
   }
 
-  /** Time that watching took. */
+  /** The time spent in the sampler itself. */
   idleMs(): number {
     return this.#idleMs
   }

@@ -1,16 +1,17 @@
 /**
- * Fills the page cache before a measurement that writes much. A virtual machine pays for each page of
- * memory that it touches for the first time, or again after it gave it back: measured here 2.5 CPU
- * seconds a GB, so that new files were written at 480 MB/s instead of 1 150 once the pages that had
- * been in use were gone. It looks as if a run sank slowly. With a full cache the kernel uses pages
- * again, as on a machine that has been up for long.
+ * Fills the page cache before a write-heavy measurement.
+ *
+ * A virtual machine pays for each memory page that it touches for the first time, or after returning it to the host.
+ * The measured cost is 2.5 CPU seconds per GB, which slowed writes to new files from 1,150 to 480 MB/s once the
+ * resident pages were used up. That looks like a gradual slowdown of the run. With a full cache the kernel reuses
+ * pages, as it does on a host with a long uptime.
  */
 import { open, readFile } from 'node:fs/promises'
 
 const leftFreeBytes = 512 * 1024 * 1024
 const readBytes = 4 * 1024 * 1024
 
-/** Reads a new file of holes as large as the free memory. Let it lie at `path` until all is measured. */
+/** Creates and reads a sparse file as large as the free memory. Keep the file until the measurement is finished. */
 export async function fillPageCache(path: string): Promise<void> {
   const left = (await freeBytes()) - leftFreeBytes
   if (left <= 0) return
@@ -24,7 +25,7 @@ export async function fillPageCache(path: string): Promise<void> {
   }
 }
 
-/** Memory that holds nothing, the page cache included; 0 where the system does not say. */
+/** Memory that is unused, even by the page cache. Returns 0 if the system does not report it. */
 async function freeBytes(): Promise<number> {
   const text = await readFile('/proc/meminfo', 'utf8').catch(() => '')
   return Number(/^MemFree: +(\d+) kB$/m.exec(text)?.[1] ?? 0) * 1024

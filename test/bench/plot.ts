@@ -1,4 +1,4 @@
-/** Rows as bars in an SVG file, one file a unit: values, baselines beside them, and the bounds asked for. */
+/** Draws result rows as SVG bar charts, one file per unit, with values, baselines and targets. */
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Row, rounded } from './row.ts'
@@ -10,7 +10,7 @@ const barWidth = 420
 const width = labelWidth + barWidth + 110
 const ink = { ours: '#2166ac', theirs: '#b8b8b8', bound: '#b2182b' } as const
 
-/** Writes the plots of a run; answers their paths. */
+/** Writes the charts of a run and returns their paths. */
 export async function plot(rows: readonly Row[], runName: string): Promise<readonly string[]> {
   await mkdir(folder, { recursive: true })
   const paths: string[] = []
@@ -37,7 +37,7 @@ function svg(rows: readonly Row[], unit: string): string {
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" font-family="sans-serif" font-size="12">`,
     `<rect width="100%" height="100%" fill="white"/>`,
-    `<text x="8" y="17" font-weight="bold">${escaped(unit)} (blue: Sluice, grey: baseline, red: asked)</text>`,
+    `<text x="8" y="17" font-weight="bold">${escaped(unit)} (blue: Sluice, grey: baseline, red: target)</text>`,
     ...bars,
     '</svg>',
     '',
@@ -61,7 +61,7 @@ function bar(row: Row, top: number, scale: number): string {
   ].join('')
 }
 
-/** The least value that a row should reach, or the greatest that it may have. */
+/** The minimum or maximum value that the row must meet, if it has a target. */
 function boundOf({ atLeast, atMost, goal, baseline, unit }: Row): number | undefined {
   if (atLeast !== undefined || atMost !== undefined) return atLeast ?? atMost
   if (goal === undefined || baseline === undefined) return undefined

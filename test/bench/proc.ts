@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 
 const clockTicksPerSecond = 100
 
-/** CPU seconds of some processes since their start, all threads. */
+/** Total CPU seconds that the processes have used, across all threads. */
 export function cpuSeconds(pids: readonly number[]): number {
   return pids.reduce((total, pid) => {
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8')
@@ -12,24 +12,24 @@ export function cpuSeconds(pids: readonly number[]): number {
   }, 0)
 }
 
-/** CPU seconds of the main thread of a process since its start. */
+/** CPU seconds that the main thread of a process has used. */
 export function mainThreadSeconds(pid: number): number {
   return Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8')) / 1e9
 }
 
-/** Resident memory of a process. */
+/** The resident set size (RSS) of a process. */
 export function residentMiB(pid: number): number {
   const text = readFileSync(`/proc/${pid}/status`, 'utf8')
   return Number(/VmRSS:\s+(\d+) kB/.exec(text)?.[1]) / 1024
 }
 
-/** Resident memory of a process without the files that it has mapped, whose pages the system takes back as it needs them. */
+/** The RSS of a process without mapped files, whose pages the kernel can reclaim at any time. */
 export function anonymousMiB(pid: number): number {
   const text = readFileSync(`/proc/${pid}/status`, 'utf8')
   return Number(/RssAnon:\s+(\d+) kB/.exec(text)?.[1]) / 1024
 }
 
-/** The processes that a process has started from its main thread, oldest first. */
+/** The child processes started by the main thread of a process, oldest first. */
 export function childrenOf(pid: number): readonly number[] {
   const text = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8')
   return (text.match(/\d+/g) ?? []).map(Number)

@@ -1,9 +1,9 @@
 /**
- * The two halves of the recovery bench, each a process of its own: `fill` appends to many logs until
- * somebody kills it and writes down what was acknowledged; `open` opens what is left, says how long
- * that took, and checks it against the acknowledgements.
+ * The child process of the recovery benchmark. `fill` appends to many logs and records each acknowledgement until it is
+ * killed. `open` recovers the directory, reports the recovery time and checks the logs against the acknowledgements.
  *
- *   node recovery-process.ts fill DIR ACKS LOGS BYTES        node recovery-process.ts open DIR ACKS BOOT
+ *     node recovery-process.ts fill DIR ACKS LOGS BYTES
+ *     node recovery-process.ts open DIR ACKS BOOT
  */
 import { randomBytes } from 'node:crypto'
 import { openSync, readFileSync, writeSync } from 'node:fs'
@@ -39,7 +39,7 @@ useNativeCrc32c()
 if (act === 'fill') await fill(Number(rest[0]), Number(rest[1]))
 else await reopen(rest[0] ?? '')
 
-/** Appends until so many bytes are acknowledged, says so, and goes on until it is killed. */
+/** Prints `filled` once `bytesMin` bytes are acknowledged, and keeps appending until the process is killed. */
 async function fill(logCount: number, bytesMin: number): Promise<void> {
   const { format, options } = owner('fill')
   await LogDirectory.format(format)
@@ -81,7 +81,7 @@ async function fill(logCount: number, bytesMin: number): Promise<void> {
   await Promise.all(Array.from({ length: outstanding }, loop))
 }
 
-/** Prints how long the open took, in milliseconds, and how many acknowledged records were missing. */
+/** Prints the recovery time in milliseconds and the number of acknowledged records that were lost. */
 async function reopen(boot: string): Promise<void> {
   const { options } = owner(boot)
   const cpu = process.cpuUsage()
@@ -99,7 +99,7 @@ async function reopen(boot: string): Promise<void> {
   for (const [index, end] of ends)
     lost += Math.max(0, end - (directory.find(topicOf(index), partition)?.durableOffset() ?? 0))
   process.stdout.write(`${JSON.stringify({ openMs, cpuMs: (user + system) / 1000, lost })}\n`)
-  // Killed, so that it writes nothing more and the next open finds the same work.
+  // SIGKILL prevents any further writes, so the next open has the same recovery work to do.
   process.kill(process.pid, 'SIGKILL')
 }
 

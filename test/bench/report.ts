@@ -1,11 +1,11 @@
-/** Rows as people read them: a table for the terminal, and one in Markdown that says where it is from. */
+/** Formats result rows as a terminal table or as a Markdown table. */
 import { cpus, totalmem } from 'node:os'
 import Table from 'cli-table3'
 import { type Row, rounded, shortfall } from './row.ts'
 
 const head = ['figure', 'value', 'baseline', 'ratio (min–max)', 'goal', 'of the floor'] as const
 
-/** For the terminal; what falls short of what is asked says so. */
+/** Formats rows for the terminal, and flags those that miss their target. */
 export function humanTable(rows: readonly Row[]): string {
   const table = new Table({
     head: [...head, ''],
@@ -16,7 +16,7 @@ export function humanTable(rows: readonly Row[]): string {
   return `${table.toString()}\n`
 }
 
-/** For the README. */
+/** Formats rows as Markdown, preceded by the command, the date and the hardware. */
 export function markdownTable(rows: readonly Row[], args: readonly string[]): string {
   const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`
   const date = new Date().toISOString().slice(0, 10)
@@ -58,7 +58,7 @@ function goalOf({ atLeast, atMost }: Row, goal: number | undefined): string {
   return asked.join(', ')
 }
 
-/** Thousands apart. */
+/** Rounds a value and separates thousands with spaces. */
 function spaced(value: number): string {
   return String(rounded(value)).replace(/\B(?=(\d{3})+(?!\d))(?<!\.\d*)/g, ' ')
 }

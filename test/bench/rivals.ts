@@ -1,22 +1,22 @@
-/** Sluice and Apache Kafka side by side: a cluster of each, with default settings and as many nodes. */
+/** Starts a Sluice cluster and an Apache Kafka cluster of the same size, both with default settings. */
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import { type KafkaServer } from './kafka/java.ts'
 import { KafkaCluster } from './kafka/kafka-cluster.ts'
 import { remember } from './leftovers.ts'
 
-/** A cluster that speaks Kafka's protocol, and its end. */
+/** A running cluster that speaks the Kafka protocol and can be shut down. */
 export interface RunningServer extends KafkaServer {
   readonly close: () => Promise<void>
 }
 
-/** Both, running. */
+/** `ours` is Sluice and `theirs` is Kafka. */
 export interface Rivals {
   readonly ours: KafkaServer
   readonly theirs: KafkaServer
   readonly [Symbol.asyncDispose]: () => Promise<void>
 }
 
-/** Starts both; whichever is not measured stays up and idle. */
+/** Starts both clusters. The one that is not being measured stays up and idle. */
 export async function startRivals(nodeCount: number): Promise<Rivals> {
   const ours = await startSluiceServer(nodeCount)
   const theirs = await KafkaCluster.start(nodeCount)
@@ -27,7 +27,6 @@ export async function startRivals(nodeCount: number): Promise<Rivals> {
   return { ours, theirs, [Symbol.asyncDispose]: close }
 }
 
-/** Starts Sluice. */
 export async function startSluiceServer(nodeCount: number): Promise<RunningServer> {
   const running = await startTemporaryCluster({ nodeCount })
   return {

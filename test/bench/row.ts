@@ -1,9 +1,11 @@
-/** The rows that every suite of the bench returns. */
+/** The result row that every benchmark suite returns, and the check of a row against its targets. */
 
 /**
- * One figure. A ratio says how much better than the baseline it is: above 1 is better, of latencies
- * and costs too. `goal` is the ratio that the project asks for, `atLeast` and `atMost` bound the
- * value itself, `floorShare` is the value's share of what the machine does bare in the same run.
+ * One measurement.
+ *
+ * - `ratio` compares the value with the baseline. Above 1 is better, also for latencies and costs.
+ * - `goal` is the target ratio. `atLeast` and `atMost` are limits on the value itself.
+ * - `floorShare` is the value as a fraction of the floor: the raw throughput of the host, measured in the same run.
  */
 export interface Row {
   readonly name: string
@@ -19,22 +21,21 @@ export interface Row {
   readonly atMost?: number
 }
 
-/** A suite: quick runs are for trying it out, their figures do not count. */
+/** A benchmark suite. A quick run is only a smoke test, and its results are not meaningful. */
 export type Suite = (options: { readonly isQuick: boolean }) => Promise<readonly Row[]>
 
-/** A throughput row passes also at this share of its floor. */
+/** A throughput row that misses its goal still passes if it reaches this fraction of its floor. */
 const floorShareEnough = 0.85
 
-/** Says which demand a row misses; undefined when it meets all, or has none. */
+/** Describes the target that a row misses. Returns undefined if the row meets all its targets or has none. */
 export function shortfall(row: Row): string | undefined {
   const { value, ratio, goal, floorShare, atLeast, atMost } = row
-  if (atLeast !== undefined && !(value >= atLeast)) return `asked: at least ${atLeast}`
-  if (atMost !== undefined && !(value <= atMost)) return `asked: at most ${atMost}`
+  if (atLeast !== undefined && !(value >= atLeast)) return `target: at least ${atLeast}`
+  if (atMost !== undefined && !(value <= atMost)) return `target: at most ${atMost}`
   if (goal === undefined || (ratio ?? Number.NaN) >= goal) return undefined
-  return (floorShare ?? 0) >= floorShareEnough ? undefined : `asked: ${goal}`
+  return (floorShare ?? 0) >= floorShareEnough ? undefined : `target: ${goal}`
 }
 
-/** The middle value of some. */
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b)
   const [low, high] = [Math.floor((sorted.length - 1) / 2), Math.ceil((sorted.length - 1) / 2)]

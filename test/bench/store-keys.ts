@@ -1,9 +1,9 @@
 /**
- * Tells what a record of a count costs as the number of keys grows: the task with its stores and the records for
- * the changelog, without a broker. As in an application each thirtieth commit makes a checkpoint, so the default
- * of three million records includes all writes of one.
+ * Measures the per-record cost of a Streams `count` as the number of keys grows. It runs the task, its stores and the
+ * changelog encoding without a broker. As in an application, every thirtieth commit writes a checkpoint, so the default
+ * of three million records covers one full checkpoint cycle.
  *
- *   node test/bench/store-keys.ts [memory|disk] [10000,100000,1000000] [RECORDS] [CACHED ROWS] [CACHED BYTES]
+ *     node test/bench/store-keys.ts [memory|disk] [10000,100000,1000000] [RECORDS] [CACHED ROWS] [CACHED BYTES]
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -30,7 +30,7 @@ const [
 ] = process.argv.slice(2)
 const recordCount = Number(recordCountText)
 const rowsMax = Number(rowsMaxText)
-/** About as many as one thread counts in a second, the pause between two commits. */
+/** Roughly the number of records that one thread processes in a second, which is the commit interval. */
 const commitCount = 100_000
 const checkpointCount = 30 * commitCount
 
@@ -39,7 +39,7 @@ for (const keyCount of counts.split(',').map(Number)) {
   const words = topic('words', { key: serde.string, value: serde.string })
   builder.stream(words).groupByKey().count({ store: 'counts' })
   const [part] = builder.build().subtopologies
-  if (part === undefined) throw new Error('the topology has a part')
+  if (part === undefined) throw new Error('the topology has no subtopology')
   const folder = await mkdtemp(join(tmpdir(), 'sluice-store-keys-'))
   const state = kind === 'disk' ? await onDisk(part.stores, folder) : memoryState(part.stores)
   const nobody = { sendMany: async () => Promise.resolve(), flush: async () => Promise.resolve() }
@@ -81,7 +81,7 @@ for (const keyCount of counts.split(',').map(Number)) {
   globalThis.gc?.()
   const { rss, heapUsed } = process.memoryUsage()
   console.log(
-    `${kind}, ${keyCount} keys: ${perRecord} µs of processor a record, heap ${Math.round(heapUsed / 1e6)} MB, process ${Math.round(rss / 1e6)} MB`,
+    `${kind}, ${keyCount} keys: ${perRecord} µs CPU per record, heap ${Math.round(heapUsed / 1e6)} MB, RSS ${Math.round(rss / 1e6)} MB`,
   )
   await state.close()
   await rm(folder, { recursive: true })

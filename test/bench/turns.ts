@@ -1,26 +1,29 @@
-/** One figure taken on both sides by turns (A B A B …), with no dirty pages left by whoever ran before. */
+/**
+ * Compares two measurements by alternating between them (A B A B …). Dirty pages are synced before each run, so that no
+ * run pays for the writes of the previous one.
+ */
 import { run } from './child.ts'
 import { median, type Row } from './row.ts'
 
-/** A figure that is compared. */
+/** The metric that is compared. */
 export interface Compared extends Pick<Row, 'name' | 'unit' | 'goal'> {
-  /** Costs and times: the smaller figure is the better one. */
+  /** True for costs and durations, where the lower value is better. */
   readonly isLessBetter?: boolean
 }
 
-/** How to take a figure of Sluice, and that of a rival. */
+/** A metric with the functions that measure it for Sluice (`ours`) and for the baseline (`theirs`). */
 export interface Comparison extends Compared {
   readonly ours: () => Promise<number>
   readonly theirs: () => Promise<number>
 }
 
-/** The two figures of one turn. */
+/** The results of one round. */
 interface Pair {
   readonly ours: number
   readonly theirs: number
 }
 
-/** Measures so many pairs. */
+/** Measures `pairCount` pairs and summarizes them in a row. */
 export async function byTurns(comparison: Comparison, pairCount: number): Promise<Row> {
   const { ours, theirs, ...compared } = comparison
   const pairs: Pair[] = []
@@ -34,7 +37,7 @@ export async function byTurns(comparison: Comparison, pairCount: number): Promis
   return rowOf(compared, pairs)
 }
 
-/** The medians, and the ratio with the least and the greatest of any pair. */
+/** Builds a row from the medians, with the minimum and maximum ratio over all pairs. */
 export function rowOf({ isLessBetter, ...row }: Compared, pairs: readonly Pair[]): Row {
   const ratios = pairs.map((pair) =>
     isLessBetter === true ? pair.theirs / pair.ours : pair.ours / pair.theirs,

@@ -1,8 +1,8 @@
 /**
- * How fast frames pass through `GrpcTransport` and `SocketListeners` with a handler that does nothing:
- * a server process and a client process on loopback, like a broker and a program.
+ * Measures the throughput of `GrpcTransport` and `SocketListeners` with a handler that does no work. The server and the
+ * client run in separate processes on loopback.
  *
- *   node test/bench/wire.ts [--seconds 3] [--json]
+ *     node test/bench/wire.ts [--seconds 3] [--json]
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -30,7 +30,7 @@ interface Row {
   readonly unit: string
 }
 
-/** Answers produce with offsets, and fetch with as many bytes as asked for. */
+/** Responds to a produce with fixed offsets, and to a fetch with the requested number of bytes. */
 class TrivialHandler implements RequestHandler {
   readonly #records = new Uint8Array(mib)
 

@@ -1,4 +1,4 @@
-/** Cases on our side alone, held against the floors of the same run. */
+/** Runs the standard cases on Sluice only, and compares each with its floor, measured in the same run. */
 import { median, type Row, type Suite } from '../row.ts'
 import { type Case, type Figure } from './cases.ts'
 import { lineOf, ownRow, perGigabyte, valueOf } from './figures.ts'
@@ -6,14 +6,13 @@ import { floorShareOf, type HeldRun, measureFloor } from './floors.ts'
 import { type Timing } from './side.ts'
 import { startSluice } from './sluice-side.ts'
 
-/** How long a run of a suite takes. */
 function timingOf(isQuick: boolean): Timing {
   return isQuick
     ? { warmUpSeconds: 1, seconds: 1, countShare: 0.1 }
     : { warmUpSeconds: 4, seconds: 8, countShare: 1 }
 }
 
-/** A suite of cases: each measured three times after a warm-up, the medians quoted. */
+/** Creates a suite that measures each case three times after a warm-up and reports the medians. */
 export function aloneSuite(chosen: readonly Case[]): Suite {
   return async ({ isQuick }) => {
     const rows: Row[] = []

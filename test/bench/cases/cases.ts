@@ -1,15 +1,16 @@
 /**
- * The workloads that the project is judged by, each with the ratio over Apache Kafka that is asked
- * for. `tuned` batches are 128 KiB with a linger of 5 ms on both sides; otherwise each client keeps
- * its own defaults. `ack` is fsync before the acknowledgement on both sides.
+ * The standard benchmark workloads, each with its target ratio over Apache Kafka.
+ *
+ * `tuned` means batches of 128 KiB and a linger of 5 ms on both sides. Otherwise each client uses its defaults.
+ * `flush: 'ack'` means that both brokers fsync before they acknowledge.
  */
 import { type transfers } from '../floor/transfers.ts'
 import { type Work } from '../load/spec.ts'
 
-/** A figure that a case is compared by; of latencies, less is better. */
+/** A metric by which a case is compared. For latencies, lower is better. */
 export type Figure = 'rate' | 'mean' | 'p50' | 'p99'
 
-/** One workload. */
+/** One workload. `--against COMMIT` passes it to the harness of an earlier release, so keep the field names. */
 export interface Case {
   readonly name: string
   readonly suite: 'produce' | 'consume' | 'latency'
@@ -19,15 +20,15 @@ export interface Case {
   readonly flush: 'ack' | 'interval'
   readonly work: Exclude<Work, { type: 'connect' | 'chunks' | 'queue' }>
   readonly isTuned?: boolean
-  /** The figures that are compared, each with the ratio that the project asks for. */
+  /** The metrics to compare, each with its target ratio. */
   readonly goals: Partial<Readonly<Record<Figure, number>>>
-  /** Bounds on our own figure, whatever the other side does. */
+  /** Absolute limits for Sluice, independent of the baseline's result. */
   readonly limits?: { readonly p99AtMostMs: number; readonly rateAtLeast: number }
-  /** Records a second that the other side may do: a first guess, corrected by its warm-up. */
+  /** An initial estimate of Kafka's records per second. The warm-up replaces it with a measured rate. */
   readonly guess: number
 }
 
-/** The bare transfer that moves the same bytes, of those in the suite `floor`; latencies have none. */
+/** Returns the raw transfer of the `floor` suite that moves the same bytes. Latency cases have none. */
 export function floorOf({ work, nodeCount, flush }: Case): keyof typeof transfers | undefined {
   if (work.type === 'consume') return 'grpc-js and files, one node, reading'
   if (work.type !== 'produce') return undefined
@@ -84,7 +85,7 @@ function endToEnd(
   }
 }
 
-/** Every case, in the order in which they run. */
+/** All cases, in execution order. */
 export const cases: readonly Case[] = [
   {
     ...one,
@@ -231,7 +232,7 @@ function rate(nodeCount: 1 | 3, flush: 'ack' | 'interval', recordsPerSecond: num
   }
 }
 
-/** Further rates of which we measure our own latencies only. */
+/** Additional fixed-rate latency cases that are measured for Sluice only. */
 export const ownRates: readonly Case[] = [
   rate(1, 'interval', 1000),
   rate(1, 'interval', 20_000),

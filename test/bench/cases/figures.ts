@@ -1,9 +1,8 @@
-/** Takes the figures of a run from its `LoadResult`, for a row or for a line of text. */
+/** Extracts metrics from a `LoadResult`, for a result row or a progress line. */
 import { type LoadResult } from '../load/spec.ts'
 import { type Row } from '../row.ts'
 import { type Case, type Figure } from './cases.ts'
 
-/** One figure of a run. */
 export function valueOf(result: LoadResult, figure: Figure): number {
   const { latency } = result
   switch (figure) {
@@ -18,7 +17,7 @@ export function valueOf(result: LoadResult, figure: Figure): number {
   }
 }
 
-/** A row of one figure of a case, without anything to compare it with. */
+/** Builds the row for one metric of a case, without a baseline. */
 export function ownRow(load: Case, figure: Figure, value: number): Row {
   const { limits } = load
   return {
@@ -30,7 +29,7 @@ export function ownRow(load: Case, figure: Figure, value: number): Row {
   }
 }
 
-/** CPU seconds for 10^9 bytes of values. Kafka's tools do not say what their warm-up cost: it is in theirs. */
+/** CPU seconds per 10^9 bytes of record values. Kafka's figures include the warm-up, which its tools do not report. */
 export function perGigabyte(
   load: Case,
   result: LoadResult,
@@ -45,7 +44,7 @@ export function perGigabyte(
   }
 }
 
-/** The line that is printed after each run. */
+/** Formats the progress line that is printed after each run. */
 export function lineOf(load: Case, result: LoadResult): string {
   const { latency } = result
   const { client, brokers } = perGigabyte(load, result)

@@ -1,17 +1,17 @@
-/** The floor that a case is held against: bare transfers of the same kind, measured right beside it. */
+/** Measures the floor of a case: a raw transfer of the same kind without a broker, run immediately after the case. */
 import { run } from '../child.ts'
 import { measureTransfer, transfers } from '../floor/transfers.ts'
 import { type LoadResult } from '../load/spec.ts'
 import { median, type Row } from '../row.ts'
 import { type Case, floorOf } from './cases.ts'
 
-/** A run of a case and the floor after it, in bytes a second; absent for cases that have none. */
+/** A run of a case, and its floor in bytes per second. `floor` is undefined for cases without one. */
 export interface HeldRun {
   readonly ours: LoadResult
   readonly floor: number | undefined
 }
 
-/** Measures the floor of a case, with no dirty pages left by whoever ran before. */
+/** Syncs the dirty pages of the previous run, then measures the floor of a case. */
 export async function measureFloor(load: Case, seconds: number): Promise<number | undefined> {
   const name = floorOf(load)
   if (name === undefined) return undefined
@@ -21,7 +21,7 @@ export async function measureFloor(load: Case, seconds: number): Promise<number 
   return 1e6 * megabytes
 }
 
-/** The share of its floor that a case comes to, the bytes of values alone counted. */
+/** The median throughput of a case as a fraction of its floor. Only record values count as throughput. */
 export function floorShareOf(load: Case, runs: readonly HeldRun[]): Pick<Row, 'floorShare'> {
   const shares = runs.flatMap(({ ours, floor }) =>
     floor === undefined ? [] : [(ours.recordsPerSecond * load.work.recordBytes) / floor],

@@ -1,6 +1,6 @@
 /**
- * Kafka's side: its server with default settings, driven by its own performance tools. Sluice speaks
- * Kafka's protocol, so the same tools drive it too.
+ * The Kafka side of a comparison: a broker with default settings, driven by Kafka's performance tools. The same tools
+ * can drive Sluice over the Kafka protocol.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { type KafkaServer } from '../kafka/java.ts'
@@ -18,16 +18,16 @@ import { type Case } from './cases.ts'
 import { countOf, printed, type Side, type Timing } from './side.ts'
 
 const deletionMs = 1500
-/** A run may take so much longer than the rate of the run before says. */
+/** Added to the timeout of a run, which is otherwise derived from the previous run's rate. */
 const startSeconds = 120
 
-/** How a topic of a case is made. Files of a deleted topic go at once, on both sides, so that the disk is quiet for the next run. */
+/** The topic of a case. Both sides remove deleted files within a second, so that the disk is idle for the next run. */
 function shapeOf({ flush, partitionCount, nodeCount }: Case): TopicShape {
   const more = { 'file.delete.delay.ms': '1000' }
   return { flush, partitions: partitionCount, replicas: nodeCount, more }
 }
 
-/** Settings of the Java producer that differ from its defaults. With one replica, acks=1 is as safe as all. */
+/** Java producer settings that differ from the defaults. With one replica, `acks=1` is as safe as `acks=all`. */
 function kafkaProducerProperties(load: Case): readonly string[] {
   return [
     load.nodeCount === 1 ? 'acks=1' : 'acks=all',
@@ -35,19 +35,18 @@ function kafkaProducerProperties(load: Case): readonly string[] {
   ]
 }
 
-/** Found out in the warm-up of a case: the rate that Kafka reaches, with the faster source of values. */
+/** The result of a case's warm-up: the faster payload source, and the rate reached with it. */
 interface Known {
   readonly rate: number
   readonly payload: PayloadSource
 }
 
-/** Kafka, with so many nodes. */
 export async function startKafka(nodeCount: number): Promise<Side> {
   const kafka = await KafkaCluster.start(nodeCount)
   return sideOf('Kafka', kafka, kafka.close)
 }
 
-/** Sluice in Kafka's place: the same tools with the same arguments. */
+/** Starts Sluice in place of Kafka, driven by the same tools with the same arguments. */
 export async function startSluiceForKafka(nodeCount: number): Promise<Side> {
   const sluice = await startSluiceServer(nodeCount)
   return sideOf('Sluice', sluice, sluice.close)
@@ -87,7 +86,7 @@ function sideOf(name: string, kafka: KafkaServer, close: () => Promise<void>): S
       await pause(deletionMs)
     }
   }
-  /** Both sources of values are tried; the faster one is measured. */
+  /** Tries both payload sources and keeps the faster one for the measurement. */
   const calibrate = async (load: Case, timing: Timing): Promise<void> => {
     const tries: Known[] = []
     let rate = load.guess

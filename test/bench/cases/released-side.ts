@@ -1,10 +1,12 @@
-/** A released version as the other side: its nodes and its SDK, driven by its own bench. */
+/**
+ * An earlier Sluice release as the baseline of a comparison. It uses that release's nodes, SDK and benchmark harness.
+ */
 import { join } from 'node:path'
 import { buildOf, type Release } from '../../rolling/releases.ts'
 import { remember } from '../leftovers.ts'
 import { type Side } from './side.ts'
 
-/** A cluster of so many nodes. */
+/** Builds the release and starts a cluster. The imported paths and names are those of the release's source tree. */
 export async function startReleased(release: Release, nodeCount: number): Promise<Side> {
   const { root } = await buildOf(release)
   const { setup } = (await import(join(root, 'test/processes/bundled.ts'))) as {

@@ -1,37 +1,39 @@
-/** The two sides of a comparison: a running cluster and how to put a case's load on it. */
+/**
+ * The interface of one side of a comparison: a running cluster and the means to run a case on it. Earlier releases
+ * implement it too (`released-side.ts`), so its member names must not change.
+ */
 import { type LoadResult } from '../load/spec.ts'
 import { type Case } from './cases.ts'
 
-/** How long a run takes. */
+/** The duration of a run. */
 export interface Timing {
-  /** 0: a case runs cold, and at the rate that it guesses. */
+  /** With 0, a case runs cold at its estimated rate. */
   readonly warmUpSeconds: number
   readonly seconds: number
-  /** Share of a case's counts (consume, end to end) that is done. */
+  /** Scales the record count of the consume and end-to-end cases. */
   readonly countShare: number
 }
 
-/** One of the two. */
 export interface Side {
   readonly name: string
   readonly pids: readonly number[]
-  /** The settings of a case's topic and producer, for the report. */
+  /** Describes the topic and producer settings of a case, for the report. */
   readonly settings: (load: Case) => string
-  /** Prepares a case to be measured: writes the records that it reads, or finds out a rate. */
+  /** Prepares a case: writes the records that it will read, or warms up and calibrates its rate. */
   readonly prepare: (load: Case, timing: Timing) => Promise<void>
-  /** Measures the case once, on a fresh topic where it writes. */
+  /** Measures the case once. A case that writes gets a new topic. */
   readonly measure: (load: Case, timing: Timing) => Promise<LoadResult>
-  /** Removes what `prepare` made. */
+  /** Deletes what `prepare` created. */
   readonly finish: (load: Case) => Promise<void>
   readonly close: () => Promise<void>
 }
 
-/** How many records a case with a count does at this length. */
+/** The record count of a case, scaled by `timing.countShare`. */
 export function countOf(recordCount: number, timing: Timing): number {
   return Math.ceil(recordCount * timing.countShare)
 }
 
-/** Settings as text for the report. */
+/** Formats settings for the report. */
 export function printed(settings: Readonly<Record<string, unknown>>): string {
   const entries = Object.entries(settings)
   return entries.length === 0

@@ -1,4 +1,4 @@
-/** Our side: a cluster of real processes with its default settings, driven by the SDK in a process of its own. */
+/** The Sluice side of a comparison: real node processes with default settings, driven by the SDK in a child process. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
@@ -10,21 +10,20 @@ import { countOf, printed, type Side, type Timing } from './side.ts'
 
 const loadProgram = new URL('../load/main.ts', import.meta.url).pathname
 const drainSeconds = 120
-/** Files of a deleted topic go at once, on both sides, so that the disk is quiet for the next run. */
+/** Both sides remove deleted files within a second, so that the disk is idle for the next run. */
 const deletion = { 'file.delete.delay.ms': '1000' } as const
 const deletionMs = 1500
 
-/** Runs a load generator to its end. */
+/** Runs a load generator to completion. */
 export async function runLoad(spec: LoadSpec): Promise<LoadResult> {
   const limitSeconds = spec.warmUpSeconds + spec.seconds + drainSeconds
   const { stdout } = await run(process.execPath, [loadProgram, JSON.stringify(spec)], {
     limitSeconds,
-    what: `the load on ${spec.topic}`,
+    what: `the load generator for ${spec.topic}`,
   })
-  return JSON.parse(stdout) as LoadResult // decoder: our own program printed it
+  return JSON.parse(stdout) as LoadResult // decoder: trusted output of the load generator
 }
 
-/** The settings of a case's topic. */
 function sluiceTopicConfig(load: Case): Readonly<Record<string, string>> {
   return {
     flush: load.flush,
@@ -33,7 +32,7 @@ function sluiceTopicConfig(load: Case): Readonly<Record<string, string>> {
   }
 }
 
-/** Options of our producer that differ from its defaults. */
+/** Producer options that differ from the SDK's defaults. */
 function sluiceProducerOptions(load: Case): {
   readonly batchBytesMax?: number
   readonly lingerMs?: number
@@ -41,7 +40,6 @@ function sluiceProducerOptions(load: Case): {
   return load.isTuned === true ? { batchBytesMax: 131_072, lingerMs: 5 } : {}
 }
 
-/** A cluster of so many nodes. */
 export async function startSluice(nodeCount: number): Promise<Side> {
   const running = await startTemporaryCluster({ nodeCount })
   const stop = remember(async () => running[Symbol.asyncDispose]())
@@ -114,7 +112,7 @@ function workOf(load: Case, timing: Timing): Case['work'] {
   }
 }
 
-/** Puts so many records into a topic, for consumers to read. */
+/** Writes at least `count` records to a topic, in chunks of 1,000, for consumers to read. */
 export async function fill(
   client: Client,
   topic: string,

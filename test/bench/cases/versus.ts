@@ -1,10 +1,10 @@
 /**
- * Cases on both sides by turns (A B, B A …, and the floor after each pair) in one sitting: a ratio a pair, the median quoted with the
- * least and the greatest. Above 1 we are better, latencies included (theirs ÷ ours).
+ * Compares two sides by alternating between them (A B, B A, …), and measures the floor after each pair. Each pair
+ * yields a ratio, and the report shows the median, minimum and maximum. A ratio above 1 means that Sluice is better, so
+ * latencies are compared as theirs ÷ ours.
  *
- * The side that is not measured stays up and idle. It is not stopped (SIGSTOP): a cluster that wakes
- * up has missed heartbeats and elections, and would spend the next seconds on those. What the idle
- * side used of the processor during the other's runs is printed.
+ * The side that is not being measured stays up and idle, and its CPU use is printed. It is not paused with SIGSTOP,
+ * because a resumed cluster would spend the next seconds on missed heartbeats and elections.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { run } from '../child.ts'
@@ -19,17 +19,16 @@ import { startKafka } from './kafka-side.ts'
 import { type Side, type Timing } from './side.ts'
 import { startSluice } from './sluice-side.ts'
 
-/** How a comparison is run. */
 export interface VersusOptions {
   readonly pairs: number
   readonly timing: Timing
-  /** Load on both clusters before anything is measured: the JVM compiles what is hot. */
+  /** Load applied to both clusters before the first measurement, so that the JVM compiles its hot paths. */
   readonly brokerWarmUpSeconds: number
-  /** Length of a floor's measurement. Absent: cases are not held against their floors. */
+  /** The duration of a floor measurement. If absent, floors are not measured. */
   readonly floorSeconds?: number
-  /** Starts our side. Default: Sluice, driven by its own SDK. */
+  /** Starts the side under test. Default: Sluice, driven by its SDK. */
   readonly startOurs?: (nodeCount: number) => Promise<Side>
-  /** Starts the other side. Default: Kafka. */
+  /** Starts the baseline. Default: Kafka. */
   readonly startTheirs?: (nodeCount: number) => Promise<Side>
 }
 
@@ -39,7 +38,7 @@ interface Pair extends HeldRun {
 
 const settleMs = 500
 
-/** Rows of all cases, clusters of one size after those of the other. */
+/** Runs the one-node cases and then the three-node cases, and returns their rows. */
 export async function versus(
   chosen: readonly Case[],
   options: VersusOptions,
@@ -64,7 +63,7 @@ export async function versus(
   return rows
 }
 
-/** A case that fails leaves the others their turn. */
+/** Reports a failed case and sets the exit code, so that the remaining cases still run. */
 function failed(load: Case): (cause: unknown) => readonly Row[] {
   return (cause) => {
     note(`${load.name} failed: ${cause instanceof Error ? cause.message : String(cause)}`)
@@ -88,7 +87,7 @@ async function warmUp(
   const load = here.find(({ work }) => work.type === 'produce')
   if (load === undefined || options.brokerWarmUpSeconds === 0) return
   const timing = { ...options.timing, warmUpSeconds: options.brokerWarmUpSeconds / 2 }
-  note(`warming up with ${load.name} for about ${options.brokerWarmUpSeconds} s a side`)
+  note(`warming up with ${load.name} for about ${options.brokerWarmUpSeconds} s per side`)
   for (const side of sides) await side.prepare(load, timing)
 }
 
@@ -105,7 +104,7 @@ async function compare(
     await ours.prepare(load, timing)
     await theirs.prepare(load, timing)
     for (let pair = 0; pair < options.pairs; pair++) {
-      // Deleted files give their pages back at a pace of their own, which in a fixed order favours one side.
+      // The kernel frees the pages of deleted files with a delay, so a fixed order would favor one side.
       const early = pair % 2 === 1 ? await alone(theirs, ours, { load, timing }) : undefined
       const a = await alone(ours, theirs, { load, timing })
       const b = early ?? (await alone(theirs, ours, { load, timing }))
@@ -113,7 +112,7 @@ async function compare(
       pairs.push({ ours: a, theirs: b, floor })
     }
   } finally {
-    await ours.finish(load).catch(() => undefined) // it may not have come to be
+    await ours.finish(load).catch(() => undefined) // The topic may not have been created.
     await theirs.finish(load).catch(() => undefined)
   }
   return Object.entries(load.goals).map(([figure, goal]) =>
@@ -121,7 +120,7 @@ async function compare(
   )
 }
 
-/** One side's run, with the other idle and no dirty pages left by it. */
+/** Syncs dirty pages, then measures one side while the other is idle. */
 async function alone(
   side: Side,
   idle: Side,

@@ -1,10 +1,11 @@
 /**
- * The storage engine alone on real files: a closed loop of appends, so many always on their way, as
- * views into frames of 1 MiB. Logs are chosen evenly or as Zipf's law has it (s = 1). Old segments are
- * dropped meanwhile, so that the disk holds a run of any length. `append.ts` starts it, in a process
- * of its own that is prepared as a node's is.
+ * Benchmarks the storage engine alone on real files. A closed loop keeps a fixed number of appends in flight, each a
+ * view into a 1 MiB frame. Logs are chosen uniformly or by a Zipf distribution (s = 1). Old segments are deleted during
+ * the run, so that a run of any length fits on the disk.
  *
- *   node append-process.ts DIRECTORY LOAD MILLISECONDS        LOAD is an AppendLoad as JSON
+ * `append.ts` starts this file as a child process, which is configured like a node. LOAD is an `AppendLoad` as JSON.
+ *
+ *     node append-process.ts DIRECTORY LOAD MILLISECONDS
  */
 import { randomBytes } from 'node:crypto'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -32,7 +33,7 @@ const defaults = Object.fromEntries(
 const mib = 1024 * 1024
 const gib = 1024 * mib
 const frameBytes = mib
-/** All active segments together; sealed ones take as much again. */
+/** The total size of all active segments. Sealed segments take the same amount again. */
 const diskGib = 16
 const parts = 10
 const warmUpMsMax = 10_000
@@ -54,10 +55,7 @@ async function run(at: string, what: AppendLoad, ms: number): Promise<AppendResu
   }
 }
 
-/**
- * Drops old segments of one log after the other, as a broker does it. The newest sealed segment and the
- * active one stay.
- */
+/** Deletes old segments one log at a time, as a broker does. Keeps the active segment and the newest sealed one. */
 async function retain(logs: readonly PartitionLog[], signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     await pause(retentionIntervalMs)
@@ -123,7 +121,7 @@ async function openLogs(
   return { directory, logs }
 }
 
-/** Keeps a fixed number of appends under way: each that is answered starts the next. */
+/** Keeps a fixed number of appends in flight: each acknowledged append starts the next one. */
 class ClosedLoop {
   readonly latencies = new Histogram()
   bytes = 0

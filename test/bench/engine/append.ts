@@ -1,4 +1,4 @@
-/** Loads on the storage engine alone, each in a process and a temporary directory of its own. */
+/** Runs an append workload on the storage engine alone, in a child process with a temporary directory. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -18,10 +18,9 @@ export interface AppendLoad {
   readonly choice: 'uniform' | 'zipf'
 }
 
-/** The figures of one run. */
 export interface AppendResult {
   readonly megabytesPerSecond: number
-  /** MB/s in each tenth of the run, which shows a rate that sinks slowly. */
+  /** MB/s in each tenth of the run. This reveals a gradual slowdown. */
   readonly byTenth: readonly number[]
   readonly latency: Percentiles
   readonly histogram: NonNullable<LoadResult['histogram']>
@@ -30,12 +29,12 @@ export interface AppendResult {
 }
 
 const program = new URL('./append-process.ts', import.meta.url).pathname
-/** Shorter runs are for trying it out. */
+/** Shorter runs are smoke tests and do not fill the page cache first. */
 const countingMs = 10_000
-/** Making 1 000 logs, warming up and closing. */
+/** The time allowed for creating 1,000 logs, warming up and closing. */
 const extraSeconds = 120
 
-/** Runs a load, after a warm-up of a fifth of the time (at most 10 s). */
+/** Runs a workload after a warm-up of one fifth of its duration, at most 10 s. */
 export async function runAppends(load: AppendLoad, durationMs: number): Promise<AppendResult> {
   const parent = await mkdtemp(join(tmpdir(), 'sluice-bench-'))
   const remove = remember(async () => rm(parent, { recursive: true, force: true }))

@@ -1,4 +1,7 @@
-/** grpc-js with nothing of ours above it but the windows: two streams of plain bytes, no codec, no retries. */
+/**
+ * A minimal grpc-js server and client for the floor measurement: two streams of raw bytes, without a codec or retries.
+ * It shares only the HTTP/2 flow-control windows with Sluice's transport.
+ */
 import grpc from '@grpc/grpc-js'
 import { windowBytesMax } from '../../../src/edge/grpc/flow-control.ts'
 import {
@@ -8,17 +11,17 @@ import {
   windowAnnouncer,
 } from '../../../src/edge/grpc/window.ts'
 
-/** A stream of frames both ways. */
+/** A bidirectional stream of frames. */
 export type ByteStream = Pick<grpc.ClientDuplexStream<Buffer, Buffer>, 'on' | 'write' | 'end'>
 
-/** A server's answer to a frame; frames of a stream are answered in any order. */
+/** Returns the response to a frame. The frames of a stream may complete in any order. */
 export type AnswerFrame = (frame: Buffer) => Promise<Buffer>
 
 const connectLimitMs = 30_000
-/** Serializer and deserializer of bytes. */
+/** The identity serializer and deserializer. */
 export const asIs = (bytes: Buffer): Buffer => bytes
 
-/** A method that streams bytes both ways. */
+/** Defines a bidirectional streaming method of raw bytes. */
 export const byteMethod = (path: string): grpc.MethodDefinition<Buffer, Buffer> => ({
   path,
   requestStream: true,
@@ -31,7 +34,7 @@ export const byteMethod = (path: string): grpc.MethodDefinition<Buffer, Buffer> 
 const definition = { put: byteMethod('/floor.Floor/Put'), get: byteMethod('/floor.Floor/Get') }
 const limits = { 'grpc.max_receive_message_length': -1, 'grpc.max_send_message_length': -1 }
 
-/** Serves both streams on a free port of loopback, which it answers. */
+/** Serves both streams on a free loopback port, and returns the port. */
 export async function serveBytes(answers: {
   readonly put: AnswerFrame
   readonly get: AnswerFrame
@@ -49,7 +52,7 @@ export async function serveBytes(answers: {
       stream.on('end', () => {
         stream.end()
       })
-      stream.on('error', () => undefined) // the other side went away
+      stream.on('error', () => undefined) // The peer disconnected.
     }
   server.addService(definition, { put: serve(answers.put), get: serve(answers.get) })
   const port = await new Promise<number>((resolve, reject) => {
@@ -67,14 +70,14 @@ export async function serveBytes(answers: {
   return port
 }
 
-/** A connection to such a server. */
+/** A connection to a server started by `serveBytes`. */
 export interface ByteConnection {
   readonly put: () => ByteStream
   readonly get: () => ByteStream
   readonly close: () => void
 }
 
-/** Resolves when it is connected. */
+/** Resolves once the connection is ready. */
 export async function connectBytes(port: number): Promise<ByteConnection> {
   const client = new grpc.Client(`127.0.0.1:${port}`, grpc.credentials.createInsecure(), {
     ...limits,
@@ -99,7 +102,7 @@ export async function connectBytes(port: number): Promise<ByteConnection> {
   }
 }
 
-/** Sends frames and awaits their answers, which come back in any order but are as many. */
+/** Sends frames and waits for responses. Responses may be reordered, so they are matched to requests only by count. */
 export class FrameCaller {
   readonly #stream: ByteStream
   #failure: Error | undefined
@@ -114,7 +117,7 @@ export class FrameCaller {
     })
   }
 
-  /** Resolves with an answer. */
+  /** Sends a frame and resolves when a response arrives for it. */
   async call(frame: Buffer): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure
     return new Promise((resolve, reject) => {

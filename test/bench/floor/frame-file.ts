@@ -1,6 +1,6 @@
 /**
- * A file that takes frames, each in a write of its own: larger ones can cost ten times the processor time
- * (`edge/system/system-file.ts`). What is not durable at once is synced in the background, as brokers do.
+ * The file that the floor measurement writes. Each frame is a separate write, because larger writes can cost ten times
+ * the CPU time (see `edge/system/system-file.ts`). Without O_DSYNC, it syncs in the background as a broker does.
  */
 import { constants } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
@@ -8,7 +8,7 @@ import { open, type FileHandle } from 'node:fs/promises'
 const bytesMax = 4 * 1024 ** 3
 const syncBytes = 16 * 1024 ** 2
 
-/** Written from the start again once it is large. */
+/** Wraps around to the start of the file at 4 GiB. */
 export class FrameFile {
   readonly #file: FileHandle
   readonly #isDurable: boolean
@@ -20,13 +20,12 @@ export class FrameFile {
     this.#isDurable = isDurable
   }
 
-  /** `isDurable`: a write is on the disk when it returns (O_DSYNC). */
+  /** With `isDurable`, each write is on disk when it returns (O_DSYNC). */
   static async open(path: string, isDurable: boolean): Promise<FrameFile> {
     const flags = constants.O_RDWR | constants.O_CREAT | (isDurable ? constants.O_DSYNC : 0)
     return new FrameFile(await open(path, flags), isDurable)
   }
 
-  /** Resolves when the frame is written. */
   async append(frame: Uint8Array): Promise<void> {
     const at = this.#at
     this.#at = at > bytesMax ? 0 : at + frame.length
@@ -34,7 +33,7 @@ export class FrameFile {
     this.#dirtyBytes += frame.length
     if (this.#isDurable || this.#dirtyBytes < syncBytes) return
     this.#dirtyBytes = 0
-    this.#file.datasync().catch(() => undefined) // the next write fails as well
+    this.#file.datasync().catch(() => undefined) // The next write will fail too.
   }
 
   async read(at: number, length: number): Promise<Buffer> {

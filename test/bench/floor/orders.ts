@@ -1,6 +1,7 @@
-/** The orders of a floor's server, as JSON for its argument. */
+/** The configuration that `transfers.ts` passes to each floor server, as JSON in its first argument. */
+
 export interface FloorOrders {
-  /** Absent: frames are not written. */
+  /** If absent, frames are not written to a file. */
   readonly path?: string
   readonly isDurable: boolean
   readonly frameBytes: number

@@ -1,6 +1,6 @@
 /**
- * A server process of the floor: takes frames, writes them to a file, hands them to its peers, and
- * answers when all have them; gives frames out of the file. What a broker moves, and nothing else.
+ * A server process of the floor measurement. It moves the same bytes as a broker and does nothing else. `put` writes a
+ * frame to a file, forwards it to the peers and responds when all of them have it. `get` reads a frame from the file.
  */
 import { prepareProcess } from '../../../src/app/server/prepare-process.ts'
 import { type FloorOrders } from './orders.ts'
@@ -9,7 +9,7 @@ prepareProcess()
 const { connectBytes, FrameCaller, serveBytes } = await import('./bare-grpc.ts')
 const { FrameFile } = await import('./frame-file.ts')
 
-const orders = JSON.parse(process.argv[2] ?? '') as FloorOrders // decoder: our parent wrote it
+const orders = JSON.parse(process.argv[2] ?? '') as FloorOrders // decoder: trusted input from the parent process
 const { path, isDurable, frameBytes, fileBytes } = orders
 const file = path === undefined ? undefined : await FrameFile.open(path, isDurable)
 const isFollowed = Buffer.from('leader')
@@ -20,7 +20,7 @@ let readAt = 0
 const port = await serveBytes({
   put: async (frame) => {
     const own = file?.append(frame)
-    // The first byte says whether this is a client's frame, to be handed on, or a leader's.
+    // The first byte distinguishes a frame forwarded by a leader from a client's frame, which must be forwarded.
     if (frame[0] === isFollowed[0]) await own
     else await Promise.all([own, ...peers.map(async (peer) => peer.call(marked(frame)))])
     return taken

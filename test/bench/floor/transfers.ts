@@ -1,6 +1,6 @@
 /**
- * Bare transfers as the data path does them, without the data path: frames of 1 MiB from this process
- * to one or three server processes on loopback, written to files there and handed to the other two.
+ * Measures the floor: the throughput of a broker's I/O without the broker. Frames of 1 MiB go over loopback to one or
+ * three server processes, which write them to files and replicate them to each other.
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -14,12 +14,12 @@ import { type FloorOrders } from './orders.ts'
 
 export interface Transfer {
   readonly nodeCount: 1 | 3
-  /** `none`: nothing is written. */
+  /** With `none`, nothing is written. */
   readonly file: 'none' | 'interval' | 'ack'
   readonly direction: 'put' | 'get'
 }
 
-/** The bare transfers, by what they stand for. */
+/** The raw transfers, keyed by their name in the report. */
 export const transfers = {
   'grpc-js, one node, nothing written': { nodeCount: 1, file: 'none', direction: 'put' },
   'grpc-js and files, one node, page cache': { nodeCount: 1, file: 'interval', direction: 'put' },
@@ -35,11 +35,11 @@ export const transfers = {
 
 const frameBytes = 1024 * 1024
 const framesInFlight = 4
-/** Written before it is read; fits any page cache. */
+/** The size of the file that the read transfer writes first. It is small enough to stay in the page cache. */
 const readBytes = 1024 ** 3
 const program = new URL('./server.ts', import.meta.url).pathname
 
-/** MB a second of frames, after a warm-up of a quarter of the time. */
+/** Returns the throughput in MB/s, after a warm-up of a quarter of the duration. */
 export async function measureTransfer(transfer: Transfer, seconds: number): Promise<number> {
   const dir = await mkdtemp(join(tmpdir(), 'sluice-bench-floor-'))
   const children: ChildProcess[] = []

@@ -11,8 +11,9 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
 /**
- * Share consumers of one new group, each in a thread of its own and with default settings, that do nothing with their records.
- * Prints the records a second from the end of the first third of them to the last one. The same loop as load/queue.ts.
+ * The Kafka side of the `queues` suite, with the same loop as load/queue.ts. It runs the share consumers of a new group,
+ * one per thread, with default settings and no work per record. It prints the records per second over the last two
+ * thirds of the records.
  */
 public class ShareWorkers {
   public static void main(String[] args) throws Exception {

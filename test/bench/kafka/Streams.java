@@ -15,9 +15,12 @@ import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.state.BuiltInDslStoreSuppliers;
 
 /**
- * One Kafka Streams application that reads the topic `lines` from its beginning. Prints the lines a second, from the first record that
- * reaches the state to the last. The same topologies as load/streams.ts. `count-changes` writes each change of a count, as `sluice/streams`
- * does; by default Kafka Streams keeps changes back until it commits, and writes the last one of each word.
+ * The Kafka Streams side of the `streams` suite, with the same topologies as load/streams.ts. It reads the topic `lines`
+ * from its beginning and prints the lines per second, measured from the first to the last record that reaches the
+ * stateful operator.
+ *
+ * `count-changes` emits every update of a count, as `sluice/streams` does. By default, Kafka Streams caches updates
+ * until it commits, and emits only the last one for each word.
  */
 public class Streams {
   public static void main(String[] args) {

@@ -7,8 +7,8 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
- * Producers that each write chunks of records one after the other, and wait for each chunk: committed as a transaction, or flushed.
- * Prints the records a second after the warm-up. The same loop as load/chunks.ts.
+ * The Kafka side of the `transactions` suite, with the same loop as load/chunks.ts. Each producer writes a chunk of
+ * records, commits it as a transaction or flushes it, and repeats. It prints the records per second after the warm-up.
  */
 public class Transactions {
   public static void main(String[] args) throws Exception {

@@ -1,6 +1,7 @@
 /**
- * Apache Kafka from Maven's repository, into a cache folder outside this tree: the server, its own
- * performance tools, Kafka Streams, Connect with MirrorMaker 2, and a logger. `BENCH_KAFKA_CACHE` says where; needs a JDK (17 or newer) and Maven.
+ * Downloads Apache Kafka with Maven into a cache directory outside the repository: the server, the performance tools,
+ * Kafka Streams, Connect with MirrorMaker 2, and a logger. `BENCH_KAFKA_CACHE` sets the directory. Requires Maven and
+ * JDK 17 or newer.
  */
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, writeFile } from 'node:fs/promises'
@@ -8,17 +9,17 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { run } from '../child.ts'
 
-/** The version compared with. */
+/** The Kafka version that Sluice is compared with. */
 export const kafkaVersion = '4.3.0'
 
 const log4jVersion = '2.25.4'
 const fetchLimitSeconds = 900
-/** The folder outside this tree for all that is fetched to compare and to test with. */
+/** The cache directory for everything that benchmarks and interoperability tests download. */
 export const cache =
   process.env['BENCH_KAFKA_CACHE'] ??
   join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'sluice-bench')
 
-/** Where Kafka is, for Java's class path. */
+/** Kafka's class path and logging configuration files. */
 export interface Jars {
   readonly classPath: string
   readonly clientLogging: string
@@ -34,7 +35,7 @@ const dependencies = [
   ['org.apache.kafka', 'connect-mirror', kafkaVersion],
   ['org.apache.logging.log4j', 'log4j-slf4j-impl', log4jVersion],
 ] as const
-/** Named after what was fetched, so that a cache without the newest dependency is filled up. */
+/** The marker's name includes the number of dependencies, so that adding one refreshes an existing cache. */
 const complete = join(dir, `.complete-${dependencies.length}`)
 const jars: Jars = {
   classPath: join(dir, '*'),
@@ -42,12 +43,12 @@ const jars: Jars = {
   serverLogging: join(dir, 'server.properties'),
 }
 
-/** Kafka's jars from the cache; undefined when they were never fetched. */
+/** Returns Kafka's jars from the cache, or undefined if they have not been downloaded. */
 export function fetchedKafka(): Jars | undefined {
   return existsSync(complete) ? jars : undefined
 }
 
-/** Fetches it the first time. */
+/** Returns Kafka's jars, and downloads them on first use. */
 export async function fetchKafka(): Promise<Jars> {
   if (existsSync(complete)) return jars
   process.stderr.write(`fetching Kafka ${kafkaVersion} into ${dir} …\n`)

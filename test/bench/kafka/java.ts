@@ -1,17 +1,20 @@
-/** Runs Java programs with Kafka's jars: its own tools, and the programs of this folder, each of one file. */
+/**
+ * Runs Java programs with Kafka's jars on the class path: Kafka's tools, and the single-file programs in this
+ * directory.
+ */
 import { run, type Ended } from '../child.ts'
 import { fetchKafka } from './fetch.ts'
 import { jvmOptions } from './kafka-cluster.ts'
 
 const limitSecondsDefault = 60
 
-/** A running cluster that speaks Kafka's protocol: Kafka's own, or Sluice. */
+/** A running cluster that speaks the Kafka protocol, either Kafka or Sluice. */
 export interface KafkaServer {
   readonly bootstrap: string
   readonly pids: readonly number[]
 }
 
-/** Runs one of Kafka's own tools, with the JVM options of its start scripts. */
+/** Runs one of Kafka's tools with the JVM options of its start scripts. */
 export async function kafkaTool(
   name: string,
   args: readonly string[],
@@ -20,7 +23,7 @@ export async function kafkaTool(
   return java([`org.apache.kafka.tools.${name}`, ...args], limitSeconds, `Kafka's ${name}`)
 }
 
-/** Compiles and runs a Java file of this folder. */
+/** Compiles and runs a Java source file from this directory. */
 export async function javaProgram(
   name: string,
   args: readonly string[],

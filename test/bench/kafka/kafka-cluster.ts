@@ -1,6 +1,6 @@
 /**
- * One or three Kafka nodes on loopback, broker and controller combined, with Kafka's default settings
- * and the JVM options of its own start scripts; in a temporary folder, removed at the end.
+ * Runs a Kafka cluster of one or three combined KRaft nodes on loopback, with default settings and the JVM options of
+ * Kafka's start scripts. Its files are in a temporary directory that `close` removes.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { openSync, closeSync, readFileSync } from 'node:fs'
@@ -16,7 +16,10 @@ import { fetchKafka, type Jars, kafkaVersion } from './fetch.ts'
 const heap = '1g'
 const readyLimitMs = 180_000
 const stopPatienceMs = 15_000
-/** Nodes that are to start again get as long as Sluice's do. The last one waits for a quorum that is gone, and is killed. */
+/**
+ * The shutdown timeout before a restart, the same as for Sluice. The last node waits for a quorum that is gone, and is
+ * killed when the timeout expires.
+ */
 const restartPatienceMs = 20_000
 const formatLimitSeconds = 60
 const clusterId = 'MkU3OEVBNTcwNTJENDM2Qg'
@@ -38,10 +41,9 @@ interface Node {
   readonly controller: number
 }
 
-/** Kafka, running. */
 export class KafkaCluster {
   readonly bootstrap: string
-  /** The folder of topic partitions of each node. */
+  /** The log directory of each node. */
   readonly logDirs: readonly string[]
   readonly close: () => Promise<void>
   readonly #nodes: readonly Node[]
@@ -55,7 +57,7 @@ export class KafkaCluster {
     this.#running = running
   }
 
-  /** Fetches, formats and starts it, and waits until every node serves. */
+  /** Downloads, formats and starts the cluster, and waits until every node is ready. */
   static async start(nodeCount: number): Promise<KafkaCluster> {
     const jars = await fetchKafka()
     const dir = await mkdtemp(join(tmpdir(), 'sluice-bench-kafka-'))
@@ -76,24 +78,24 @@ export class KafkaCluster {
     }
   }
 
-  /** The processes of the nodes that run. */
+  /** The process IDs of the running nodes. */
   get pids(): readonly number[] {
     return this.#running.children.filter(isRunning).flatMap(({ pid }) => pid ?? [])
   }
 
-  /** Ends a node as a crash does. */
+  /** Kills a node with SIGKILL. */
   async kill(id: number): Promise<void> {
     const child = this.#running.children[id - 1]
     if (child !== undefined) await stopChild(child)
   }
 
-  /** Stops all nodes at once, in a controlled way. Their files stay. */
+  /** Shuts down all nodes concurrently and gracefully. Their files are kept. */
   async stop(): Promise<void> {
     const { children } = this.#running
     await Promise.all(children.map(async (child) => stopChild(child, restartPatienceMs)))
   }
 
-  /** Starts the nodes that have ended, and waits until they serve. */
+  /** Restarts the stopped nodes and waits until they are ready. */
   async resume(): Promise<void> {
     const { jars, children } = this.#running
     const starting = this.#nodes.map(async (own, index) => {
@@ -104,19 +106,19 @@ export class KafkaCluster {
     await Promise.all(starting)
   }
 
-  /** Describes the version and the settings of a cluster, for the report. */
+  /** Describes the version and settings of a cluster, for the report. */
   static describe(nodeCount: number): readonly string[] {
     const settings = properties(node(1, ''), [node(1, '')], nodeCount)
     return [
       `Kafka ${kafkaVersion}, ${nodeCount} combined KRaft node(s), java -Xms${heap} -Xmx${heap} ${jvmOptions.join(' ')}`,
-      `server.properties beyond addresses and folders: ${settings.filter((line) => line.includes('replication.factor') || line.includes('min.isr')).join(' ')}`,
+      `server.properties other than addresses and directories: ${settings.filter((line) => line.includes('replication.factor') || line.includes('min.isr')).join(' ')}`,
     ]
   }
 }
 
 interface Running {
   readonly jars: Jars
-  /** The newest process of each node. */
+  /** The most recent process of each node. */
   readonly children: ChildProcess[]
   readonly close: () => Promise<void>
 }
@@ -199,7 +201,7 @@ async function untilReady(own: Node, child: ChildProcess | undefined): Promise<v
     const log = readFileSync(logFile(own), 'utf8')
     if (log.includes('Kafka Server started')) return
     if (child?.exitCode !== null || performance.now() > limitAtMs)
-      throw new Error(`Kafka's node ${own.id} did not start:\n${log.slice(-2000)}`)
+      throw new Error(`Kafka node ${own.id} did not start:\n${log.slice(-2000)}`)
     await pause(50)
   }
 }

@@ -1,4 +1,4 @@
-/** Runs Kafka's own performance tools and turns what they print into a `LoadResult`. */
+/** Runs Kafka's performance tools and parses their output into a `LoadResult`. */
 import { rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,12 +10,12 @@ import { type LoadResult } from '../load/spec.ts'
 import { cpuSeconds } from '../proc.ts'
 import { type KafkaServer, kafkaTool } from './java.ts'
 
-/** Where a producer's values come from: the tool makes them, or it reads them from a file beforehand. */
+/** The source of a producer's values: the tool generates them, or loads them from a file at startup. */
 export type PayloadSource = 'generator' | 'file'
 
 const consumeTimeoutMs = 30_000
 
-/** ProducerPerformance; `recordsPerSecond` undefined: as fast as it goes. */
+/** Runs `ProducerPerformance`. Without `recordsPerSecond` it is unthrottled. */
 export async function producerPerformance(
   kafka: KafkaServer,
   order: {
@@ -45,7 +45,7 @@ export async function producerPerformance(
       order.limitSeconds,
     ),
   )
-  // The last line is the steady state: without the warm-up records.
+  // The last line reports the steady state, which excludes the warm-up records.
   const line = ended.stdout.trimEnd().split('\n').at(-1) ?? ''
   const numbers = [...line.matchAll(/([\d.]+) (records\/sec|ms (?:avg|max|\d+\w*))/g)]
   const value = (unit: string): number =>
@@ -66,7 +66,7 @@ export async function producerPerformance(
   }
 }
 
-/** ConsumerPerformance: the rate while fetching, without the time it took to join its group. */
+/** Runs `ConsumerPerformance`. The rate covers fetching only, and excludes the time to join the group. */
 export async function consumerPerformance(
   kafka: KafkaServer,
   topic: string,
@@ -95,7 +95,7 @@ export async function consumerPerformance(
   return { ...costs(ended, fetchMs / 1000), recordsPerSecond }
 }
 
-/** EndToEndLatency: one record at a time. */
+/** Runs `EndToEndLatency`, which sends one record at a time. */
 export async function endToEndLatency(
   kafka: KafkaServer,
   order: { readonly topic: string; readonly recordBytes: number; readonly recordCount: number },
@@ -134,7 +134,7 @@ interface Measured extends Ended {
   readonly brokerCpuSeconds: number
 }
 
-/** CPU time counts for the whole life of the tool: it does not say when its warm-up ends. */
+/** Measures broker CPU time over the tool's entire run, because the tool does not report when its warm-up ends. */
 async function measured(kafka: KafkaServer, work: () => Promise<Ended>): Promise<Measured> {
   const before = cpuSeconds(kafka.pids)
   const ended = await work()
@@ -154,7 +154,7 @@ function costs(ended: Measured, seconds: number): Omit<LoadResult, 'recordsPerSe
 
 const files = new Map<number, string>()
 
-/** Values as our own load sends them, a line each; the file goes when the bench ends. */
+/** Writes the same kind of values that Sluice's load generator sends, one per line. The file is removed on exit. */
 async function payloadFile(recordBytes: number): Promise<string> {
   const known = files.get(recordBytes)
   if (known !== undefined) return known

@@ -1,6 +1,6 @@
 /**
- * Reaches very many partitions and groups over Kafka's protocol, with the same requests to Kafka and to Sluice.
- * Each method asks again for whatever was refused or not answered, and resolves when everything has succeeded.
+ * A Kafka protocol client for clusters with very many partitions and groups. It sends the same requests to Kafka and to
+ * Sluice. Each method retries whatever failed or got no response, and resolves when everything has succeeded.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import {
@@ -17,12 +17,12 @@ import {
 import { mapBounded } from '../../../src/engine/runtime/gate.ts'
 import { topicSettings } from './topics.ts'
 
-/** Every topic of a probe has 100 partitions, with three replicas each. */
+/** Every topic has 100 partitions with three replicas each. */
 export const topicPartitionCount = 100
-/** A request names 10 topics, and so 1 000 partitions. */
+/** Each request covers 10 topics, or 1,000 partitions. */
 const topicsAtOnce = 10
 const groupsAtOnce = 500
-/** Connections to a broker over which groups commit: Kafka answers one request of a connection at a time. */
+/** The connections per broker for offset commits. Kafka processes one request per connection at a time. */
 const committingCount = 25
 const retryMs = 100
 const limitMs = 600_000
@@ -30,7 +30,7 @@ const timeoutMs = 20_000
 const topicExists = 36
 const value = Buffer.alloc(100, 65)
 
-/** A group that has committed offset 1 in the first ten partitions of a topic. */
+/** A group that commits offset 1 in the first ten partitions of a topic. */
 export interface ProbedGroup {
   readonly groupId: string
   readonly topic: string
@@ -40,7 +40,7 @@ const committedIndexes = Array.from({ length: 10 }, (_, index) => index)
 
 export class Probe {
   readonly #bootstrap: readonly string[]
-  /** By `host:port`; further connections to a broker have a number behind that. */
+  /** Keyed by `host:port`. Additional connections to the same broker have a numeric suffix. */
   readonly #lines = new Map<string, Promise<Connection>>()
 
   constructor(bootstrap: string) {
@@ -66,7 +66,7 @@ export class Probe {
       })
   }
 
-  /** Writes one record to each partition, acknowledged by all replicas in sync. */
+  /** Writes one record to each partition with `acks=all`. */
   async writeTo(names: readonly string[]): Promise<void> {
     for (const some of chunks(names, topicsAtOnce)) {
       const records = some.flatMap((topic) =>
@@ -105,7 +105,7 @@ export class Probe {
     }
   }
 
-  /** Waits until each partition has three replicas in sync. */
+  /** Waits until every partition has three in-sync replicas. */
   async untilInSync(names: readonly string[]): Promise<void> {
     for (const some of chunks(names, topicsAtOnce))
       await untilNoneLeft(some, async (left) => {
@@ -118,7 +118,7 @@ export class Probe {
       })
   }
 
-  /** Commits the offsets of each group, in a request of its own. */
+  /** Commits the offsets of each group in a separate request. */
   async commit(groups: readonly ProbedGroup[]): Promise<void> {
     const partitions = committedIndexes.map((partitionIndex) => ({
       partitionIndex,
@@ -137,7 +137,7 @@ export class Probe {
     })
   }
 
-  /** Reads the offsets of each group; throws when one of them is lost. */
+  /** Fetches the committed offsets of each group. Throws if any were lost. */
   async readOffsets(groups: readonly ProbedGroup[]): Promise<void> {
     await this.#atCoordinators(groups, async (address, own) => {
       const asked = own.map(({ groupId, topic: name }) => ({
@@ -158,7 +158,7 @@ export class Probe {
     })
   }
 
-  /** The id of the node that leads the metadata quorum. */
+  /** Returns the node ID of the metadata quorum's leader. */
   async controllerId(): Promise<number> {
     const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }]
     let leaderId = -1
@@ -175,7 +175,7 @@ export class Probe {
     await Promise.allSettled(Array.from(this.#lines.values(), async (line) => (await line).close()))
   }
 
-  /** `ask` returns the ids of the groups for which it has succeeded. */
+  /** Calls the callback for each coordinator, and retries the groups whose IDs it does not return. */
   async #atCoordinators(
     groups: readonly ProbedGroup[],
     ask: (address: string, own: readonly ProbedGroup[]) => Promise<readonly string[]>,
@@ -198,7 +198,7 @@ export class Probe {
       })
   }
 
-  /** Calls `ask` for all brokers at once, each with its items. Items without a broker are left out. */
+  /** Calls the callback concurrently for each broker, with that broker's items. Skips items without a broker. */
   async #askEach<T>(
     items: readonly T[],
     brokerOf: (item: T) => string | undefined,
@@ -222,14 +222,14 @@ export class Probe {
     return undefined
   }
 
-  /** The answer, also when it has errors; undefined when the broker gives none. */
+  /** Returns the response even if it contains errors, or undefined if the broker does not respond. */
   async #ask<T>(address: string, ask: (line: Connection) => Promise<T>): Promise<T | undefined> {
     const opening = this.#lines.get(address) ?? connect(address)
     this.#lines.set(address, opening)
     try {
       return await ask(await opening)
     } catch (cause) {
-      if (cause instanceof ResponseError) return cause['response'] as T // decoder: the library has parsed it
+      if (cause instanceof ResponseError) return cause['response'] as T // decoder: parsed by the library
       if (this.#lines.get(address) === opening) this.#lines.delete(address)
       await opening.then(async (line) => line.close()).catch(() => undefined)
       return undefined
@@ -240,7 +240,7 @@ export class Probe {
 async function connect(address: string): Promise<Connection> {
   const [host = '', port] = address.split(':')
   const line = new Connection('bench')
-  line.on('error', () => undefined) // its requests fail, and are asked again
+  line.on('error', () => undefined) // Pending requests fail and are retried.
   await line.connect(host, Number(port))
   return line
 }
@@ -249,14 +249,14 @@ function addressOf({ host, port }: { readonly host: string; readonly port: numbe
   return `${host}:${port}`
 }
 
-/** Calls `attempt` with the items that it returned the last time, until it returns none. */
+/** Calls `attempt` repeatedly with the items that its previous call returned, until it returns none. */
 async function untilNoneLeft<T>(
   items: readonly T[],
   attempt: (left: readonly T[]) => Promise<readonly T[]>,
 ): Promise<void> {
   const limitAtMs = performance.now() + limitMs
   for (let left = await attempt(items); left.length > 0; left = await attempt(left)) {
-    if (performance.now() > limitAtMs) throw new Error(`no success for ${JSON.stringify(left[0])}`)
+    if (performance.now() > limitAtMs) throw new Error(`timed out retrying ${JSON.stringify(left[0])}`)
     await pause(retryMs)
   }
 }

@@ -1,22 +1,20 @@
-/** Makes and deletes topics over Kafka's protocol, on Kafka and on Sluice alike. */
+/** Creates and deletes topics over the Kafka protocol, on either Kafka or Sluice. */
 import { Admin } from '@platformatic/kafka'
 import { type KafkaServer } from './java.ts'
 
-/** How a topic is made. */
 export interface TopicShape {
-  /** `ack`: every record is synced before its answer. `interval`: records stay in the page cache for a while. */
+  /** `ack` syncs every record before acknowledging it. `interval` leaves records in the page cache for a while. */
   readonly flush: 'ack' | 'interval'
   /** Default 6. */
   readonly partitions?: number
-  /** Default 1. Of three replicas two must have a record before it is answered. */
+  /** Default 1. With three replicas, `min.insync.replicas` is 2. */
   readonly replicas?: 1 | 3
   readonly more?: Readonly<Record<string, string>>
 }
 
-/** Kafka's default: it never syncs by itself. */
+/** Kafka's default for `flush.messages`, which never forces an fsync. */
 const flushNever = '9223372036854775807'
 
-/** The settings of such a topic. */
 export function topicSettings(shape: TopicShape): Readonly<Record<string, string>> {
   return {
     'flush.messages': shape.flush === 'ack' ? '1' : flushNever,
@@ -25,7 +23,6 @@ export function topicSettings(shape: TopicShape): Readonly<Record<string, string
   }
 }
 
-/** Makes it. */
 export async function createTopic(
   server: KafkaServer,
   topic: string,
@@ -38,7 +35,6 @@ export async function createTopic(
   )
 }
 
-/** Deletes it. */
 export async function deleteTopic(server: KafkaServer, topic: string): Promise<void> {
   await asAdmin(server, async (admin) => admin.deleteTopics({ topics: [topic] }))
 }

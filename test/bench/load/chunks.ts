@@ -1,6 +1,6 @@
 /**
- * Producers that each write chunks of records one after the other, and wait for each chunk: committed
- * as a transaction, or flushed. The same loop as kafka/Transactions.java.
+ * A workload of producers that each write a chunk of records and wait for it before the next one. A chunk is either
+ * committed as a transaction or flushed. kafka/Transactions.java runs the same loop.
  */
 import { type Client, type ProducerRecord, serde } from '../../../src/app/sdk/index.ts'
 import { type LoadResult, type LoadSpec, type Work } from './spec.ts'
@@ -8,7 +8,7 @@ import { Window } from './window.ts'
 
 type ChunksWork = Extract<Work, { type: 'chunks' }>
 
-/** Counts the chunks that end within the window. */
+/** Counts the records of the chunks that complete within the measurement window. */
 export async function chunks(
   client: Client,
   spec: LoadSpec,

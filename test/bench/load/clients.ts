@@ -1,25 +1,25 @@
 /**
- * One client at work, in a process of its own: ours, kafkajs or @platformatic/kafka. Takes a `ClientSpec`
- * as JSON for its argument and prints a `ClientResult`.
+ * The child process of the `clients` suite. It runs one client library: Sluice's SDK, kafkajs or @platformatic/kafka.
+ * It takes a `ClientSpec` as JSON in its first argument and prints a `ClientResult`.
  */
 import { Consumer, Producer } from '@platformatic/kafka'
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { Client, serde } from '../../../src/app/sdk/index.ts'
 import { type ClientResult, type ClientSpec } from './spec.ts'
 
-/** A client under test, used in the way that its manual shows for speed. */
+/** A client under test, used as its documentation recommends for throughput. */
 interface Tested {
   readonly send: (value: Buffer) => Promise<unknown>
   readonly sendBatch: (values: readonly Buffer[]) => Promise<unknown>
-  /** Resolves when all that was handed over is acknowledged. */
+  /** Resolves when every record sent so far is acknowledged. */
   readonly flush: () => Promise<unknown>
-  /** Calls back with the number of records read since the last time, until that says stop. */
+  /** Calls `onRecords` with the number of records read since the last call, until it returns true. */
   readonly read: (group: string, onRecords: (count: number) => boolean) => Promise<unknown>
 }
 
 const valueBytes = 1024
 const batchCount = 1000
-/** Calls under way at once: as many as a busy server has requests, and a few batches. */
+/** Concurrent calls: as many single sends as a busy server has requests, or a few batches. */
 const pendingCountMax = { send: 200, batch: 4 } as const
 
 const openClient: Readonly<Record<ClientSpec['client'], (spec: ClientSpec) => Promise<Tested>>> = {
@@ -93,7 +93,7 @@ const openClient: Readonly<Record<ClientSpec['client'], (spec: ClientSpec) => Pr
   },
 }
 
-/** Sends so many records, with a bounded number of calls under way, and waits for all of them. */
+/** Sends `recordCount` records with limited concurrency, and waits for all acknowledgements. */
 async function write(tested: Tested, work: 'send' | 'batch', recordCount: number): Promise<void> {
   const value = Buffer.alloc(valueBytes, 65)
   const values = Array.from({ length: batchCount }, () => value)
@@ -108,7 +108,7 @@ async function write(tested: Tested, work: 'send' | 'batch', recordCount: number
   await tested.flush()
 }
 
-/** Measures the time and the processor time of a piece of work, from its own construction on. */
+/** Measures elapsed time and CPU time since its construction. */
 class Stretch {
   readonly #startedAtMs = performance.now()
   readonly #used = process.cpuUsage()
@@ -120,7 +120,7 @@ class Stretch {
   }
 }
 
-/** Counts from the first record, so that joining the group is not in it. */
+/** Measures from the first record, to exclude the time to join the group. */
 async function read(tested: Tested, recordCount: number): Promise<ClientResult> {
   let count = 0
   let stretch: Stretch | undefined
@@ -143,4 +143,4 @@ async function run(spec: ClientSpec): Promise<ClientResult> {
 }
 
 const result = await run(JSON.parse(process.argv[2] ?? '') as ClientSpec)
-process.stdout.write(`${JSON.stringify(result)}\n`, () => process.exit()) // the clients are still connected
+process.stdout.write(`${JSON.stringify(result)}\n`, () => process.exit()) // The open connections would keep the process alive.

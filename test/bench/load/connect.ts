@@ -1,4 +1,4 @@
-/** Many clients that connected once and do nothing since. */
+/** A workload of many clients that connect and then stay idle. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { Client } from '../../../src/app/sdk/index.ts'
 import { type LoadResult, type LoadSpec, type Work } from './spec.ts'
@@ -8,7 +8,7 @@ type ConnectWork = Extract<Work, { type: 'connect' }>
 
 const atOnce = 50
 
-/** Connects them, waits for the window's length, and looks at the broker while they are there. */
+/** Connects the clients, waits for `spec.seconds`, and samples the broker while they are still connected. */
 export async function connect(spec: LoadSpec, work: ConnectWork): Promise<LoadResult> {
   const clients: Client[] = []
   const window = new Window(spec.brokerPids)

@@ -1,11 +1,11 @@
-/** Reads a topic from its beginning with one consumer, in batches, to a given count of records. */
+/** A workload of consumers that each read a given number of records from the beginning of a topic, in batches. */
 import { type Client, serde } from '../../../src/app/sdk/index.ts'
 import { type LoadResult, type LoadSpec, type Work } from './spec.ts'
 import { Window } from './window.ts'
 
 type ConsumeWork = Extract<Work, { type: 'consume' }>
 
-/** From the subscription to the last record; every value's length and first byte are read. */
+/** Measures from the subscription to the last record. Reads the length and the first byte of every value. */
 export async function consume(
   client: Client,
   spec: LoadSpec,
@@ -35,5 +35,5 @@ async function readAll(client: Client, name: string, work: ConsumeWork): Promise
     if (count >= work.recordCount) break
   }
   if (bytes === count * work.recordBytes && checksum !== 0) return count
-  throw new Error(`read ${count} records of ${bytes} bytes together, first bytes sum ${checksum}`)
+  throw new Error(`read ${count} records with ${bytes} bytes in total and checksum ${checksum}`)
 }

@@ -1,7 +1,6 @@
 /**
- * One record at a time from producer to consumer, as Kafka's EndToEndLatency does it: send, wait for
- * the acknowledgement, wait for the record at the consumer, note the time, go on. No warm-up there,
- * so none here.
+ * Measures end-to-end latency like Kafka's `EndToEndLatency`: send one record, wait for its acknowledgement, wait until
+ * the consumer receives it, and repeat. Kafka's tool has no warm-up, so this workload has none either.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Client, type ConsumedRecord, serde } from '../../../src/app/sdk/index.ts'
@@ -12,7 +11,6 @@ import { Window } from './window.ts'
 
 type EndToEndWork = Extract<Work, { type: 'end-to-end' }>
 
-/** Latencies of so many records, one after the other. */
 export async function endToEnd(
   client: Client,
   spec: LoadSpec,
@@ -36,7 +34,7 @@ export async function endToEnd(
   return { ...window.end(work.recordCount), latency: latencies.percentiles() }
 }
 
-/** Sends until the consumer gets a record: it misses those that were sent before it had its position. */
+/** Sends until the consumer receives a record. It misses the records that were sent before it had a position. */
 async function inPlace(
   records: AsyncIterator<unknown>,
   send: () => Promise<unknown>,

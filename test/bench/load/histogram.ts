@@ -1,10 +1,11 @@
 /**
- * Latencies in buckets 1.6 % wide, so that a run of any length takes the same memory. Whoever offers
- * load at a rate records from the time a record was due, not from when the program got round to it:
- * a stall then counts for every record that it delayed (coordinated omission).
+ * A latency histogram with buckets 1.6 % wide, which takes constant memory for a run of any length.
+ *
+ * To avoid coordinated omission, a fixed-rate workload must measure from the time a record was due, not from when it
+ * was sent. A stall then counts against every record that it delayed.
  */
 
-/** Figures of a distribution of latencies, in ms. */
+/** Summary statistics of a latency distribution, in milliseconds. */
 export interface Percentiles {
   readonly count: number
   readonly meanMs: number
@@ -18,14 +19,13 @@ const bucketsPerOctave = 44
 const leastMs = 0.001
 const bucketCount = bucketsPerOctave * 32
 
-/** Counts of latencies, by bucket. */
 export class Histogram {
   readonly #counts = new Float64Array(bucketCount)
   #count = 0
   #sumMs = 0
   #maxMs = 0
 
-  /** Takes one latency, or `count` equal ones. */
+  /** Records a latency `count` times. */
   record(ms: number, count = 1): void {
     const octaves = Math.log2(Math.max(ms, leastMs) / leastMs)
     const bucket = Math.min(bucketCount - 1, Math.floor(octaves * bucketsPerOctave))
@@ -35,7 +35,6 @@ export class Histogram {
     this.#maxMs = Math.max(this.#maxMs, ms)
   }
 
-  /** Forgets all. */
   clear(): void {
     this.#counts.fill(0)
     this.#count = 0
@@ -43,7 +42,7 @@ export class Histogram {
     this.#maxMs = 0
   }
 
-  /** The latency that this share of all did not exceed: `at(0.99)` is the 99th percentile. */
+  /** Returns the latency at a quantile: `at(0.99)` is the 99th percentile. */
   at(share: number): number {
     const wanted = Math.ceil(this.#count * share)
     let seen = 0
@@ -67,7 +66,7 @@ export class Histogram {
     }
   }
 
-  /** How many latencies were above one power of two of ms and at most the next: a note of these shows stalls. */
+  /** Regroups the counts into power-of-two buckets of milliseconds, a compact form that shows stalls. */
   byPowerOfTwo(): readonly { readonly atMostMs: number; readonly count: number }[] {
     const octaves = new Map<number, number>()
     for (let bucket = 0; bucket < bucketCount; bucket++) {

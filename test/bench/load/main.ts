@@ -1,6 +1,6 @@
 /**
- * A load generator: the SDK in a process of its own. Takes a `LoadSpec` as JSON for its argument,
- * prints a `LoadResult` as JSON, and ends.
+ * The load generator, which runs the SDK in a separate process. It takes a `LoadSpec` as JSON in its first argument,
+ * prints a `LoadResult` as JSON and exits.
  */
 import { Client } from '../../../src/app/sdk/index.ts'
 import { chunks } from './chunks.ts'

@@ -1,12 +1,12 @@
-/** Values to send: random capital letters, as Kafka's own load generator makes them. */
+/** Generates record values of random capital letters, like Kafka's `ProducerPerformance`. */
 import { randomBytes } from 'node:crypto'
 
-/** Few enough to stay in a processor's caches, as values do that a program has just made. */
+/** Few enough to stay in the CPU caches, like values that an application has just created. */
 const valueCount = 1000
 const letterCount = 26
 const capitalA = 65
 
-/** Many different values of one size; loads go through them again and again. */
+/** Returns distinct values of one size, which the workloads cycle through. */
 export function payloads(bytes: number): readonly Uint8Array[] {
   return Array.from({ length: valueCount }, () =>
     randomBytes(bytes).map((byte) => capitalA + (byte % letterCount)),

@@ -1,4 +1,4 @@
-/** Produce as fast as it goes, with `sendMany` or with one promise a record. */
+/** An unthrottled produce workload that uses either `sendMany` or one `send` promise per record. */
 import {
   type Client,
   type Producer,
@@ -12,10 +12,10 @@ import { Window } from './window.ts'
 type ProduceWork = Extract<Work, { type: 'produce' }>
 
 const chunkCount = 1000
-/** Records sent and not acknowledged: enough for several frames in flight. */
+/** The limit on unacknowledged records. It is enough to keep several frames in flight. */
 const pendingCountMax = 32_000
 
-/** Counts what is acknowledged: the window begins and ends with a flush. */
+/** Counts only acknowledged records, because the measurement window starts and ends with a flush. */
 export async function produce(
   client: Client,
   spec: LoadSpec,

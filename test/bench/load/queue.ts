@@ -1,11 +1,14 @@
-/** Workers of one new share group, each with a client of its own, that do nothing with their records. As kafka/ShareWorkers.java. */
+/**
+ * A workload of queue workers in a new share group. Each has a separate client and does no work per record.
+ * kafka/ShareWorkers.java runs the same loop.
+ */
 import { Client } from '../../../src/app/sdk/index.ts'
 import { type LoadResult, type LoadSpec, type Work } from './spec.ts'
 import { Window } from './window.ts'
 
 type QueueWork = Extract<Work, { type: 'queue' }>
 
-/** Counts from the end of the first third of the records to the last one. */
+/** Measures the last two thirds of the records. The first third is the warm-up. */
 export async function queue(spec: LoadSpec, work: QueueWork): Promise<LoadResult> {
   const { bootstrap, topic, brokerPids } = spec
   const { recordCount, workerCount } = work
@@ -16,7 +19,7 @@ export async function queue(spec: LoadSpec, work: QueueWork): Promise<LoadResult
   let result: LoadResult | undefined
   let count = 0
   const handle = ({ value }: { readonly value: Uint8Array | undefined }): void => {
-    if (value?.length !== work.recordBytes) throw new Error('a record of another size')
+    if (value?.length !== work.recordBytes) throw new Error('received a record of unexpected size')
     if (++count === warmUpCount) window = new Window(brokerPids)
     if (count !== recordCount) return
     result = window.end(recordCount - warmUpCount)
@@ -28,6 +31,6 @@ export async function queue(spec: LoadSpec, work: QueueWork): Promise<LoadResult
     await client.queue(topic, { group }).run(handle, { signal, onFailure: () => 'stop' })
   })
   await Promise.all(workers)
-  if (result === undefined) throw new Error(`the workers got ${count} of ${recordCount} records`)
+  if (result === undefined) throw new Error(`the workers received ${count} of ${recordCount} records`)
   return result
 }

@@ -1,6 +1,6 @@
 /**
- * An open loop: every ms, the records that are due by now are sent, however far behind the answers
- * are. A record's latency counts from the moment it was due.
+ * An open-loop, fixed-rate produce workload. Every millisecond it sends the records that are due, regardless of
+ * outstanding acknowledgements. A record's latency is measured from the time it was due.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Client, type ProducerRecord, serde } from '../../../src/app/sdk/index.ts'
@@ -15,7 +15,7 @@ const tickMs = 1
 const utf8 = new TextEncoder()
 const drainLimitMs = 60_000
 
-/** Latencies of the records that were due within the window; the rate is what was acknowledged in it. */
+/** Reports the latencies of the records that were due in the window, and the rate of acknowledgements during it. */
 export async function rate(client: Client, spec: LoadSpec, work: RateWork): Promise<LoadResult> {
   await using producer = client.producer()
   const topic = client.topic(spec.topic, { value: serde.bytes })
@@ -32,7 +32,7 @@ export async function rate(client: Client, spec: LoadSpec, work: RateWork): Prom
     value: valueOf(index),
     ...(keyCount !== undefined && { key: utf8.encode(String((index * 7919) % keyCount)) }),
   })
-  await producer.send(topic, recordOf(0)) // connects
+  await producer.send(topic, recordOf(0)) // Opens the connection.
   const startedAtMs = performance.now()
   const send = (index: number): void => {
     producer.send(topic, recordOf(index)).then(

@@ -1,9 +1,9 @@
-/** The orders that a load process gets on its command line, and the result that it prints: plain JSON both ways. */
+/** The input and output types of the load generator processes. Both are passed as JSON. */
 import { type Percentiles } from './histogram.ts'
 
-/** The work of a load process on its topic. */
+/** The workload that a load generator runs on its topic. */
 export type Work =
-  /** As fast as it goes: `send-many` hands over chunks, `send` takes a promise a record. */
+  /** Produces unthrottled. `send-many` sends chunks, and `send` creates one promise per record. */
   | {
       readonly type: 'produce'
       readonly recordBytes: number
@@ -11,25 +11,25 @@ export type Work =
       readonly batchBytesMax?: number
       readonly lingerMs?: number
     }
-  /** Open loop at a fixed rate; latency counts from the time a record was due. */
+  /** Produces in an open loop at a fixed rate. Latency is measured from the time a record was due. */
   | {
       readonly type: 'rate'
       readonly recordBytes: number
       readonly recordsPerSecond: number
-      /** Number of different keys; absent: records without keys. */
+      /** The number of distinct keys. If absent, records have no key. */
       readonly keyCount?: number
     }
-  /** Reads the topic from its beginning; the length of every value and its first byte are read. */
+  /** Consumes the topic from its beginning, and reads the length and the first byte of every value. */
   | {
       readonly type: 'consume'
       readonly recordBytes: number
       readonly recordCount: number
-      /** Consumers at once, each of which reads it all. Default 1. */
+      /** The number of concurrent consumers, each of which reads all records. Default 1. */
       readonly consumerCount?: number
     }
-  /** A record is sent and acknowledged, then awaited at a consumer, then the next. */
+  /** Sends one record at a time, and waits until it is acknowledged and consumed. */
   | { readonly type: 'end-to-end'; readonly recordBytes: number; readonly recordCount: number }
-  /** Producers that each wait for a chunk of records before they write the next. */
+  /** Runs producers that each wait for a chunk of records before they write the next. */
   | {
       readonly type: 'chunks'
       readonly recordBytes: number
@@ -37,58 +37,58 @@ export type Work =
       readonly producerCount: number
       readonly isTransactional: boolean
     }
-  /** Workers of a share group, which take so many records of the topic. */
+  /** Runs the workers of a share group until they have received `recordCount` records. */
   | {
       readonly type: 'queue'
       readonly recordBytes: number
       readonly recordCount: number
       readonly workerCount: number
     }
-  /** Keeps many clients connected and idle, and measures the memory of the first broker meanwhile. */
+  /** Keeps many idle clients connected and measures the memory of the first broker. */
   | { readonly type: 'connect'; readonly recordBytes: 0; readonly connectionCount: number }
 
-/** A load process's orders. */
+/** The input of a load generator. */
 export interface LoadSpec {
   readonly bootstrap: string
-  /** The authority of an encrypted listener, as PEM. */
+  /** The CA certificate of a TLS listener, as PEM. */
   readonly ca?: string
   readonly topic: string
   readonly work: Work
   readonly warmUpSeconds: number
   readonly seconds: number
-  /** Processes whose CPU time within the measured window is wanted. */
+  /** The processes whose CPU time is measured during the window. */
   readonly brokerPids: readonly number[]
 }
 
-/** Measured by a load process after its warm-up. */
+/** The measurements of a load generator after its warm-up. */
 export interface LoadResult {
   readonly recordsPerSecond: number
   readonly seconds: number
   readonly clientCpuSeconds: number
   readonly brokerCpuSeconds: number
   readonly clientRssMiB: number
-  /** The memory of the first broker when the measured window ended. */
+  /** The RSS of the first broker at the end of the measurement window. */
   readonly brokerRssMiB: number
   readonly latency?: Percentiles
-  /** How many latencies there were up to each power of two of ms. */
+  /** Latency counts in power-of-two buckets of milliseconds. */
   readonly histogram?: readonly { readonly atMostMs: number; readonly count: number }[]
 }
 
-/** The orders of a process of `clients.ts`. */
+/** The input of `clients.ts`. */
 export interface ClientSpec {
   readonly client: 'sluice' | 'kafkajs' | 'platformatic'
   readonly bootstrap: string
   readonly topic: string
-  /** One record a call, many records a call, or reading the topic from its beginning as a new group. */
+  /** One record per call, many records per call, or consuming the topic from its beginning in a new group. */
   readonly work: 'send' | 'batch' | 'consume'
-  /** The part of the records that only warms up; reading has no such part. */
+  /** The number of records sent as a warm-up. `consume` has no warm-up. */
   readonly warmUpCount: number
   readonly recordCount: number
 }
 
-/** Printed by a process of `clients.ts`. */
+/** The output of `clients.ts`. */
 export interface ClientResult {
   readonly recordsPerSecond: number
-  /** Processor time of the client for each record. */
+  /** The client's CPU time per record. */
   readonly cpuMicros: number
 }

@@ -1,7 +1,7 @@
 /**
- * One application of `sluice/streams` that reads the topic `lines` from its beginning. Prints the lines a
- * second, from the first record that reaches the state to the last. The same topologies as
- * kafka/Streams.java, and the same arguments.
+ * The `sluice/streams` application of the `streams` suite. It reads the topic `lines` from its beginning and prints the
+ * lines per second, measured from the first to the last record that reaches the stateful operator. kafka/Streams.java
+ * has the same topologies and arguments.
  */
 import { Client } from '../../../src/app/sdk/index.ts'
 import {
@@ -21,7 +21,7 @@ const numbers = topic('results', { key: serde.string, value: serde.int64 })
 let count = 0
 let startedAtMs = 0
 
-/** Called with each record that reaches the state; ends the process at the last. */
+/** Returns a callback for each record that reaches the stateful operator. The last record exits the process. */
 function probe(total: number): () => void {
   return () => {
     count += 1

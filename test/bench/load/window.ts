@@ -1,8 +1,8 @@
-/** A measured stretch of time: what it cost the load process and the brokers. */
+/** A measurement window: the elapsed time, and the CPU time and memory of the load generator and the brokers. */
 import { cpuSeconds, residentMiB } from '../proc.ts'
 import { type LoadResult } from './spec.ts'
 
-/** Starts now. */
+/** The window starts on construction. */
 export class Window {
   readonly #pids: readonly number[]
   readonly #startedAtMs = performance.now()
@@ -14,7 +14,7 @@ export class Window {
     this.#brokers = cpuSeconds(brokerPids)
   }
 
-  /** Ends now, after so many records. */
+  /** Ends the window, in which `recordCount` records were processed. */
   end(recordCount: number): LoadResult {
     const seconds = (performance.now() - this.#startedAtMs) / 1000
     const [broker] = this.#pids

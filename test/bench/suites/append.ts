@@ -1,6 +1,6 @@
 /**
- * The storage engine alone: few logs with large batches and many logs with small ones, with fsync
- * before the answer and without.
+ * Benchmarks the storage engine alone: few logs with large batches and many logs with small ones, with and without an
+ * fsync before the acknowledgement.
  */
 import { type AppendLoad, runAppends } from '../engine/append.ts'
 import { type Row, type Suite } from '../row.ts'
@@ -42,7 +42,7 @@ const loads: readonly (AppendLoad & { readonly atLeast?: number })[] = [
   },
 ]
 
-/** Throughput and answer times of each load. */
+/** Reports the throughput and append latency of each workload. */
 export const append: Suite = async ({ isQuick }) => {
   const rows: Row[] = []
   for (const load of loads) {
@@ -56,9 +56,9 @@ export const append: Suite = async ({ isQuick }) => {
         unit: 'MB/s',
         ...(load.atLeast !== undefined && { atLeast: load.atLeast }),
       },
-      { name: `${name}, answer p50`, value: p50Ms, unit: 'ms' },
-      { name: `${name}, answer p99`, value: p99Ms, unit: 'ms' },
-      { name: `${name}, answer p99.9`, value: p999Ms, unit: 'ms' },
+      { name: `${name}, latency p50`, value: p50Ms, unit: 'ms' },
+      { name: `${name}, latency p99`, value: p99Ms, unit: 'ms' },
+      { name: `${name}, latency p99.9`, value: p999Ms, unit: 'ms' },
       { name: `${name}, CPU`, value: result.cpuSecondsPerGigabyte, unit: 's/GB' },
       { name: `${name}, memory`, value: result.residentMegabytes, unit: 'MB' },
     )

@@ -1,4 +1,6 @@
-/** Our client on our broker beside the two Node clients of Kafka on a real Kafka, with the same records. */
+/**
+ * Compares Sluice's SDK on Sluice with the faster of kafkajs and @platformatic/kafka on Kafka, using the same records.
+ */
 import { run } from '../child.ts'
 import { type ClientResult, type ClientSpec } from '../load/spec.ts'
 import { createTopic } from '../kafka/topics.ts'
@@ -12,11 +14,11 @@ const topic = 'clients'
 
 const rounds = [
   { work: 'batch', name: 'batches of 1 000 records', goal: 2.5, recordCount: 1_000_000 },
-  { work: 'consume', name: 'reading as a group', goal: 3, recordCount: 1_000_000 },
-  { work: 'send', name: 'one record a call, 200 at once', goal: 2, recordCount: 40_000 },
+  { work: 'consume', name: 'consuming in a group', goal: 3, recordCount: 1_000_000 },
+  { work: 'send', name: 'one record per call, 200 in flight', goal: 2, recordCount: 40_000 },
 ] as const
 
-/** Records of 1 KiB a second, page cache, six partitions. Reading gets what the batches have written. */
+/** Records of 1 KiB per second, on six partitions without fsync. The consume round reads what the batch round wrote. */
 export const clients: Suite = async ({ isQuick }) => {
   await using rivals = await startRivals(1)
   const { ours, theirs } = rivals
@@ -30,11 +32,11 @@ export const clients: Suite = async ({ isQuick }) => {
       const spec: ClientSpec = { client, bootstrap, topic, work, warmUpCount, recordCount }
       const ended = await run(process.execPath, [program, JSON.stringify(spec)], {
         limitSeconds,
-        what: `${client} at work`,
+        what: `the ${client} client`,
       })
-      const result = JSON.parse(ended.stdout) as ClientResult // decoder: our own program printed it
+      const result = JSON.parse(ended.stdout) as ClientResult // decoder: trusted output of the child process
       const { recordsPerSecond, cpuMicros } = result
-      const figures = `${Math.round(recordsPerSecond)} rec/s, ${cpuMicros.toFixed(1)} µs CPU a record`
+      const figures = `${Math.round(recordsPerSecond)} rec/s, ${cpuMicros.toFixed(1)} µs CPU per record`
       process.stderr.write(`  ${client}, ${work}: ${figures}\n`)
       return recordsPerSecond
     }

@@ -1,6 +1,6 @@
 /**
- * A Metadata answer of 1 000 partitions, read and written by the tables of `core/wire`, by turns with the hand-written code of
- * @platformatic/kafka. CPU time, since whoever shares the machine slows both.
+ * Benchmarks the schema-driven codecs of `core/wire` against the hand-written code of @platformatic/kafka, on a
+ * Metadata response with 1,000 partitions. It measures CPU time, because other load on the host inflates wall time.
  */
 import { metadataV12, Reader } from '@platformatic/kafka'
 import { concatBytes } from '../../../src/base/bytes.ts'
@@ -44,7 +44,7 @@ function write(): Uint8Array {
   return concatBytes(to.finish())
 }
 
-/** Microseconds of CPU time a run. */
+/** Returns the CPU time per run, in microseconds. */
 function costOf(work: () => unknown, runs: number): number {
   const started = process.cpuUsage()
   for (let run = 0; run < runs; run++) work()
@@ -52,7 +52,7 @@ function costOf(work: () => unknown, runs: number): number {
   return (user + system) / runs
 }
 
-/** Reading against theirs, and writing, which a client does not have. */
+/** Compares decoding with the library. Encoding has no baseline, because a client does not encode responses. */
 export const codecs: Suite = async ({ isQuick }) => {
   const bytes = Buffer.from(write())
   const runs = isQuick ? 50 : 300
@@ -62,7 +62,7 @@ export const codecs: Suite = async ({ isQuick }) => {
   const costs = { read: [] as number[], theirs: [] as number[], write: [] as number[] }
   for (let turn = 0; turn < 12; turn++) {
     const cost = [costOf(read, runs), costOf(theirs, runs), costOf(write, runs)] as const
-    if (turn < 3) continue // the compiler is still at work
+    if (turn < 3) continue // The JIT compiler is still warming up.
     costs.read.push(cost[0])
     costs.theirs.push(cost[1])
     costs.write.push(cost[2])

@@ -1,7 +1,8 @@
 /**
- * Compaction alone, on real files: a log of 10 million records of 100 000 keys is compacted, and the
- * event loop is watched meanwhile. Extra memory is how far heap and buffers grew over what they were
- * after a full collection; what the filling left in the resident set would hide it there.
+ * Benchmarks compaction alone, on real files: a log of 10 million records with 100,000 keys.
+ *
+ * Extra memory is the growth of the heap and buffers since a full garbage collection. RSS would hide that growth,
+ * because filling the log has already inflated it.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -38,7 +39,7 @@ const defaults = Object.fromEntries(
   Object.entries(declarations).map(([key, { default: value }]) => [key, value]),
 ) as unknown as Settings
 
-/** Time, extra memory and the longest time that the event loop was kept. */
+/** Reports the duration, the extra memory and the longest event loop stall. */
 export async function compact({ isQuick }: { readonly isQuick: boolean }): Promise<readonly Row[]> {
   prepareProcess()
   useNativeCrc32c()
@@ -104,7 +105,7 @@ async function measure(directory: LogDirectory, recordCount: number): Promise<re
   const seconds = (performance.now() - startedAt) / 1000
   const used = process.cpuUsage(cpu)
   clearInterval(watch)
-  if (cleanedTo < recordCount * 0.6) throw new Error(`compacted to ${cleanedTo} only`)
+  if (cleanedTo < recordCount * 0.6) throw new Error(`compacted only up to offset ${cleanedTo}`)
   const name = `compact: ${recordCount / 1e6} M records, ${keyCount / 1e3} k keys`
   return [
     { name, value: seconds, unit: 's', atMost: 60 },
@@ -120,12 +121,12 @@ async function measure(directory: LogDirectory, recordCount: number): Promise<re
       unit: 's/GB',
     },
     {
-      name: `${name}, event loop kept, p99.9`,
+      name: `${name}, event loop blocked, p99.9`,
       value: loop.longestMs(0.001),
       unit: 'ms',
       atMost: 5,
     },
-    { name: `${name}, event loop kept, longest`, value: loop.longestMs(), unit: 'ms' },
+    { name: `${name}, event loop blocked, longest`, value: loop.longestMs(), unit: 'ms' },
     { name: `${name}, bytes before`, value: bytesBefore / 1e6, unit: 'MB' },
     { name: `${name}, bytes after`, value: bytesAfter / 1e6, unit: 'MB' },
   ]
@@ -136,7 +137,7 @@ function memoryInUse(): number {
   return heapUsed + external
 }
 
-/** Buffers are let go of a while after they are collected. */
+/** Collects garbage several times, because buffer memory is freed some time after a collection. */
 async function collectedMemory(): Promise<number> {
   v8.setFlagsFromString('--expose-gc')
   const collect: unknown = runInNewContext('gc')
@@ -147,7 +148,7 @@ async function collectedMemory(): Promise<number> {
   return memoryInUse()
 }
 
-/** Appends records of keys drawn at random, a few batches at a time. */
+/** Appends records with random keys, with up to 64 batches in flight. */
 async function fill(log: PartitionLog, recordCount: number): Promise<void> {
   const random = seededRandom('compact')
   const keys = Array.from({ length: keyCount }, (_, index) => Buffer.from(`key-${index}`))

@@ -1,6 +1,6 @@
 /**
- * What connections cost a broker, beside Kafka's: the time until each has its first answer, and the memory while they do
- * nothing. They are opened in two steps, so that a cost shows that grows faster than their number.
+ * Compares the cost of connections on Sluice and Kafka: the time until each has received its first response, and the
+ * broker's memory while they are idle. Connections are opened in two steps, to reveal superlinear costs.
  */
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
@@ -10,12 +10,12 @@ import { startRivals } from '../rivals.ts'
 import { type Suite } from '../row.ts'
 import { rowOf } from '../turns.ts'
 
-/** Fewer than Kafka lets wait at its port (`socket.listen.backlog.size`), so that none has to try again. */
+/** Below Kafka's accept backlog (`socket.listen.backlog.size`), so that no connection attempt has to be retried. */
 const atOnce = 40
-/** ApiVersions 0 without a client id, the first request of a Kafka client: key 18, version 0, correlation id 1. */
+/** An ApiVersions v0 request without a client ID: API key 18, version 0, correlation ID 1. */
 const apiVersions = Buffer.from([0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff])
 
-/** A broker with so many connections, and how long it took since the first. */
+/** The time since the first connection and the broker's RSS, at the end of a step. */
 interface Connected {
   readonly seconds: number
   readonly residentMiB: number

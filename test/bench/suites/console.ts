@@ -1,4 +1,4 @@
-/** The console on a large cluster: how soon its first pages stand in a browser, and how fast a search reads. */
+/** Benchmarks the web console on a large cluster: the time to first render of its main pages, and search throughput. */
 import { Client } from '../../../src/app/sdk/index.ts'
 import { mapBounded } from '../../../src/engine/runtime/gate.ts'
 import { launchBrowser } from '../../processes/browser.ts'
@@ -16,7 +16,7 @@ export const consoleSuite: Suite = async ({ isQuick }) => {
   const api = new WebApi(address)
   const searched = await searchRow(client, api)
   const names = Array.from({ length: topicCount }, (_, index) => `topic-${index}`)
-  // Groups first, while asking for all topics is cheap.
+  // Create the groups first, while listing all topics is still cheap.
   await mapBounded(16, names.slice(0, groupCount), async (name) =>
     client.admin.groups.resetOffsets(`group-of-${name}`, 'earliest', { topic: 'searched' }),
   )
@@ -30,7 +30,7 @@ export const consoleSuite: Suite = async ({ isQuick }) => {
   for (const place of ['overview', 'topics', 'groups']) {
     const times: number[] = []
     for (let turn = 0; turn < 3; turn++) {
-      // A page of its own has nothing in its cache.
+      // Each new page starts with an empty cache.
       await using page = await browser.newPage({ bypassCSP: true })
       await page.goto(`http://${address}/#/${place}`)
       const isThere =
@@ -65,5 +65,5 @@ async function searchRow(client: Client, api: WebApi): Promise<Row> {
     ;({ cursor } = await api.ask('POST /topics/{topic}/search', { name: 'searched', asked }))
   }
   const value = rounded(count / ((performance.now() - startMs) / 1000))
-  return { name: 'search by a field of JSON, records of 200 bytes', value, unit: 'records/s' }
+  return { name: 'search by a JSON field, records of 200 bytes', value, unit: 'records/s' }
 }

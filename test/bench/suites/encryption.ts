@@ -1,4 +1,7 @@
-/** What encryption costs: processor time of client and broker for a GB, over the plain and the encrypted listener of one broker by turns. */
+/**
+ * Measures the cost of TLS as client and broker CPU time per GB. It alternates between the plaintext and TLS listeners
+ * of one broker.
+ */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,7 +16,7 @@ import { type Row, type Suite } from '../row.ts'
 import { byTurns } from '../turns.ts'
 
 const recordBytes = 1024
-/** Encrypted takes at most 1.25 times as long. */
+/** TLS may cost at most 1.25 times the CPU time of plaintext. */
 const goal = 0.8
 
 type Way = Pick<LoadSpec, 'bootstrap' | 'ca'>
@@ -43,7 +46,7 @@ export const encryption: Suite = async ({ isQuick }) => {
   }
   const shape = { partitions: 6, config: { flush: 'interval', 'file.delete.delay.ms': '0' } }
   let topicCount = 0
-  const written = await compare('produce 1 KiB encrypted, beside plain', async (way) => {
+  const written = await compare('produce 1 KiB, TLS vs plaintext', async (way) => {
     const topic = `written-${(topicCount += 1)}`
     await client.admin.createTopic(topic, shape)
     const cost = await costOf(way, topic, { type: 'produce', recordBytes, call: 'send-many' })
@@ -52,7 +55,7 @@ export const encryption: Suite = async ({ isQuick }) => {
   })
   await client.admin.createTopic('read', shape)
   await fill(client, 'read', { recordBytes }, recordCount)
-  const read = await compare('consume 1 KiB encrypted, beside plain', async (way) =>
+  const read = await compare('consume 1 KiB, TLS vs plaintext', async (way) =>
     costOf(way, 'read', { type: 'consume', recordBytes, recordCount }),
   )
   await stop()

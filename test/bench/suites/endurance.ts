@@ -1,8 +1,9 @@
 /**
- * Two long runs of `--minutes` each. In the first, a broker takes records at a fixed rate while retention
- * drops segments and the cleaner compacts. In the second, 1 000 logs of the engine alone take small batches,
- * chosen evenly and as Zipf's law has it. The longest stall counts, beside that of a bare file on the same
- * disk meanwhile; the histograms go to stderr.
+ * Measures the longest stall in three long runs of `--minutes` each. In the first, a broker receives records at a fixed
+ * rate during retention and compaction. In the other two, the storage engine alone appends small batches to 1,000 logs,
+ * chosen uniformly and then by a Zipf distribution.
+ *
+ * The baseline is the longest synced write to a plain file on the same disk during the run. Histograms go to stderr.
  */
 import { constants } from 'node:fs'
 import { mkdtemp, open, rm } from 'node:fs/promises'
@@ -25,7 +26,7 @@ const calmMs = 5000
 const calmWriteMsMax = 50
 const calmTryCount = 24
 const rate = { type: 'rate', recordBytes: 1024 } as const
-/** Two topics at once; the segments are small, so that there is always something to drop or to clean. */
+/** Both topics are loaded concurrently. Their segments are small, so there is always one to delete or compact. */
 const topics: readonly {
   readonly name: string
   readonly config: Readonly<Record<string, string>>
@@ -43,7 +44,7 @@ const topics: readonly {
   },
 ]
 
-/** The suite, each part so many minutes long. */
+/** Creates the suite. Each of its parts runs for `minutes`. */
 export function endurance(minutes: number): Suite {
   return async ({ isQuick }) => {
     const durationMs = (isQuick ? quickMinutes : minutes) * 60_000
@@ -55,7 +56,7 @@ export function endurance(minutes: number): Suite {
   }
 }
 
-/** Runs a part, once the disk is calm, and puts the longest synced write of a bare file beside its stalls. */
+/** Runs one part once the disk is quiet. The longest synced write to a probe file is the baseline of its stalls. */
 async function withProbe(
   part: () => Promise<readonly Row[]>,
   mayWait: boolean,
@@ -70,7 +71,7 @@ async function withProbe(
     const rows = await part()
     ending.abort()
     const baseline = await probing
-    tell(`longest synced write of a bare file meanwhile: ${Math.round(baseline)} ms`)
+    tell(`longest synced write to a plain file during the run: ${Math.round(baseline)} ms`)
     return rows.map((row) => (row.unit === 'ms' ? { ...row, baseline } : row))
   } finally {
     ending.abort()
@@ -80,8 +81,8 @@ async function withProbe(
 }
 
 /**
- * Waits until the disk is calm: for half a minute after gigabytes were written or removed it may stall, and
- * the next measurement would count that.
+ * Waits until the disk is quiet. It may stall for half a minute after gigabytes were written or deleted, which would
+ * distort the next measurement.
  */
 async function untilDiskIsCalm(path: string): Promise<void> {
   for (let left = calmTryCount; left > 0; left--)
@@ -114,7 +115,7 @@ async function manyLogs(choice: AppendLoad['choice'], durationMs: number): Promi
   return [
     { name, value: megabytesPerSecond, unit: 'MB/s', atLeast: 150 },
     {
-      name: `${name}, last tenth of the first`,
+      name: `${name}, last tenth vs first`,
       value: last(byTenth),
       unit: 'MB/s',
       baseline: byTenth[0] ?? Number.NaN,
@@ -152,7 +153,7 @@ async function upkeep(durationMs: number): Promise<readonly Row[]> {
 
 function tellHistogram(name: string, buckets: NonNullable<LoadResult['histogram']>): void {
   const cells = buckets.map(({ atMostMs, count }) => `≤${atMostMs}: ${count}`)
-  tell(`${name}, answers by ms: ${cells.join('  ')}`)
+  tell(`${name}, latency histogram in ms: ${cells.join('  ')}`)
 }
 
 function tell(line: string): void {

@@ -1,6 +1,6 @@
 /**
- * How long writes pause after a kill -9: for each trial the longest time on any partition without an
- * acknowledgement; the median over the trials.
+ * Measures how long writes pause after `kill -9`. Each trial records the longest gap between acknowledgements on any
+ * partition, and the median of the trials is reported.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { Client } from '../../../src/app/sdk/index.ts'
@@ -12,7 +12,7 @@ const partitionCount = 6
 const sendEveryMs = 10
 const watchMs = 6000
 
-/** Kills of a broker, of the active controller with combined roles, and with roles split. */
+/** Kills a broker, then the active controller with combined roles, then the active controller with split roles. */
 export async function failover({
   isQuick,
 }: {
@@ -65,7 +65,7 @@ async function repeat(trials: number, work: () => Promise<number>): Promise<numb
   return median(values)
 }
 
-/** One trial; the killed node is brought back and in sync when it ends. */
+/** Runs one trial. Before it returns, the killed node is restarted and back in sync. */
 async function pauseAfterKill(
   running: TemporaryCluster,
   role: 'broker' | 'controller',
@@ -98,7 +98,7 @@ async function pauseAfterKill(
   const { leaderId } = await client.admin.describeQuorum()
   const brokers = running.status.nodes.filter(({ roles }) => roles.includes('broker'))
   const victim = role === 'controller' ? leaderId : brokers.find(({ id }) => id !== leaderId)?.id
-  if (victim === undefined) throw new Error('there is nobody to kill')
+  if (victim === undefined) throw new Error('found no node to kill')
   await running.cluster.kill(victim)
   await pause(watchMs)
   abort.abort()

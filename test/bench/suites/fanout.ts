@@ -1,4 +1,4 @@
-/** Measures how much one broker delivers to many consumers of one topic together, from the page cache. */
+/** Measures the total read throughput of one broker that serves many consumers of one topic from the page cache. */
 import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { fill, runLoad } from '../cases/sluice-side.ts'
@@ -7,7 +7,7 @@ import { type Row, type Suite } from '../row.ts'
 const recordBytes = 1024
 const consumerCounts = [1, 4, 16] as const
 
-/** MB a second delivered, by the number of consumers. */
+/** Reports the MB/s delivered for each number of consumers. */
 export const fanout: Suite = async ({ isQuick }) => {
   await using running = await startTemporaryCluster({ nodeCount: 1 })
   await using client = new Client({ bootstrap: running.bootstrap })

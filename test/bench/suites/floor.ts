@@ -1,6 +1,6 @@
 /**
- * Measures this machine without a broker: files, TCP, and grpc-js with files. No broker built from these is
- * faster.
+ * Measures the floor: the raw throughput of this host's files, TCP and grpc-js without a broker. No broker built from
+ * these components can be faster.
  */
 import { once } from 'node:events'
 import { connect } from 'node:net'
@@ -15,7 +15,6 @@ import { type Row, type Suite } from '../row.ts'
 const frameBytes = 1024 * 1024
 const framesInFlight = 4
 
-/** MB a second of each. */
 export const floor: Suite = async ({ isQuick }) => {
   const seconds = isQuick ? 1 : 5
   const row = (name: string, value: number): Row => ({
@@ -55,7 +54,7 @@ async function writing(isDurable: boolean, seconds: number): Promise<number> {
   }
 }
 
-/** One connection, to a reader on a thread of its own. */
+/** Measures one TCP connection to a reader on a separate thread. */
 async function streaming(seconds: number): Promise<number> {
   const reader = new Worker(readerText, { eval: true })
   const [port] = (await once(reader, 'message')) as [number]

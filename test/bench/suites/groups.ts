@@ -1,6 +1,6 @@
 /**
- * The cost of 1 000 consumer groups of 10 members for a broker, beside Kafka. A member is only its heartbeats
- * (KIP-848), the same bytes to both brokers, and many members share a connection.
+ * Compares the broker cost of 1,000 consumer groups with 10 members each on Sluice and Kafka. A member only sends
+ * heartbeats (KIP-848), which are identical for both brokers. Many members share one connection.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import {
@@ -17,7 +17,7 @@ import { type Suite } from '../row.ts'
 import { rowOf } from '../turns.ts'
 
 const topic = 'shared-out'
-/** As many as there are partitions, so that each member of a group ends with one. */
+/** Equal to the partition count, so that each member is eventually assigned one partition. */
 const memberCount = 10
 const connectionCount = 20
 const groupCoordinator = 0
@@ -33,7 +33,9 @@ interface Costs {
   readonly memoryMiB: number
 }
 
-/** The CPU time until every member has its partition, then the share of a core for their heartbeats, and the memory. */
+/**
+ * Reports the CPU time until every member has its partition, the steady-state CPU use of heartbeats, and the memory.
+ */
 export const groups: Suite = async ({ isQuick }) => {
   const groupCount = isQuick ? 50 : 1000
   await using rivals = await startRivals(1)
@@ -60,7 +62,7 @@ async function costsOf(server: KafkaServer, groupCount: number, seconds: number)
   const connections = Array.from({ length: connectionCount }, () => new Connection('bench'))
   for (const connection of connections) {
     connection.on('error', (cause) => {
-      process.stderr.write(`  a connection to ${server.bootstrap} broke: ${cause.message}\n`)
+      process.stderr.write(`  a connection to ${server.bootstrap} failed: ${cause.message}\n`)
     })
     await connection.connect(host, Number(port))
   }
@@ -90,12 +92,12 @@ async function costsOf(server: KafkaServer, groupCount: number, seconds: number)
 async function untilSettled(members: readonly Member[]): Promise<void> {
   const limitAtMs = performance.now() + joinLimitMs
   while (!members.every((member) => member.partitionCount === 1)) {
-    if (performance.now() > limitAtMs) throw new Error('the members did not settle')
+    if (performance.now() > limitAtMs) throw new Error('the groups did not finish rebalancing')
     await pause(100)
   }
 }
 
-/** Repeats a request while its answer is that it may work a little later: the coordinator is loading. */
+/** Retries a request while it fails with a retriable error, as it does while the coordinator is loading. */
 async function patiently<T>(ask: () => Promise<T>): Promise<T> {
   const limitAtMs = performance.now() + joinLimitMs
   for (;;) {
@@ -113,7 +115,7 @@ function canRetry(error: Error): boolean {
   return 'canRetry' in error && error.canRetry === true
 }
 
-/** A member of a group that owns partitions and reads none of them. */
+/** A group member that owns partitions but does not fetch from them. */
 class Member {
   readonly #connection: Connection
   readonly #groupId: string
@@ -131,7 +133,10 @@ class Member {
     return this.#owned.reduce((sum, { partitions }) => sum + partitions.length, 0)
   }
 
-  /** Asks for the group's coordinator, as a client does first, then joins it. Heartbeats as often as the broker asks for them, and at once when it has to confirm a new assignment. */
+  /**
+   * Finds the coordinator as a real client does, then joins the group. Heartbeats at the interval that the broker
+   * requests, and immediately when a new assignment must be confirmed.
+   */
   async live(signal: AbortSignal): Promise<void> {
     let isConfirming = true
     await patiently(async () =>
@@ -156,12 +161,12 @@ class Member {
       this.#groupId,
       this.#id,
       this.#epoch,
-      null, // no instance id
-      null, // no rack
+      null, // instance ID
+      null, // rack ID
       isFirst ? rebalanceTimeoutMs : -1,
       isFirst ? [topic] : null,
-      null, // no pattern
-      null, // the group's assignor
+      null, // subscribed topic regex
+      null, // server assignor
       isConfirming ? this.#owned : null,
     )
   }

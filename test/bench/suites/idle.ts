@@ -1,10 +1,10 @@
-/** Measures an idle cluster: the memory of each node and the processor time of all. Linux only (/proc). */
+/** Measures the memory and CPU use of an idle three-node cluster. Requires Linux (/proc). */
 import { setTimeout as pause } from 'node:timers/promises'
 import { cpuSeconds, residentMiB } from '../proc.ts'
 import { type Row } from '../row.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 
-/** Resident memory a node and the share of one core for all three, 60 s after ready. */
+/** Reports the largest RSS of a node and the CPU use of all three as a percentage of one core, 60 s after startup. */
 export async function idle({ isQuick }: { readonly isQuick: boolean }): Promise<readonly Row[]> {
   await using running = await startTemporaryCluster()
   const pids = running.status.nodes.flatMap(({ pid }) => pid ?? [])
@@ -23,7 +23,7 @@ export async function idle({ isQuick }: { readonly isQuick: boolean }): Promise<
       atMost: 130,
     },
     {
-      name: 'idle: processor, all three nodes',
+      name: 'idle: CPU, all three nodes',
       value: (spent / (watchMs / 1000)) * 100,
       unit: '%',
       atMost: 2,

@@ -1,4 +1,4 @@
-/** Kafka's own performance tools on Sluice and on Kafka by turns, with the same arguments. */
+/** Runs Kafka's performance tools alternately against Sluice and Kafka, with the same arguments. */
 import { type Case } from '../cases/cases.ts'
 import { startSluiceForKafka } from '../cases/kafka-side.ts'
 import { versus } from '../cases/versus.ts'
@@ -43,7 +43,7 @@ const toolCases: readonly Case[] = [
   consume(kib, 3_000_000),
 ]
 
-/** ProducerPerformance and ConsumerPerformance with their defaults. */
+/** Runs `ProducerPerformance` and `ConsumerPerformance` with their default settings. */
 export const kafkaTools: Suite = async ({ isQuick }) =>
   versus(toolCases, {
     startOurs: startSluiceForKafka,

@@ -1,7 +1,7 @@
 /**
- * Three nodes with very many partitions and groups: how long they take to make them, to get over the death of the
- * active controller's node and to start again, and what they cost at rest. Every partition has three replicas and
- * a record, and every group has committed in ten partitions.
+ * Benchmarks three nodes with very many partitions and groups: creation time, idle cost, recovery from the loss of the
+ * active controller's node, and a full restart. Every partition has three replicas and one record, and every group has
+ * committed offsets in ten partitions.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { sluice } from '../../processes/command.ts'
@@ -18,15 +18,15 @@ interface Size {
   readonly groupCount: number
 }
 
-/** A cluster of three whose nodes, 1 to 3, can be ended and started. */
+/** A cluster whose nodes, with IDs 1 to 3, can be stopped and restarted. */
 interface Nodes {
   readonly bootstrap: string
-  /** The processes of the nodes that run. */
+  /** The process IDs of the running nodes. */
   readonly pids: readonly number[]
   readonly kill: (id: number) => Promise<void>
-  /** Stops all nodes at once, in a controlled way. */
+  /** Shuts down all nodes concurrently and gracefully. */
   readonly stop: () => Promise<void>
-  /** Starts the nodes that do not run. */
+  /** Restarts the stopped nodes. */
   readonly resume: () => Promise<void>
   readonly close: () => Promise<void>
 }
@@ -36,10 +36,12 @@ type Figure = Pick<Row, 'name' | 'value' | 'unit'>
 const upLimitMs = 200_000
 const restSeconds = 3
 const idleSeconds = 5
-/** After a fault, records go to ten topics that are spread evenly: writing to all would take longer than the fault. */
+/**
+ * After a fault, only ten evenly spaced topics are written. Writing to all of them would take longer than the outage.
+ */
 const sampleCount = 10
 
-/** The suite at one size; with `hasRival` Kafka goes through the same steps afterwards. */
+/** Creates the suite for one size. With `withKafka`, Kafka then runs the same steps. */
 export function large(wanted: Size, hasRival: boolean): Suite {
   return async ({ isQuick }) => {
     const size = isQuick ? { partitionCount: 500, groupCount: 50 } : wanted
@@ -93,7 +95,7 @@ async function measure(nodes: Nodes, size: Size): Promise<readonly Figure[]> {
   await pause(restSeconds * 1000)
   begin()
   await pause(idleSeconds * 1000)
-  note('CPU at rest, all nodes', (100 * used()) / idleSeconds, '%')
+  note('idle CPU, all nodes', (100 * used()) / idleSeconds, '%')
   note('memory, largest node', Math.max(...nodes.pids.map(residentMiB)), 'MiB')
 
   await probe.untilInSync(topics)
@@ -101,12 +103,12 @@ async function measure(nodes: Nodes, size: Size): Promise<readonly Figure[]> {
   begin()
   await nodes.kill(victim)
   await probe.writeTo(sample)
-  lap('kill -9 of the controller, until writes go on')
+  lap('kill -9 of the controller, until writes resume')
   await probe.readOffsets(groups)
   lap('then until all groups have their offsets')
   await nodes.resume()
   await probe.untilInSync(topics)
-  lap('its start, until all replicas are in sync')
+  lap('its restart, until all replicas are in sync')
 
   await nodes.stop()
   note('stop all nodes', (performance.now() - sinceMs) / 1000, 's')
@@ -137,7 +139,7 @@ async function startSluice(): Promise<Nodes> {
       status = await cluster.status()
     },
     resume: async () => {
-      // By the command, which starts the bundled nodes: `cluster.up` would start them from the sources.
+      // The CLI starts the bundled nodes, whereas `cluster.up` would start them from the sources.
       const up = await sluice(['cluster', 'up', '--dir', running.dir], { limitMs: upLimitMs })
       if (up.status !== 0) throw new Error(up.stderr)
       status = await cluster.status()

@@ -1,6 +1,6 @@
 /**
- * Records for later on one broker: a million that wait, in how much memory; how late others arrive meanwhile, and
- * after `kill -9`; and how fast many arrive that are due at one moment.
+ * Benchmarks scheduled records on one broker: the memory needed for a million pending records, delivery lateness under
+ * that load and after `kill -9`, and the throughput when many records are due at the same time.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { Client, serde, topic } from '../../../src/app/sdk/index.ts'
@@ -14,9 +14,9 @@ const dayMs = 86_400_000
 const value = new Uint8Array(100)
 const chunkCount = 5000
 const probeCount = 300
-/** Four times as many waiting records may take so much more memory. */
+/** Four times as many pending records may use at most this factor more memory. */
 const flatFactor = 1.25
-/** Each value is the time at which it is due. */
+/** Each record's value is its due time. */
 const probes = topic('probes', { value: serde.json<number>() })
 
 export const later: Suite = async ({ isQuick }) => {
@@ -32,7 +32,7 @@ export const later: Suite = async ({ isQuick }) => {
   const first = await heldRow(running, `${count / 4} waiting`)
   const rows = [
     ...(await rateRows(running, { name: 'taken', count: 0.75 * count }, async () => wait(0.75))),
-    await residentRow(running, `${count} taken just now`),
+    await residentRow(running, `${count} just scheduled`),
     first,
     { ...(await heldRow(running, `${count} waiting`)), atMost: flatFactor * first.value },
     ...(await latenessRows(client)),
@@ -82,13 +82,13 @@ async function latenessRows(client: Client): Promise<readonly Row[]> {
   }
   return [
     {
-      name: 'later: a plain record from its send to its reader, p50',
+      name: 'later: end-to-end latency of a plain record, p50',
       value: plain.at(0.5),
       unit: 'ms',
     },
-    { name: 'later: from its time to its reader, p50', value: lateness.at(0.5), unit: 'ms' },
+    { name: 'later: from due time to consumer, p50', value: lateness.at(0.5), unit: 'ms' },
     {
-      name: 'later: from its time to its reader, p99',
+      name: 'later: from due time to consumer, p99',
       value: lateness.at(0.99),
       unit: 'ms',
       atMost: 100,
@@ -96,7 +96,7 @@ async function latenessRows(client: Client): Promise<readonly Row[]> {
   ]
 }
 
-/** One record for each partition falls due while the broker is down. */
+/** One record per partition becomes due while the broker is down. */
 async function restartRow({ cluster }: TemporaryCluster, client: Client): Promise<Row> {
   const before = await endOf(client, probes.name)
   await using producer = client.producer()
@@ -110,7 +110,7 @@ async function restartRow({ cluster }: TemporaryCluster, client: Client): Promis
   await cluster.start(1)
   const startedAtMs = performance.now()
   await untilEnd(client, probes.name, before + 6)
-  const name = 'later: from serving again after kill -9 until overdue records have arrived'
+  const name = 'later: from the restart after kill -9 until overdue records are delivered'
   return { name, value: performance.now() - startedAtMs, unit: 'ms', atMost: 3000 }
 }
 
@@ -140,17 +140,17 @@ async function rateRows(
   const cpuMicros = ((cpuSeconds(pids) - cpuBefore) * 1e6) / count
   return [
     { name: `later: ${name}`, value: perSecond, unit: 'rec/s' },
-    { name: `later: ${name}, the broker's CPU a record`, value: cpuMicros, unit: 'µs' },
+    { name: `later: ${name}, broker CPU per record`, value: cpuMicros, unit: 'µs' },
   ]
 }
 
-/** With garbage that V8 has not collected yet, and freed memory that `malloc` keeps. */
+/** RSS includes garbage that V8 has not yet collected, and freed memory that `malloc` retains. */
 async function residentRow(running: TemporaryCluster, name: string): Promise<Row> {
   const megabytes = (anonymousMiB(await pidOf(running)) * 2 ** 20) / 1e6
   return { name: `later: resident without mapped files, ${name}`, value: megabytes, unit: 'MB' }
 }
 
-/** Objects and Buffers that are in use. V8 collects all garbage for a snapshot of its heap. */
+/** Measures live objects and buffers. Requesting a heap snapshot forces a full garbage collection first. */
 async function heldRow({ cluster }: TemporaryCluster, name: string): Promise<Row> {
   const address = `http://${(await cluster.status()).nodes[0]?.http ?? ''}`
   await (await fetch(`${address}/debug/heap`)).arrayBuffer()

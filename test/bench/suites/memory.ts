@@ -1,4 +1,4 @@
-/** Measures the memory of a broker: under load, and with thousands of idle connections and partitions. */
+/** Measures a broker's memory under load, and with thousands of idle connections and partitions. */
 import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster, type TemporaryCluster } from '../../processes/temporary-cluster.ts'
 import { runLoad } from '../cases/sluice-side.ts'
@@ -7,7 +7,6 @@ import { type Row, type Suite } from '../row.ts'
 
 const createLimitMs = 300_000
 
-/** Resident memory of one broker. */
 export const memory: Suite = async ({ isQuick }) => [
   await loaded(isQuick),
   await idleConnections(isQuick),

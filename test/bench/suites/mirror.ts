@@ -1,4 +1,4 @@
-/** A mirror and a consumer of the same topic, by turns: how fast each takes all of it from one broker. */
+/** Compares how fast a mirror and a consumer read an entire topic from one broker. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
@@ -8,7 +8,7 @@ import { byTurns } from '../turns.ts'
 
 const lookMs = 50
 
-/** MB a second. The mirror's time runs from its start until the last record is on the disk of the other cluster. */
+/** Reports MB/s. The mirror is timed from its start until the last record is on the target cluster's disk. */
 export const mirror: Suite = async ({ isQuick }) => {
   await using source = await startTemporaryCluster({ nodeCount: 1 })
   await using target = await startTemporaryCluster({ nodeCount: 1 })
@@ -35,7 +35,7 @@ export const mirror: Suite = async ({ isQuick }) => {
       const { recordsPerSecond } = await runLoad({ ...load, warmUpSeconds: 0, seconds: 600 })
       return (recordsPerSecond * recordBytes) / 1e6
     }
-    const name = `mirror against a consumer, ${recordBytes} B`
+    const name = `mirror vs consumer, ${recordBytes} B`
     rows.push(
       await byTurns({ name, unit: 'MB/s', goal: 1, ours: copy, theirs: consume }, isQuick ? 1 : 3),
     )

@@ -1,6 +1,6 @@
 /**
- * Throughput by the number of partitions: one broker, page cache, batches of 16 KiB, records without
- * keys. The baseline of each row is the figure with 10 partitions.
+ * Measures throughput by partition count, with one broker, no fsync, 16 KiB batches and records without keys. The
+ * baseline of each row is the result with 10 partitions.
  */
 import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
@@ -18,7 +18,7 @@ const rounds = [
   { partitionCount: 10_000, goal: 0.7 },
 ] as const
 
-/** Each count on a cluster of its own. */
+/** Each partition count gets a new cluster. */
 export const partitions: Suite = async ({ isQuick }) => {
   const measured: { partitionCount: number; goal?: number; megabytes: number; rss: number }[] = []
   for (const round of rounds) measured.push({ ...round, ...(await measure(round, isQuick)) })

@@ -1,6 +1,7 @@
 /**
- * Whether more brokers on a machine cost more for the same records: processor time a GB of a topic on 2, 4 and 8 brokers of one node
- * (`broker.processes`), by turns with the same topic on one of them. Then whether they share the work evenly, and take more together.
+ * Measures the overhead of `broker.processes`. It compares the CPU time per GB of a topic spread over 2, 4 and 8
+ * brokers of one node with that of the same topic on one broker. It then measures how evenly the brokers share the
+ * load, and how their total throughput scales.
  */
 import { Client } from '../../../src/app/sdk/index.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
@@ -14,7 +15,7 @@ import { byTurns } from '../turns.ts'
 const brokerCountMax = 8
 const partitionCount = 24
 const recordBytes = 1024
-/** Several brokers take at most 1.1 times as long as one. */
+/** Several brokers may use at most 1.1 times the CPU time of one. */
 const goal = 0.91
 
 export const processes: Suite = async ({ isQuick }) => {
@@ -46,12 +47,12 @@ export const processes: Suite = async ({ isQuick }) => {
     const result = await produceTo(count)
     return (1000 * result.brokerCpuSeconds) / (megabytesPerSecond(result) * result.seconds)
   }
-  // Each process compiles its own code: a cold broker takes twice as long.
+  // Each process has to warm up its own JIT compiler, and a cold broker takes twice as long.
   const warmUpCount = brokerCountMax * (isQuick ? 200_000 : 1_000_000)
   await onTopic(brokerCountMax, async (topic) => fill(client, topic, { recordBytes }, warmUpCount))
   const rows: Row[] = []
   for (const count of [2, 4, brokerCountMax]) {
-    const name = `produce 1 KiB to ${count} brokers of a node, beside one`
+    const name = `produce 1 KiB to ${count} brokers of a node vs one`
     const sides = { ours: async () => costOn(count), theirs: async () => costOn(1) }
     const compared = { name, unit: 'CPU s/GB', goal, isLessBetter: true }
     rows.push(await byTurns({ ...compared, ...sides }, isQuick ? 1 : 3))
@@ -60,7 +61,7 @@ export const processes: Suite = async ({ isQuick }) => {
   await produceTo(brokerCountMax)
   const used = pids.map((pid, index) => mainThreadSeconds(pid) - (before[index] ?? 0))
   rows.push({
-    name: `the busiest of ${brokerCountMax} main threads, beside their mean`,
+    name: `the busiest of ${brokerCountMax} main threads vs their mean`,
     value: (brokerCountMax * Math.max(...used)) / used.reduce((sum, each) => sum + each),
     unit: '×',
   })
@@ -77,7 +78,7 @@ function megabytesPerSecond({ recordsPerSecond }: LoadResult): number {
   return (recordsPerSecond * recordBytes) / 1e6
 }
 
-/** Lets each process run in one of ten turns of 5 ms: two cores then stand for a machine with a slow core for each broker. */
+/** Lets each process run in one of ten 5 ms slots, so that two cores emulate a host with one slow core per broker. */
 async function heldBack<T>(pids: readonly number[], work: () => Promise<T>): Promise<T> {
   let turn = 0
   const timer = setInterval(() => {

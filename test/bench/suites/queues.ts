@@ -1,4 +1,7 @@
-/** 32 workers of a share group on 6 partitions with three replicas: ours on Sluice, beside Kafka's share consumer on Kafka. */
+/**
+ * Compares Sluice's queue workers on Sluice with Kafka's share consumers on Kafka: 32 members of one share group, on 6
+ * partitions with three replicas.
+ */
 import { runLoad } from '../cases/sluice-side.ts'
 import { javaProgram, type KafkaServer } from '../kafka/java.ts'
 import { producerPerformance } from '../kafka/kafka-load.ts'
@@ -12,7 +15,9 @@ const recordBytes = 100
 const workerCount = 32
 const limitSeconds = 180
 
-/** Records a second that are handed out and accepted. Kafka's producer fills both topics, so their batches are alike. */
+/**
+ * Reports records delivered and accepted per second. Kafka's producer fills both topics, so their batches are alike.
+ */
 export const queues: Suite = async ({ isQuick }) => {
   const recordCount = isQuick ? 600_000 : 3_000_000
   await using rivals = await startRivals(3)
@@ -32,7 +37,7 @@ export const queues: Suite = async ({ isQuick }) => {
     const args = [theirs.bootstrap, topic, String(workerCount), String(recordCount)]
     return Number((await javaProgram('ShareWorkers', args, limitSeconds)).stdout)
   }
-  const name = `${workerCount} workers of a queue on 6 partitions, ${recordBytes} B, beside Kafka's share consumer`
+  const name = `${workerCount} queue workers on 6 partitions, ${recordBytes} B, vs Kafka's share consumer`
   return [
     await byTurns({ name, unit: 'rec/s', goal: 2, ours: sluice, theirs: kafka }, isQuick ? 1 : 3),
   ]

@@ -1,6 +1,7 @@
 /**
- * Opening a log directory after `kill -9` in the middle of appends: 5 GB in 1 000 logs and 10 GB in 10 000,
- * checked against the list of what was acknowledged; in the same boot, and as after a power loss.
+ * Measures recovery of a log directory after `kill -9` during appends, with 5 GB in 1,000 logs and 10 GB in 10,000. The
+ * directory is opened with the same boot ID, and with a new one as after a power loss. Each time, the logs are checked
+ * against the recorded acknowledgements.
  */
 import { execFile, spawn } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -24,7 +25,7 @@ interface Opened {
   readonly lost: number
 }
 
-/** How long opening takes, and how many acknowledged records are missing then. */
+/** Reports the recovery time and the number of acknowledged records that were lost. */
 export const recovery: Suite = async ({ isQuick }) => {
   if (isQuick) return reopened({ logCount: 1000, gigabytes: 0.2, openMsMax: 1000 }, 1)
   return [
@@ -51,9 +52,9 @@ async function reopened(
     const cpuMs = median(killed.map((opened) => opened.cpuMs))
     return [
       { name: `${name}, open after kill -9`, value: openMs, unit: 'ms', atMost: openMsMax },
-      { name: `${name}, CPU of it`, value: cpuMs, unit: 'ms' },
+      { name: `${name}, CPU to open`, value: cpuMs, unit: 'ms' },
       {
-        name: `${name}, open in another boot`,
+        name: `${name}, open after a reboot`,
         value: lostPower.openMs,
         unit: 'ms',
         atMost: openMsMax,
@@ -65,7 +66,7 @@ async function reopened(
   }
 }
 
-/** Appends until enough is acknowledged, then kills the writer in the middle of it. */
+/** Appends until enough data is acknowledged, then kills the writer while it is still appending. */
 async function fill(words: readonly string[]): Promise<void> {
   const child = spawn(process.execPath, [program, 'fill', ...words], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -78,7 +79,7 @@ async function fill(words: readonly string[]): Promise<void> {
 }
 
 async function open(words: readonly string[]): Promise<Opened> {
-  // It ends itself with SIGKILL, so that the next open finds as much to do.
+  // The child exits through SIGKILL, so that the next open has the same recovery work to do.
   const output = await promisify(execFile)(process.execPath, [program, 'open', ...words]).catch(
     (cause: unknown) => cause as { readonly stdout: string },
   )

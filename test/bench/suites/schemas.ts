@@ -1,4 +1,7 @@
-/** What writing by a registered schema costs beside the format's library alone: processor time for one order, by turns in one process. */
+/**
+ * Measures the overhead of serializing with a registered schema, compared with the format's library alone. Both run
+ * alternately in one process, and the result is the CPU time per record.
+ */
 import { Ajv } from 'ajv'
 import avsc from 'avsc'
 import { type Serde, serde } from '../../../src/app/sdk/index.ts'
@@ -61,7 +64,7 @@ export const schemas: Suite = async ({ isQuick }) => {
   )
   const fits = new Ajv().compile(json)
   const compared = (name: string, own: Serde<Order>, alone: (value: Order) => unknown): Row => {
-    // The serde as a producer has it once the id is known.
+    // The serializer that a producer uses once the schema ID is known.
     const { serialize } = present(useIn(own), 'its schema').bound(() => 7, [])
     const turn = () => ({ ours: nanosecondsOf(serialize), theirs: nanosecondsOf(alone) })
     turn()

@@ -1,9 +1,9 @@
-/** Measures how long a user waits for three nodes to start, for `--help`, and for a list of topics. */
+/** Measures the startup time of a three-node cluster, of `sluice --help` and of `sluice topic list`. */
 import { sluiceProcess } from '../../processes/command.ts'
 import { median, type Row } from '../row.ts'
 import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 
-/** exec → ready of three nodes (formatted before), `--help`, `topic list`: medians. */
+/** Reports medians. The nodes are already formatted, and are timed from exec until they are ready. */
 export async function startup({ isQuick }: { readonly isQuick: boolean }): Promise<readonly Row[]> {
   const trials = isQuick ? 2 : 5
   await using running = await startTemporaryCluster()

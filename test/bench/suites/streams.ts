@@ -1,4 +1,7 @@
-/** Our stream processing on our broker beside Kafka Streams on Kafka: the same lines, the same topologies, stores in memory. */
+/**
+ * Compares `sluice/streams` on Sluice with Kafka Streams on Kafka, using the same input and topologies and in-memory
+ * stores.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,13 +19,13 @@ const limitSeconds = 300
 const keyCount = 10_000
 const chunkCount = 2000
 const rounds = [
-  { work: 'count', name: 'word count, 8 words a line, through a topic of its own' },
+  { work: 'count', name: 'word count, 8 words per line, through a repartition topic' },
   { work: 'count', theirWork: 'count-changes', name: 'word count, each change written by both' },
-  { work: 'window', name: 'sums by key in windows of a minute' },
+  { work: 'window', name: 'sums by key in one-minute windows' },
   { work: 'join', name: 'lines joined with a table' },
 ]
 
-/** Lines a second in one thread, with 10 000 keys and 10 000 words. */
+/** Reports lines per second on one thread, with 10,000 keys and 10,000 words. */
 export const streams: Suite = async ({ isQuick }) => {
   const lineCount = isQuick ? 20_000 : 300_000
   const stateDir = await mkdtemp(join(tmpdir(), 'sluice-bench-streams-'))
@@ -56,7 +59,7 @@ export const streams: Suite = async ({ isQuick }) => {
   return rows
 }
 
-/** A row of the table for each key, then the lines, a ms apart. Not from long ago: retention would delete them. */
+/** Writes a table row for each key, then the lines, 1 ms apart. Timestamps are recent, to be safe from retention. */
 async function fill(server: KafkaServer, lineCount: number): Promise<void> {
   for (const topic of ['names', 'lines', 'results'])
     await createTopic(server, topic, { flush: 'interval' })

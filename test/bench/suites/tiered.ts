@@ -1,4 +1,7 @@
-/** Measures what an object store on the same machine costs: reading from it against reading from the disk, and producing with and without uploads. */
+/**
+ * Measures the cost of tiered storage with an object store on the same host: remote reads compared with local reads,
+ * and producing with and without uploads.
+ */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +18,7 @@ const recordBytes = 1024
 const partitions = 4
 const tieredConfig = { 'remote.storage.enable': 'true' }
 
-/** On a folder, and on SeaweedFS where that is installed. */
+/** Runs on a local directory, and on SeaweedFS if it is installed. */
 export const tiered: Suite = async ({ isQuick }) => {
   const folder = await mkdtemp(join(tmpdir(), 'sluice-store-'))
   const rows: Row[] = []
@@ -50,7 +53,7 @@ async function measure(
   settings: readonly string[],
   isQuick: boolean,
 ): Promise<readonly Row[]> {
-  // The cache holds less than is read, so that each turn reads from the store.
+  // The cache is smaller than the data, so that every round reads from the object store.
   const set = [
     ...settings,
     'remote.log.manager.task.interval.ms=200',
@@ -86,14 +89,14 @@ async function reading({ client, isQuick, load }: Bench): Promise<readonly Row[]
   for (const topic of ['old', 'local']) await fill(client, topic, { recordBytes }, recordCount)
   const interval = 'remote.log.upload.interval.ms'
   await admin.alterConfig({ type: 'cluster', name: '' }, { [interval]: '1' })
-  await until('all records have left the broker', 300_000, async () => {
+  await until('all local records are deleted', 300_000, async () => {
     const logs = (await admin.describeLogDirs(1, { topics: ['old'] })).flatMap((one) => one.logs)
     return logs.every(({ bytes }) => bytes === 0) || undefined
   })
   await admin.alterConfig({ type: 'cluster', name: '' }, { [interval]: undefined })
   const read = async (topic: string) =>
     load(topic, { type: 'consume', recordBytes, recordCount }, 120)
-  return compared('reading old records', await byTurns(isQuick, read, ['local', 'old']), 0.5)
+  return compared('reading remote records', await byTurns(isQuick, read, ['local', 'old']), 0.5)
 }
 
 async function producing({ client, isQuick, load }: Bench): Promise<readonly Row[]> {
@@ -116,14 +119,14 @@ async function producing({ client, isQuick, load }: Bench): Promise<readonly Row
   }
   const name = 'producing with uploads'
   const rows = compared(name, await byTurns(isQuick, produce, ['plain', 'uploaded']), 0.9)
-  // Uploads that fall behind cost the producer less, so the ratio says nothing without this.
+  // Uploads that lag behind slow the producer less, so the ratio is only meaningful with the uploaded share.
   return [
     ...rows,
     { name: `${name}, in the store at the end`, value: 100 * median(shares), unit: '%' },
   ]
 }
 
-/** Needs a broker on which no other topic has records that wait for their upload. */
+/** Requires that no other topic on the broker has records waiting for upload. */
 async function uploadedShare({ admin }: Client, topic: string): Promise<number> {
   const [directory] = await admin.describeLogDirs(1, { topics: [topic] })
   const bytes = (directory?.logs ?? []).reduce((sum, log) => sum + log.bytes, 0)

@@ -1,4 +1,7 @@
-/** Transactions of 100 records on three replicas: beside Kafka's, and beside the same writes without transactions. */
+/**
+ * Benchmarks transactions of 100 records on three replicas, compared with Kafka's transactions and with the same writes
+ * without transactions.
+ */
 import { runLoad } from '../cases/sluice-side.ts'
 import { javaProgram } from '../kafka/java.ts'
 import { createTopic } from '../kafka/topics.ts'
@@ -13,7 +16,7 @@ const topics = { transaction: 'transactions', flush: 'flushes' } as const
 
 type Ending = keyof typeof topics
 
-/** Records a second of 16 producers in one process, each with one transaction after the other. */
+/** Reports the records per second of 16 producers in one process, each running one transaction at a time. */
 export const transactions: Suite = async ({ isQuick }) => {
   const [warmUpSeconds, seconds] = isQuick ? [1, 2] : [5, 8]
   const pairCount = isQuick ? 1 : 3
@@ -43,7 +46,7 @@ export const transactions: Suite = async ({ isQuick }) => {
   return [
     await byTurns(
       {
-        name: `transactions of ${title}, beside Kafka's`,
+        name: `transactions of ${title}, vs Kafka`,
         unit: 'rec/s',
         goal: 1.2,
         ours: sluice('transaction'),
@@ -53,7 +56,7 @@ export const transactions: Suite = async ({ isQuick }) => {
     ),
     await byTurns(
       {
-        name: `transactions of ${title}, beside our own flushes`,
+        name: `transactions of ${title}, vs plain flushes`,
         unit: 'rec/s',
         goal: 0.7,
         ours: sluice('transaction'),
