@@ -7,14 +7,14 @@
  */
 import { parseArgs } from 'node:util'
 import { type Campaign, chaosCampaign, lineOf } from '../test/chaos/campaign.ts'
-import { watchLeftovers } from '../test/chaos/leftovers.ts'
+import { startExitWatchdog } from '../test/chaos/leftovers.ts'
 import { faultKinds } from '../test/chaos/plan.ts'
 import { openDocker } from '../test/chaos/stage/docker.ts'
 
 const evidenceFolder = '.sluice/chaos'
 
 process.exitCode = await main()
-watchLeftovers(evidenceFolder)
+startExitWatchdog(evidenceFolder)
 
 async function main(): Promise<number> {
   try {

@@ -1,7 +1,8 @@
+/** Tests the command that a failed chaos run prints to reproduce itself. */
 import { expect, test } from 'vitest'
 import { commandOf } from './campaign.ts'
 
-test('a run that failed names all that its plan was drawn from', () => {
+test("the reproduction command includes every option that determined the plan", () => {
   const campaign = { seconds: 60, seed: '17' }
   expect(commandOf({ ...campaign, docker: 'is used' }, '17.3')).toBe(
     'npm run chaos -- --seconds 60 --seed 17.3',

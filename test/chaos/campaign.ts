@@ -1,4 +1,4 @@
-/** Runs chaos several times, one run after the other, for `npm run chaos` and for the tests. */
+/** Runs a campaign: a sequence of chaos runs with derived seeds. `npm run chaos` and the chaos tests call it. */
 import { createWriteStream } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -12,25 +12,24 @@ import { openChaosStore } from './stage/object-store.ts'
 import { openProcessStage, processFaults } from './stage/process-stage.ts'
 import { type Stage, type StageOptions } from './stage/stage.ts'
 
-/** The options of a campaign. */
 export interface Campaign {
-  /** Where the nodes are containers; absent: they are plain processes. */
+  /** If present, nodes run as containers. Otherwise they run as plain processes. */
   readonly docker?: Docker
-  /** Whether topics keep their old records in a real object store. */
+  /** Whether topics use tiered storage with a real object store. */
   readonly hasStore?: boolean
   readonly runCount: number
   readonly seconds: number
-  /** The seed of a single run. Of several runs, the third has the seed `<seed>.3`. */
+  /** A single run uses this seed. With several runs, run N uses `<seed>.N`. */
   readonly seed: string
-  /** These faults alone; default: all that are possible here. */
+  /** Restricts the faults to these kinds. Default: all that the host supports. */
   readonly kinds?: readonly FaultKind[]
-  /** Replaces what the seed would decide. */
+  /** Overrides values that the seed would otherwise determine. */
   readonly given?: Parameters<typeof planChaos>[0]['given']
-  /** A failed run puts its plan, its history and the logs of all nodes here. */
+  /** The directory where a failed run saves its plan, its history and the logs of all nodes. */
   readonly evidenceFolder: string
 }
 
-/** How it ended. */
+/** The totals of a campaign. */
 export interface CampaignVerdict {
   readonly runCount: number
   readonly failedSeeds: readonly string[]
@@ -40,7 +39,7 @@ export interface CampaignVerdict {
   readonly recoveryMsMax: number
 }
 
-/** A run that fails does not end the others. */
+/** Runs a campaign. A failed run does not stop the remaining ones. */
 export async function chaosCampaign(
   campaign: Campaign,
   tell: (line: string) => void,
@@ -60,7 +59,6 @@ export async function chaosCampaign(
   return { runCount: campaign.runCount, failedSeeds, faults, acknowledged, read, recoveryMsMax }
 }
 
-/** The verdict on one line. */
 export function lineOf(verdict: CampaignVerdict): string {
   const { runCount, failedSeeds, faults, acknowledged, read } = verdict
   const total = [...faults.values()].reduce((sum, count) => sum + count, 0)
@@ -71,7 +69,7 @@ export function lineOf(verdict: CampaignVerdict): string {
   return `chaos: ${runCount} runs, ${total} faults (${kinds}), ${acknowledged} acknowledged, ${read} read, ${recovery}: ${failed}`
 }
 
-/** The command that makes one run of a campaign again: all that its plan was drawn from. */
+/** Returns the command that reproduces one run of a campaign, with every option that determined its plan. */
 export function commandOf(
   {
     docker,
@@ -102,10 +100,10 @@ async function runOnce(
 ): Promise<ChaosResult> {
   const { docker, seconds, evidenceFolder } = campaign
   const isOnProcesses = docker === undefined
-  // Loaded only here: processes need none of it.
+  // Imported lazily, because runs on processes do not need the container libraries.
   const containers = isOnProcesses ? undefined : await import('./stage/container-stage.ts')
   const possible = containers?.containerFaults() ?? processFaults()
-  // The last release knows no object store.
+  // The last release does not support tiered storage.
   const canUpgrade = campaign.hasStore !== true && (await isInHistory(lastRelease))
   const kinds = possible.filter(
     (kind) => (campaign.kinds?.includes(kind) ?? true) && (kind !== 'upgrade' || canUpgrade),
@@ -137,7 +135,7 @@ async function runOnce(
     if (violations.length > 0) {
       const folder = join(evidenceFolder, seed)
       await keep(folder, { plan: printPlan(plan), result, stage })
-      tell(`  evidence is in ${folder}; again: ${commandOf({ ...campaign, kinds }, seed)}`)
+      tell(`  evidence is in ${folder}; reproduce with: ${commandOf({ ...campaign, kinds }, seed)}`)
     }
     return result
   } finally {

@@ -1,4 +1,7 @@
-/** A short run of `npm run chaos` on containers, and what its runs promise whoever starts them. */
+/**
+ * A short chaos run on containers, and tests of the harness itself: plans are deterministic, and a killed run is
+ * cleaned up.
+ */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -15,21 +18,21 @@ import { until } from './until.ts'
 const run = promisify(execFile)
 const docker = await openDocker()
 const hasDocker = typeof docker !== 'string'
-// Processes do not count in place of containers.
+// Without Docker the container tests are skipped. A run on processes is not a substitute for them.
 if (!hasDocker) process.stdout.write(`containers not run: ${docker}\n`)
 
 afterAll(async () => {
   if (hasDocker) await docker.janitor.close()
 })
 
-test.runIf(hasDocker)('containers are broken in five ways, and nothing is lost', async () => {
+test.runIf(hasDocker)("a container cluster loses no records under five kinds of faults", async () => {
   const lines: string[] = []
   const verdict = await chaosCampaign(
     {
       ...(hasDocker && { docker }),
       runCount: 1,
       seconds: 20,
-      seed: 'gate-87', // three nodes, and all five kinds in three strikes
+      seed: 'gate-87', // This seed plans three nodes, and all five kinds in three steps.
       kinds: ['kill', 'freeze', 'cut', 'restart', 'reset'],
       evidenceFolder: join(tmpdir(), 'sluice-chaos-evidence'),
     },
@@ -40,7 +43,7 @@ test.runIf(hasDocker)('containers are broken in five ways, and nothing is lost',
   expect(verdict.acknowledged).toBeGreaterThan(100)
 })
 
-test('the same seed gives the same plan, and enough seeds aim every fault', () => {
+test("a seed determines its plan, and ten seeds cover every kind of fault", () => {
   const plan = (seed: string): ReturnType<typeof planChaos> =>
     planChaos({ seed, seconds: 120, kinds: faultKinds, isAlwaysProxied: false })
   expect(printPlan(plan('7'))).toBe(printPlan(plan('7')))
@@ -53,7 +56,7 @@ test('the same seed gives the same plan, and enough seeds aim every fault', () =
   expect([...seen].sort()).toEqual([...faultKinds].sort())
 })
 
-test('a run that is killed leaves no process and no file', async () => {
+test("a killed run leaves no processes or files behind", async () => {
   await killsRun(['--process'], async (name) => {
     const commands = readdirSync('/proc')
       .filter((pid) => /^\d+$/.test(pid))
@@ -62,7 +65,7 @@ test('a run that is killed leaves no process and no file', async () => {
   })
 })
 
-test.runIf(hasDocker)('a run that is killed leaves no container and no network', async () => {
+test.runIf(hasDocker)("a killed run leaves no containers or networks behind", async () => {
   await killsRun([], async (name) => {
     const filter = ['--quiet', '--filter', `name=${name}`]
     const all = [
@@ -73,7 +76,7 @@ test.runIf(hasDocker)('a run that is killed leaves no container and no network',
   })
 })
 
-/** Kills a run as soon as it has three nodes. When its janitor has ended, nothing has its name. */
+/** Kills a run once it has three nodes, and expects that nothing with its name remains after its janitor exits. */
 async function killsRun(
   options: readonly string[],
   count: (name: string) => Promise<number>,
@@ -82,14 +85,14 @@ async function killsRun(
   const args = [program, ...options, '--seconds', '60', '--seed', 'killed', '--only', 'freeze']
   const killed = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'pipe'] })
   killed.stderr.pipe(process.stderr, { end: false })
-  // The janitor writes there, too. An engine that is ended before it would not start again.
+  // The janitor shares this pipe, so `close` waits for it. A Docker engine stopped before that would not start again.
   const ended = once(killed, 'close')
   const name = `sluice-chaos-${killed.pid ?? 0}-`
-  await until('its nodes run', 60_000, async () => ((await count(name)) >= 3 ? true : undefined))
+  await until('the nodes are running', 60_000, async () => ((await count(name)) >= 3 ? true : undefined))
   killed.kill('SIGKILL')
   await ended
-  // Its last processes may be ending.
-  await until('nothing is left', 10_000, async () => ((await count(name)) === 0 ? true : undefined))
+  // The last processes may still be exiting.
+  await until('everything is removed', 10_000, async () => ((await count(name)) === 0 ? true : undefined))
   expect(readdirSync(tmpdir()).filter((folder) => folder.startsWith(name))).toEqual([])
 }
 
@@ -97,6 +100,6 @@ function commandOf(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, 'utf8')
   } catch {
-    return '' // it ended meanwhile
+    return '' // The process has exited.
   }
 }

@@ -1,4 +1,4 @@
-/** For each rule of the clients beside the producers, a bad history is flagged with that rule and no other. */
+/** Tests the checkers of the chaos clients: each invalid history violates the expected invariant and no other. */
 import { expect, test } from 'vitest'
 import { judgeAccounts, type Outcome } from './clients/accounts.ts'
 import { judgeCopies } from './clients/guests.ts'
@@ -9,7 +9,7 @@ import { judgeCounts, wordsOf } from './clients/word-count.ts'
 const rulesOf = (violations: readonly { readonly rule: string }[]): readonly string[] =>
   violations.map(({ rule }) => rule)
 
-test('a group may repeat what it had not committed, and nothing else', () => {
+test("a group may reprocess uncommitted records, but may not repeat committed ones or skip any", () => {
   const first: readonly MemberEvent[] = [
     { type: 'began', partition: 0, offset: 0, atMs: 1 },
     { type: 'handled', partition: 0, from: 0, to: 10, atMs: 2 },
@@ -25,7 +25,7 @@ test('a group may repeat what it had not committed, and nothing else', () => {
   expect(rulesOf(judgeGroup([...first, ...next(21)]))).toEqual(['L8'])
 })
 
-test('a transfer is there whole, once, and only if it was committed', () => {
+test("a transfer is atomic, appears once, and is visible only if it was committed", () => {
   const judge = (entries: readonly string[], outcome: Outcome): readonly string[] =>
     rulesOf(judgeAccounts(entries, new Map([['a', outcome]])))
   expect(judge(['a -5', 'a 5'], 'committed')).toEqual([])
@@ -37,13 +37,13 @@ test('a transfer is there whole, once, and only if it was committed', () => {
   expect(judge(['a -5', 'a 5'], 'aborted')).toEqual(['L9'])
 })
 
-test('each record has exactly one copy', () => {
+test("each record is copied exactly once", () => {
   expect(judgeCopies(['0@1', '0@0'], ['0@0', '0@1'])).toEqual([])
   expect(rulesOf(judgeCopies(['0@0', '0@0', '0@1'], ['0@0', '0@1']))).toEqual(['T4'])
   expect(rulesOf(judgeCopies(['0@0'], ['0@0', '0@1']))).toEqual(['T4'])
 })
 
-test('the count of a word goes up by one to the number of times that the word is there', () => {
+test("a word's count increases by one up to its number of occurrences", () => {
   const words = ['p0.17', 'p1.7   ', 'p0.3'].flatMap((value) => wordsOf(value))
   const counts = ['p0 1', '7 1', '7 2', 'p1 1', '3 1', 'p0 2']
   const judge = (found: readonly string[], isWhole = true): readonly string[] =>
@@ -51,15 +51,15 @@ test('the count of a word goes up by one to the number of times that the word is
   expect(judge(counts)).toEqual([])
   expect(judge(counts.slice(0, -1), false)).toEqual([])
   expect(judge(counts.slice(0, -1))).toEqual([
-    "the word 'p0' is there 2 times, and its committed count is 1",
+    "the word 'p0' occurs 2 times, but its committed count is 1",
   ])
   expect(judge([...counts, 'p0 2'])).toEqual(["the count of the word 'p0' went from 2 to 2"])
   expect(judge([...counts, 'p0 3'], false)).toEqual([
-    "the word 'p0' is there 2 times, and its committed count is 3",
+    "the word 'p0' occurs 2 times, but its committed count is 3",
   ])
 })
 
-test('a queue may handle a record twice and in any order, but loses none and opens none again', () => {
+test("a queue may redeliver and reorder records, but may not lose one or reopen a completed one", () => {
   const handled = (...offsets: readonly number[]): readonly MemberEvent[] =>
     offsets.map((from) => ({ type: 'handled', partition: 0, from, to: from + 1, atMs: 0 }))
   const looks = (...offsets: readonly number[]) =>

@@ -1,3 +1,4 @@
+/** Tests the watchdog that profiles and kills a process that fails to exit. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
@@ -7,10 +8,10 @@ import { expect, test } from 'vitest'
 
 const module = new URL('leftovers.ts', import.meta.url).href
 
-/** A process that watches itself for 200 ms and does `work` then; gives the signal that ended it. */
+/** Runs `work` in a process with a 200 ms watchdog, and returns the signal that terminated the process. */
 async function endOf(folder: string, work: string): Promise<unknown> {
-  const program = `import { watchLeftovers } from '${module}'
-    watchLeftovers('${folder}', 200)
+  const program = `import { startExitWatchdog } from '${module}'
+    startExitWatchdog('${folder}', 200)
     ${work}`
   const child = spawn(process.execPath, ['--input-type=module', '--eval', program], {
     stdio: 'ignore',
@@ -19,7 +20,7 @@ async function endOf(folder: string, work: string): Promise<unknown> {
   return signal
 }
 
-test('a process that should have ended is ended, and a profile names the loop that it is in', async () => {
+test("a process that fails to exit is killed, and its profile names the busy loop", async () => {
   const folder = await mkdtemp(join(tmpdir(), 'leftovers-'))
   const forgotten = 'const forgotten = async () => { for (;;) await undefined }; forgotten()'
   expect(await endOf(folder, forgotten)).toBe('SIGKILL')
@@ -27,6 +28,6 @@ test('a process that should have ended is ended, and a profile names the loop th
   await rm(folder, { recursive: true })
 })
 
-test('a process with nothing left to do ends by itself', async () => {
+test("a process with no remaining work exits normally", async () => {
   expect(await endOf(tmpdir(), '')).toBe(null)
 })

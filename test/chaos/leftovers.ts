@@ -1,6 +1,6 @@
 /**
- * Finds out what keeps a process busy that should have ended: everything was closed, and it still runs. It watches
- * from a thread of its own, since the main thread may be in a loop that never ends.
+ * A watchdog that finds out why a process is still running after everything was closed. It runs on a worker thread,
+ * because the main thread may be stuck in an infinite loop.
  */
 import { mkdirSync, writeFileSync, writeSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
@@ -17,18 +17,18 @@ interface Watch {
 }
 
 /**
- * Call it when everything is closed. If the process still runs after `patienceMs`, a profile of its main thread is
- * written into `folder`, and the process is killed.
+ * Call this once everything is closed. If the process is still running after the timeout, the watchdog writes a CPU
+ * profile of the main thread to the directory and kills the process.
  */
-export function watchLeftovers(folder: string, patienceMs = 10_000): void {
+export function startExitWatchdog(folder: string, patienceMs = 10_000): void {
   const watch: Watch = { folder, patienceMs }
   new Worker(fileURLToPath(import.meta.url), { workerData: watch, execArgv: [] }).unref()
 }
 
 if (!isMainThread) {
-  const { folder, patienceMs } = workerData as Watch // from `watchLeftovers` alone
+  const { folder, patienceMs } = workerData as Watch // Only `startExitWatchdog` starts this worker.
   await pause(patienceMs)
-  setInterval(() => undefined, profileMs) // a session does not keep its thread going
+  setInterval(() => undefined, profileMs) // An inspector session does not keep its thread alive.
   const session = new Session()
   session.connectToMainThread()
   await session.post('Profiler.enable')
@@ -38,7 +38,7 @@ if (!isMainThread) {
   mkdirSync(folder, { recursive: true })
   const path = join(folder, 'leftovers.cpuprofile')
   writeFileSync(path, JSON.stringify(profile))
-  // The main thread prints for its workers, and may never come to it.
-  writeSync(2, `chaos: the process did not end by itself: ${path} shows what it does\n`)
+  // A worker's `process.stderr` goes through the main thread, which may be stuck.
+  writeSync(2, `chaos: the process did not exit: see the CPU profile in ${path}\n`)
   process.kill(process.pid, 'SIGKILL')
 }

@@ -1,11 +1,11 @@
 /**
- * Plans a run of chaos from its seed alone, to be printed before anything starts: the shape of the cluster,
- * and one strike after another. A strike is one fault, or two at a time. Each fault is aimed at a role; the
- * node that has this role is found when it strikes.
+ * Derives the plan of a chaos run from its seed: the cluster topology and a sequence of steps. A step injects one
+ * fault, or two at the same time. A fault targets a role, which is resolved to a node when the step runs, so the plan
+ * can be printed before anything starts.
  */
 import { type Random, seededRandom } from '../../src/base/random.ts'
 
-/** Every way to break a cluster. */
+/** All kinds of faults, by the names that `--only` accepts. */
 export const faultKinds = [
   'kill',
   'freeze',
@@ -28,43 +28,40 @@ export const faultKinds = [
   'upgrade',
 ] as const
 
-/** One of them. */
 export type FaultKind = (typeof faultKinds)[number]
 
-/** Whom a fault is for. `leader`: of the partition that the fault names; `one`: any node. */
+/** The target of a fault. `leader` is the leader of the fault's partition, and `one` is any single node. */
 export type Role = 'leader' | 'controller' | 'one' | 'everybody'
 
-/** One fault to be. */
 export interface PlannedFault {
   readonly kind: FaultKind
   readonly role: Role
-  /** The partition of the work topic whose leader is struck. */
+  /** Selects the partition of the work topic whose leader is the target. */
   readonly partition: number
   /**
-   * How long the fault lasts at least, in ms. One that hits a minority of nodes lasts until the others have
-   * worked on.
+   * The minimum duration of the fault. A fault on a minority of nodes also lasts until the other nodes have made
+   * progress.
    */
   readonly forMs: number
-  /** In [0, 1): settles whatever else the fault has to choose, such as how far a clock jumps. */
+  /** A random number in [0, 1) for the fault's remaining decisions, such as the size of a clock jump. */
   readonly choice: number
 }
 
-/** One fault, or two at a time. */
+/** One fault, or two concurrent faults. */
 export type Strike = readonly PlannedFault[]
 
-/** One run. */
 export interface ChaosPlan {
   readonly seed: string
   readonly brokerCount: 3 | 5
-  /** Three controllers in processes of their own. */
+  /** Whether three dedicated controllers run in separate processes. */
   readonly isSplit: boolean
-  /** Nodes reach each other through proxies of ours, which can delay: else the kernel breaks the network. */
+  /** Whether nodes connect through the harness's proxies, which can add delays. Otherwise the kernel injects faults. */
   readonly hasProxies: boolean
   readonly partitionCount: number
   readonly producerCount: number
   /** The number of members in each of the two consumer groups. */
   readonly memberCount: number
-  /** How long one of them lives on average until somebody ends it. */
+  /** The mean time between two kills of a group's members. */
   readonly memberLifeMs: number
   readonly strikes: readonly Strike[]
 }
@@ -93,19 +90,19 @@ const rolesOf: Readonly<Record<FaultKind, readonly Role[]>> = {
 
 const strikeMsMin = 1000
 const strikeMsMax = 7000
-/** About how long a cluster takes to be whole again after a strike. */
+/** The expected recovery time after a step, used to estimate the length of the plan. */
 const recoveryMs = 6000
 const pairShare = 0.25
 const memberLifeMs = 15_000
 
-/** Draws the plan of `seed` for about `seconds`, from the faults that are possible where it runs. */
+/** Generates a plan of about `seconds` from `seed`, using only the given kinds of faults. */
 export function planChaos(options: {
   readonly seed: string
   readonly seconds: number
   readonly kinds: readonly FaultKind[]
-  /** Without a network of its own in the kernel. */
+  /** True if the nodes have no network namespaces, so that only proxies can inject network faults. */
   readonly isAlwaysProxied: boolean
-  /** Replaces what the seed would decide. */
+  /** Overrides values that the seed would otherwise determine. */
   readonly given?: Partial<Pick<ChaosPlan, 'partitionCount' | 'memberCount' | 'memberLifeMs'>>
 }): ChaosPlan {
   const random = seededRandom(`chaos/${options.seed}`)
@@ -113,7 +110,7 @@ export function planChaos(options: {
   const isSplit = random.chance(0.3)
   const kinds = options.kinds.filter((kind) => kind !== 'delay' || hasProxies)
   const strikes: Strike[] = []
-  // Each kind once before any comes again, so that many short runs see them all.
+  // Use each kind once before repeating any, so that short runs cover all of them.
   let left: FaultKind[] = []
   const draw = (): PlannedFault => {
     if (left.length === 0) left = [...kinds]
@@ -128,7 +125,7 @@ export function planChaos(options: {
       strikes.splice(-1, 1, [...last, fault])
       continue
     }
-    // While one node is upgraded another is killed.
+    // Another node is killed during an upgrade.
     strikes.push(
       fault.kind === 'upgrade' ? [fault, { ...drawFault('kill', random), role: 'one' }] : [fault],
     )
@@ -148,7 +145,7 @@ export function planChaos(options: {
   }
 }
 
-/** The plan for people. */
+/** Formats a plan for the run's output. */
 export function printPlan(plan: ChaosPlan): string {
   const { brokerCount, isSplit, hasProxies, partitionCount, producerCount, memberCount } = plan
   const shape = isSplit ? `${brokerCount} brokers and 3 controllers` : `${brokerCount} nodes`

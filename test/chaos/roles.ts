@@ -1,15 +1,15 @@
-/** Asks a cluster, as clients do, which node is the active controller and which lead the partitions. */
+/** Finds the active controller and the partition leaders through the admin API. */
 import { type Client } from '../../src/app/sdk/client.ts'
 import { type Until } from './until.ts'
 
-/** The topic whose partitions the faults name. */
+/** The topic that the producers write and whose leaders the faults target. */
 export const workTopic = 'work'
 
-/** One look at the cluster. */
+/** A snapshot of the cluster's roles. */
 export interface Standing {
   /** The active controller. */
   readonly controller: number | undefined
-  /** By partition of the work topic. */
+  /** Indexed by partition of the work topic. */
   readonly partitions: readonly {
     readonly leader?: number
     readonly leaderEpoch: number
@@ -21,9 +21,9 @@ export interface Standing {
 const timeoutMs = 5000
 const answerMsMax = 60_000
 
-/** Asks until somebody answers. */
+/** Retries until a broker responds. */
 export async function standing(client: Client, until: Until): Promise<Standing> {
-  return until('somebody describes the cluster', answerMsMax, async () => {
+  return until('a broker describes the cluster', answerMsMax, async () => {
     const { controllerId, topics } = await client.admin.describeCluster({
       topics: 'all',
       timeoutMs,

@@ -1,7 +1,8 @@
 /**
- * One run of chaos: a cluster, clients at work, one strike after another, and the judge. It fails when a
- * rule is broken, when a minority's fault stops the others' work, when the cluster is not whole again in
- * time, and when a fault did not do what it is for.
+ * Executes one chaos run: starts the workload, injects the planned faults step by step, and checks the results.
+ *
+ * A run fails if an invariant is violated, if a fault on a minority stops the other nodes, if the cluster does not
+ * recover in time, or if a fault had no effect.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Random, seededRandom } from '../../src/base/random.ts'
@@ -33,26 +34,25 @@ import { beginMove, endMove, type Move } from './clients/moves.ts'
 import { Workload } from './workload.ts'
 import { quietClient } from './clients/quiet-client.ts'
 
-/** The others take over within this time, and after healing everything is as before within the same. */
+/** The time limit for a failover, and for full recovery after a fault is healed. */
 const recoveryMsMax = 30_000
 const startMsMax = 600_000
 
-/** How a run ended. */
 export interface ChaosResult {
   readonly violations: readonly Violation[]
-  /** How often each fault struck. */
+  /** The number of injected faults of each kind. */
   readonly faults: ReadonlyMap<FaultKind, number>
   readonly acknowledged: number
   readonly unknown: number
   readonly read: number
-  /** The longest time that the cluster took to be whole again. */
+  /** The longest time that the cluster took to recover. */
   readonly recoveryMsMax: number
   readonly history: Workload['history']
-  /** Where groups and transactions stood when the run failed. */
+  /** The state of groups and transactions at the time the run failed. */
   readonly clientsStanding: unknown
 }
 
-/** Runs a plan on a stage that has just been opened. */
+/** Runs a plan on a newly started cluster. */
 export async function runChaos(
   plan: ChaosPlan,
   stage: Stage,
@@ -156,11 +156,11 @@ class ChaosRun {
     return lock?.wayOf(bootstrap, user) ?? { bootstrap }
   }
 
-  /** The clients are no super users, so that every request of theirs is judged. */
+  /** The workload's user is not a super user, so that every one of its requests is checked against ACLs. */
   async #admitWorker(): Promise<void> {
     const { users, acls } = this.#admin.admin
     const right = { principal: 'User:worker', operation: 'all' } as const
-    await this.#until('the clients have their rights', startMsMax, async () => {
+    await this.#until('the worker user and its ACLs are created', startMsMax, async () => {
       await users.set('worker', password)
       await acls.add(
         resourceTypes.map((resourceType) => ({
@@ -173,16 +173,16 @@ class ChaosRun {
     })
     for (const bootstrap of this.#stage.bootstrap.split(',')) {
       await using worker = quietClient({ ...this.#wayOf('worker'), bootstrap }, 'chaos')
-      await this.#until(`${bootstrap} knows them`, startMsMax, async () =>
+      await this.#until(`${bootstrap} authorizes the worker user`, startMsMax, async () =>
         worker.admin.describeTopic(workTopic),
       )
     }
   }
 
-  /** The cluster is one that was upgraded, and whose features were not raised yet. */
+  /** Emulates a cluster that was upgraded but whose feature levels have not been raised yet. */
   async #lowerLevel(): Promise<void> {
     const levels = { 'metadata.version': lastRelease.level }
-    await this.#until('the last release can join', startMsMax, async () =>
+    await this.#until('metadata.version is lowered to that of the last release', startMsMax, async () =>
       this.#admin.admin.updateFeatures(levels, { mayLower: true }).then(() => true),
     )
   }
@@ -231,13 +231,15 @@ class ChaosRun {
       shown.push(await endMove(this.#admin, this.#until, { ...move, limitMs: recoveryMsMax }))
     const recoveryMs = performance.now() - healedAtMs
     this.#recoveryMs = Math.max(this.#recoveryMs, recoveryMs)
-    const whole = `whole again after ${(recoveryMs / 1000).toFixed(1)} s`
+    const whole = `recovered after ${(recoveryMs / 1000).toFixed(1)} s`
     this.#tell(`  ${number}. ${names.join(' with ')}: ${[...shown, whole].join('; ')}`)
     const [violation] = [...workload.checker.violations(), ...(await workload.audit(this.#until))]
     if (violation !== undefined) throw new Error(`${violation.rule}: ${violation.message}`)
   }
 
-  /** Something moves when the strike hits. A broker with a full disk could take no copy. */
+  /**
+   * Starts a reassignment just before the faults, unless a full disk could prevent the new replica from catching up.
+   */
   async #beginMove(strike: Strike): Promise<Move | undefined> {
     if (strike.some(({ kind }) => kind === 'full-disk')) return undefined
     const brokers = this.#stage.nodes.filter(({ isBroker }) => isBroker).map(({ id }) => id)
@@ -245,7 +247,7 @@ class ChaosRun {
     return beginMove(this.#admin, this.#until, { brokers, partitionCount, random: this.#moves })
   }
 
-  /** A fault of one node: its role moves, and every partition that can goes on taking records. */
+  /** After a fault on one node, expects its role to fail over and all partitions to keep accepting records. */
   async #othersGoOn(
     {
       fault,
@@ -275,22 +277,22 @@ class ChaosRun {
       shown.push(`${now} leads ${index} ${took()}`)
     }
     if (isSilencing && fault.role === 'controller') {
-      const now = await this.#until('there is a new controller', recoveryMsMax, async () => {
+      const now = await this.#until('a new controller is elected', recoveryMsMax, async () => {
         const { controller } = await standing(this.#admin, this.#until)
         return controller === victim ? undefined : controller
       })
       shown.push(`${now} is controller ${took()}`)
     }
-    // A broker with a full disk refuses records and stays leader, so its partitions are excused.
+    // A broker with a full disk rejects records but remains the leader, so its partitions are exempt.
     const isExcused = (partition: number): boolean =>
       fault.kind === 'full-disk' && before.partitions[partition]?.leader === victim
-    await this.#until('the other nodes go on taking records', recoveryMsMax, async () =>
+    await this.#until('the other nodes keep accepting records', recoveryMsMax, async () =>
       Promise.resolve(workload.silentSince(sinceMs).every(isExcused) || undefined),
     )
-    return [...shown, `work went on ${took()}`]
+    return [...shown, `writes resumed ${took()}`]
   }
 
-  /** Which nodes have the roles now. No node is struck twice at a time. */
+  /** Resolves each fault's role to nodes. Two concurrent faults never target the same node. */
   #aim(strike: Strike, now: Standing): readonly Aimed[] {
     const taken = new Set<number>()
     const { nodes } = this.#stage
@@ -312,7 +314,7 @@ class ChaosRun {
     })
   }
 
-  /** Every broker serves, every replica is in sync, and no partition is silent. */
+  /** Waits until every broker is unfenced, every replica is in sync and no partition is stalled. */
   async #isWhole(limitMs: number, silent: () => readonly number[] = () => []): Promise<void> {
     const brokerCount = this.#stage.nodes.filter(({ isBroker }) => isBroker).length
     let short = ''
@@ -330,7 +332,7 @@ class ChaosRun {
       const isWhole = serving.length === brokerCount && behind?.length === 0
       return isWhole && silent().length === 0 ? true : undefined
     }
-    const what = 'every broker serves, every replica is in sync, every partition takes records'
+    const what = 'every broker is unfenced, every replica is in sync, every partition accepts records'
     await this.#until(what, limitMs, look).catch((cause: unknown) => {
       throw cause instanceof LateError
         ? new LateError(`${cause.message}; last seen: ${short}`)

@@ -1,29 +1,29 @@
-/** Waits for the outside world: a condition with a deadline, looked at again and again. */
+/** Polls a condition until it holds or a deadline passes. Used by the tests that run real processes. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { SluiceError } from '../../src/engine/client/errors.ts'
 
 const pauseMs = 100
 const lookPauseMs = 1000
 
-/** Thrown when something did not happen in time: the run has found a bug, or its fault was none. */
+/** Thrown when a condition is not met in time. Either the run found a bug, or its fault had no effect. */
 export class LateError extends Error {
   override readonly name = 'LateError'
 }
 
-/** Waits with a limit. */
+/** Polls until a value is available. `what` describes the condition in the timeout error. */
 export type Until = <T>(
   what: string,
   limitMs: number,
   look: () => Promise<T | undefined>,
 ) => Promise<T>
 
-/** Resolves with the first value that `look` gives. An error of the SDK counts as none: the cluster is being broken. */
+/** Resolves with the first defined value of `poll`. SDK errors are expected during faults, and are retried. */
 export const until: Until = async (what, limitMs, look) =>
   untilBusy(async () => Promise.resolve(0))(what, limitMs, look)
 
 /**
- * The same for a machine that does other work too: `starvedMs` tells how long the nodes have waited for a
- * processor in all, and that time does not count against a limit.
+ * Creates an `Until` for a busy host. `starvedMs` returns the total time that the nodes have waited for a CPU, which
+ * does not count against the limit.
  */
 export function untilBusy(starvedMs: () => Promise<number>): Until {
   return async (what, limitMs, look) => {
@@ -38,28 +38,31 @@ export function untilBusy(starvedMs: () => Promise<number>): Until {
         last = `: ${cause.message}`
       }
       if (performance.now() - (await starvedMs()) - startMs > limitMs)
-        throw new LateError(`not within ${limitMs / 1000} s: ${what}${last}`)
+        throw new LateError(`timed out after ${limitMs / 1000} s waiting until: ${what}${last}`)
       await pause(pauseMs)
     }
   }
 }
 
-/** Work that goes on until it is done. */
+/** A long-running task whose progress can be polled. */
 export interface Growing<T> {
   readonly what: string
-  /** The time without progress that is too long. */
+  /** The longest allowed time without progress. */
   readonly stillMsMax: number
-  /** How much is done, and how much there is to do. */
+  /** Returns the amount of work done, the total amount, and the result so far. */
   readonly look: () => Promise<{ readonly done: number; readonly of: number; readonly found: T }>
 }
 
-/** Waits as long as something is done: how long the whole takes depends on the machine. A look may be costly: they come once a second. */
+/**
+ * Waits for a task as long as it makes progress, because its total duration depends on the host. Polls only once per
+ * second, since a poll may be expensive.
+ */
 export async function untilDone<T>(
   until: Until,
   { what, stillMsMax, look }: Growing<T>,
 ): Promise<T> {
   for (let before = -1; ;) {
-    const seen = await until(`${what}, ${before} are`, stillMsMax, async () => {
+    const seen = await until(`${what} (${before} so far)`, stillMsMax, async () => {
       await pause(lookPauseMs)
       const now = await look()
       return now.done > before || now.done >= now.of ? now : undefined

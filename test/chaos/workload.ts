@@ -1,6 +1,6 @@
 /**
- * Runs the clients of the simulator's scenarios on the real SDK against the cluster, and gives every event to
- * the judge.
+ * The client workload of a chaos run. It runs the simulator's workloads with the real SDK against a real cluster, and
+ * passes every event to the history checker.
  */
 import { seededRandom } from '../../src/base/random.ts'
 import { type Client, type ClientOptions } from '../../src/app/sdk/index.ts'
@@ -17,13 +17,13 @@ import { type Until } from './until.ts'
 import { quietClient } from './clients/quiet-client.ts'
 import { readToEnds } from './clients/read-to-ends.ts'
 
-/** Slow enough for a small machine: faults are what counts. */
+/** Slow enough for a small host. The run tests faults, not throughput. */
 const sendPauseMs = 100
 const churnPauseMsMax = 3000
 const replicationFactor = 3
 const finishMsMax = 90_000
 
-/** Producers, a consumer, and topics that come and go beside them. */
+/** Producers, a consumer, the auxiliary clients, and topics that are repeatedly created and deleted. */
 export class Workload {
   readonly history: HistoryEvent[] = []
   readonly checker = new HistoryChecker()
@@ -35,11 +35,11 @@ export class Workload {
   readonly #churn: SideWork
   readonly #guests: Guests
   readonly #running: Promise<unknown>
-  /** When each open send was handed over; and by partition the latest such moment of one that was acknowledged. */
+  /** The start time of each pending send, and per partition the latest start time of an acknowledged send. */
   readonly #open = new Map<string, { readonly partition: string; readonly atMs: number }>()
   readonly #acknowledged = new Map<string, number>()
 
-  /** Begins at once; the topic must be there. */
+  /** Starts the clients immediately. The work topic must exist. */
   constructor(plan: ChaosPlan, way: ClientOptions) {
     this.#plan = plan
     const random = seededRandom(`workload/${plan.seed}`)
@@ -76,26 +76,29 @@ export class Workload {
       this.#consumer.run(workTopic),
       this.#churn.run(clock),
     ])
-    this.#running.catch(() => undefined) // `finish` tells
+    this.#running.catch(() => undefined) // `close` rethrows the error.
   }
 
-  /** The partitions that have acknowledged nothing that was sent after a moment. */
+  /** Returns the partitions that have not acknowledged any record sent after `atMs`. */
   silentSince(atMs: number): readonly number[] {
     return Array.from({ length: this.#plan.partitionCount }, (_, partition) => partition).filter(
       (partition) => (this.#acknowledged.get(`${workTopic}-${partition}`) ?? -1) < atMs,
     )
   }
 
-  /** No more sends; every partition takes a last record, the consumer reaches the end, and the history gets the final reads. */
+  /**
+   * Stops the producers, writes a last record to every partition and waits for the consumer to reach the end. Then adds
+   * the final reads to the history and returns all violations.
+   */
   async finish(until: Until): Promise<readonly Violation[]> {
     const { admin } = this.#client
     for (const producer of this.#producers) producer.stop()
     this.#churn.stop()
     await Promise.all(this.#producers.map(async (producer) => producer.settled()))
-    await until('every partition takes a last record', finishMsMax, async () =>
+    await until('every partition accepts a last record', finishMsMax, async () =>
       (await this.#producers[0]?.sendToAll()) === true ? true : undefined,
     )
-    const ends = await until('the ends of all partitions are known', finishMsMax, async () => {
+    const ends = await until('the end offsets of all partitions are known', finishMsMax, async () => {
       const found = await admin.listOffsets(workTopic, { type: 'latest' })
       return found.every(({ offset }) => offset !== undefined) ? found : undefined
     })
@@ -119,22 +122,22 @@ export class Workload {
     return [...(await this.#guests.finish(endOf, until)), ...this.checker.finish()]
   }
 
-  /** Checks the accounts now, and returns the broken rules. */
+  /** Checks the account balances and returns the violations. */
   async audit(until: Until): Promise<readonly Violation[]> {
     return this.#guests.audit(until)
   }
 
-  /** The work that was done beside the sends, as a line for the log. */
+  /** Summarizes the work of the auxiliary clients in one line. */
   summary(): string {
     return this.#guests.summary()
   }
 
-  /** Where groups and transactions stand now, as evidence. */
+  /** Describes the current state of groups and transactions, as evidence of a failure. */
   async standing(): Promise<unknown> {
     return this.#guests.standing()
   }
 
-  /** Ends all clients; rejects when one of them failed in a way that no cluster can cause. */
+  /** Closes all clients. Rejects if one failed with an error that no cluster fault can explain. */
   async close(): Promise<void> {
     for (const producer of this.#producers) producer.stop()
     this.#churn.stop()

@@ -1,6 +1,6 @@
 /**
- * Money that moves between accounts, each transfer one transaction with a record for either side. In every
- * committed read each transfer is there whole or not at all, so that the sum over all accounts stays the same.
+ * The bank workload. Each transfer between two accounts is one transaction with a debit and a credit record. A
+ * `read_committed` consumer must see both records or neither, so that the total balance never changes.
  */
 import { utf8 } from '../../../src/base/bytes.ts'
 import { type Random } from '../../../src/base/random.ts'
@@ -13,10 +13,10 @@ import { type Violation } from '../../../src/sim/checker/history.ts'
 import { type Until } from '../until.ts'
 import { readCommitted, type TextTopic } from './committed-read.ts'
 
-/** The outcome of a transfer, as its client knows it. */
+/** The outcome of a transfer as its producer saw it. */
 export type Outcome = 'committed' | 'aborted' | 'unknown'
 
-/** Two of them work at a time, each with a transactional id of its own. */
+/** Two producers run concurrently, each with its own transactional ID. */
 const clerks = ['clerk-1', 'clerk-2']
 const pauseMsMax = 500
 const amountMax = 100
@@ -25,7 +25,7 @@ const transactionTimeoutMs = 10_000
 
 class ChangeOfMind extends Error {}
 
-/** The accounts, one a partition. */
+/** Runs the transfers. Each partition of the topic is one account. */
 export class Accounts {
   readonly #client: Client
   readonly #topic: TextTopic
@@ -42,25 +42,25 @@ export class Accounts {
     this.#clock = by.clock
   }
 
-  /** How many transfers were tried. */
+  /** The number of attempted transfers. */
   get transferCount(): number {
     return this.#outcomes.size
   }
 
-  /** Lets the clerks begin. */
+  /** Starts the producers. */
   open(): void {
     this.#closing = new AbortController()
     this.#working = Promise.all(clerks.map(async (clerk) => this.#work(clerk)))
-    this.#working.catch(() => undefined) // `close` tells
+    this.#working.catch(() => undefined) // `close` rethrows the error.
   }
 
-  /** Resolves when no transfer is under way and none will begin. */
+  /** Stops the producers and waits for the transfers in progress. */
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#working
   }
 
-  /** Closes, reads all accounts, and opens again. */
+  /** Pauses the transfers, reads all accounts, resumes the transfers and returns the violations. */
   async audit(until: Until): Promise<readonly Violation[]> {
     await this.close()
     const entries = await readCommitted(this.#client, this.#topic, until)
@@ -100,7 +100,7 @@ export class Accounts {
   }
 }
 
-/** `entries`: an id and an amount each, as they were read. */
+/** Checks the committed entries, each of the form `<transfer ID> <amount>`, against the producers' outcomes. */
 export function judgeAccounts(
   entries: readonly string[],
   outcomes: ReadonlyMap<string, Outcome>,
@@ -114,14 +114,14 @@ export function judgeAccounts(
   for (const [id, sides] of sidesOf) {
     const sum = sides.reduce((total, amount) => total + amount, 0)
     if (outcomes.get(id) === 'aborted')
-      violations.push({ rule: 'L9', message: `${id} was aborted, and is there` })
+      violations.push({ rule: 'L9', message: `${id} was aborted but is visible` })
     else if (sum !== 0)
-      violations.push({ rule: 'T1', message: `the sum is off by ${sum}: ${id} is there in part` })
+      violations.push({ rule: 'T1', message: `the total is off by ${sum}: ${id} is only partly visible` })
     else if (sides.length > 2)
-      violations.push({ rule: 'L6', message: `${id} is there ${sides.length / 2} times` })
+      violations.push({ rule: 'L6', message: `${id} appears ${sides.length / 2} times` })
   }
   for (const [id, outcome] of outcomes)
     if (outcome === 'committed' && !sidesOf.has(id))
-      violations.push({ rule: 'L1', message: `${id} was committed, and is gone` })
+      violations.push({ rule: 'L1', message: `${id} was committed but is missing` })
   return violations
 }

@@ -1,4 +1,4 @@
-/** Reads everything that is committed in a topic. */
+/** Reads all committed records of a topic. */
 import { textOf, utf8 } from '../../../src/base/bytes.ts'
 import { type Client } from '../../../src/app/sdk/client.ts'
 import { type Until } from '../until.ts'
@@ -6,15 +6,15 @@ import { type Until } from '../until.ts'
 const readMsMax = 60_000
 const markStart = 'mark '
 
-/** A topic of short texts. */
+/** A topic whose values are short strings. */
 export interface TextTopic {
   readonly name: string
   readonly partitionCount: number
 }
 
 /**
- * The values of all partitions. It ends at marks that it writes behind them: those are read only once every
- * transaction before them has ended, so a transaction that hangs is found as well.
+ * Returns the values of all partitions. It writes a sentinel record to each partition and reads up to it. A sentinel
+ * becomes visible only after all earlier transactions have ended, so this also detects a hanging transaction.
  */
 export async function readCommitted(
   client: Client,
@@ -25,7 +25,7 @@ export async function readCommitted(
   const missing = new Set(Array.from({ length: partitionCount }, (_, partition) => partition))
   const producer = client.producer({ deliveryTimeoutMs: 10_000 })
   for (const partition of missing)
-    await until(`${name} takes a mark in partition ${partition}`, readMsMax, async () =>
+    await until(`${name} accepts a sentinel in partition ${partition}`, readMsMax, async () =>
       producer.send(name, { partition, value: utf8(mark) }),
     )
   await producer.close()
@@ -39,7 +39,7 @@ export async function readCommitted(
       if (missing.size === 0) return
     }
   })()
-  reading.catch(() => undefined) // told below
+  reading.catch(() => undefined) // Awaited below.
   try {
     await until(`all of ${name} can be read`, readMsMax, async () =>
       Promise.resolve(missing.size === 0 || undefined),

@@ -1,7 +1,6 @@
 /**
- * Clients that work beside the producers: a group that deals with their records, a group that copies them
- * exactly once, an application that counts their words exactly once, a queue's workers, and clerks who move
- * money. Members of all four groups are ended without a word now and then.
+ * The clients that run in addition to the producers: a consumer group, a group that copies records exactly once, an
+ * exactly-once word count, queue workers, and the bank workload. Members of all four groups are killed at random.
  */
 import { type Client, type ClientOptions } from '../../../src/app/sdk/index.ts'
 import { type Random } from '../../../src/base/random.ts'
@@ -20,24 +19,23 @@ import { WordCount, wordCounts } from './word-count.ts'
 
 const accounts: TextTopic = { name: 'accounts', partitionCount: 3 }
 const copies: TextTopic = { name: 'copies', partitionCount: 3 }
-/** A member that was ended without a word keeps its partitions for 45 s; then another starts. */
+/** A killed member keeps its partitions for 45 s, and its replacement then needs time to start. */
 const finishMsMax = 120_000
 const lookOptions = { timeoutMs: 5000 }
 const failuresMax = 20
-/** A process of the word count lives longer than a member of the other groups, since starting one costs more. */
+/** A word count instance lives longer than other members, because it is more expensive to start. */
 const counterLives = 2
 
-/** The topics that they need. */
+/** The topics that these clients need. */
 export const guestTopics: readonly TextTopic[] = [accounts, copies, wordCounts]
 
-/** All of them. */
 export class Guests {
   readonly #client: Client
   readonly #accounts: Accounts
   readonly #readers: Members
   readonly #copiers: Members
   readonly #wordCount: WordCount
-  /** Absent where the cluster stays at an older release's level, which has no share groups. */
+  /** Undefined if the cluster stays at the `metadata.version` of an older release, which has no share groups. */
   readonly #queue: QueueWorkers | undefined
   #copyCount = 0
 
@@ -74,7 +72,7 @@ export class Guests {
       : new QueueWorkers(this.#client, { ...workers, random: random.fork('workers') })
   }
 
-  /** Works until `finish`. */
+  /** Runs the clients until `finish` is called. */
   async run(): Promise<void> {
     this.#accounts.open()
     await Promise.all([
@@ -85,19 +83,19 @@ export class Guests {
     ])
   }
 
-  /** Returns the broken rules of the accounts. */
+  /** Checks the account balances and returns the violations. */
   async audit(until: Until): Promise<readonly Violation[]> {
     return this.#accounts.audit(until)
   }
 
-  /** Waits until the groups have reached the ends of all partitions, and returns all broken rules. */
+  /** Waits until the groups have reached the end of every partition, and returns all violations. */
   async finish(ends: ReadonlyMap<number, number>, until: Until): Promise<readonly Violation[]> {
     this.#readers.stay()
     this.#copiers.stay()
     const endOfAll = [...ends.values()].reduce((sum, end) => sum + end, 0)
-    // The cluster is asked: a member may be ended after it committed, and before it could tell.
+    // Query the cluster, because a member may be killed after a commit and before it reports that commit.
     await untilDone(until, {
-      what: `all ${endOfAll} records are dealt with`,
+      what: `all ${endOfAll} records are processed`,
       stillMsMax: finishMsMax,
       look: async () => {
         this.#readers.throwFailure()
@@ -127,14 +125,14 @@ export class Guests {
     ]
   }
 
-  /** The work that the clients did, as a line for the log. */
+  /** Summarizes the clients' work in one line. */
   summary(): string {
     const groups = [this.#readers, this.#copiers, this.#wordCount, this.#queue]
     const killedCount = groups.reduce((sum, group) => sum + (group?.killedCount ?? 0), 0)
     return `${this.#accounts.transferCount} transfers, ${this.#copyCount} records copied, ${this.#wordCount.wordCount} words counted, ${this.#queue?.handledCount ?? 0} jobs handled, ${killedCount} members killed`
   }
 
-  /** Where groups and transactions stand now, and why members failed lately: evidence of a run that stood still. */
+  /** Describes groups, transactions and recent member failures, as evidence for a stalled run. */
   async standing(): Promise<unknown> {
     const { groups, transactions } = this.#client.admin
     const textOf = (cause: unknown): string => String(cause)
@@ -167,7 +165,7 @@ export class Guests {
   }
 }
 
-/** `T4`: each place has exactly one copy. */
+/** Checks `T4`: each source record, identified by `partition@offset`, was copied exactly once. */
 export function judgeCopies(
   copied: readonly string[],
   places: readonly string[],

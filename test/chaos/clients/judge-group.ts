@@ -1,16 +1,16 @@
-/** Judges the events that the members of one consumer group report. */
+/** Checks the events reported by the members of one consumer group for skipped and reprocessed records. */
 import { type Violation } from '../../../src/sim/checker/history.ts'
 
-/** Times are in ms, of one clock. */
+/** An event reported by a member. All times come from the same clock. */
 export type MemberEvent =
-  /** A member was given a partition, and the first record that it then got is at `offset`. */
+  /** The member was assigned a partition, and the first record that it then received has this `offset`. */
   | {
       readonly type: 'began'
       readonly partition: number
       readonly offset: number
       readonly atMs: number
     }
-  /** It dealt with the records from `from` on, `to` apart. */
+  /** The member processed the offsets from `from` (inclusive) to `to` (exclusive). */
   | {
       readonly type: 'handled'
       readonly partition: number
@@ -18,14 +18,14 @@ export type MemberEvent =
       readonly to: number
       readonly atMs: number
     }
-  /** Its work ended with an error of the SDK; it begins anew. */
+  /** The member failed with an SDK error and restarts its loop. */
   | {
       readonly type: 'failed'
       readonly member: string
       readonly why: string
       readonly atMs: number
     }
-  /** The cluster said that everything below `offset` is committed. */
+  /** The cluster acknowledged a commit of `offset`. */
   | {
       readonly type: 'committed'
       readonly partition: number
@@ -33,13 +33,13 @@ export type MemberEvent =
       readonly atMs: number
     }
 
-/** How far the group has come in one partition. */
+/** The group's progress in one partition. */
 interface Progress {
   committed: number
   handled: number
 }
 
-/** `G4`: what was committed came again. `L8`: a record was passed over. */
+/** Checks `G4`, that committed records are not redelivered, and `L8`, that no record is skipped. */
 export function judgeGroup(events: readonly MemberEvent[]): readonly Violation[] {
   const violations: Violation[] = []
   const partitions = new Map<number, Progress>()
@@ -51,11 +51,11 @@ export function judgeGroup(events: readonly MemberEvent[]): readonly Violation[]
     if (event.type === 'committed') progress.committed = Math.max(progress.committed, event.offset)
     else if (event.type === 'began') {
       if (event.offset >= progress.committed) continue
-      const message = `a member began at ${partition}@${event.offset}, committed was ${progress.committed}`
+      const message = `a member started at ${partition}@${event.offset}, below the committed offset ${progress.committed}`
       violations.push({ rule: 'G4', message })
     } else {
       if (event.from > progress.handled) {
-        const message = `nobody dealt with ${partition}@${progress.handled}, and somebody with @${event.from}`
+        const message = `${partition}@${progress.handled} was skipped: a member processed @${event.from}`
         violations.push({ rule: 'L8', message })
       }
       progress.handled = Math.max(progress.handled, event.to)

@@ -1,7 +1,7 @@
 /**
- * One member of a consumer group, in a thread of its own, which can be ended without a word. It says when it
- * began in a partition, what it dealt with, and what the cluster took as committed; with `copyTo` it writes
- * where each record is to another topic instead, exactly once.
+ * One consumer group member, run in a worker thread so that it can be killed without leaving the group. It reports its
+ * assignments, processed records and acknowledged commits. With `copyTo`, it instead writes each record's
+ * `partition@offset` to another topic, exactly once.
  */
 import { parentPort, workerData } from 'node:worker_threads'
 import { setTimeout as pause } from 'node:timers/promises'

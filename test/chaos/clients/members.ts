@@ -1,4 +1,4 @@
-/** The members of one group. Now and then one is ended without a word, and another takes its place. */
+/** Runs the members of one group in worker threads, and kills and replaces one at random intervals. */
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
@@ -9,33 +9,31 @@ import { sleep } from '../../../src/engine/runtime/sleep.ts'
 import { type MemberEvent } from './judge-group.ts'
 
 const plainMember = new URL('member.ts', import.meta.url)
-/** With compiled modules a member starts for 0.6 s of a processor instead of 1.5 s. */
+/** The compile cache reduces a member's startup from 1.5 s to 0.6 s of CPU time. */
 const env = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env }
 
-/** Handed to a member as `workerData`. */
+/** Passed to a member as `workerData`. */
 export interface MemberStart {
   readonly way: ClientOptions
   readonly group: string
   readonly topic: string
-  /** The client id and the transactional id of the member. Its successor has the same. */
+  /** The member's client ID and transactional ID. Its replacement uses the same name. */
   readonly name: string
   readonly copyTo?: string
 }
 
-/** How a group is filled. */
 export interface MembersOptions extends Omit<MemberStart, 'name'> {
-  /** Runs as each member, with a `MemberStart`. Default: `member.ts`. */
+  /** The module that each member runs, with a `MemberConfig`. Default: `member.ts`. */
   readonly program?: URL
   readonly count: number
-  /** The mean time between two kills, in ms. */
+  /** The mean time between two kills. */
   readonly killEveryMs: number
   readonly random: Random
   readonly clock: Clock
 }
 
-/** A group at work. */
 export class Members {
-  /** The events of all members, in the order of their arrival. */
+  /** The events of all members, in order of arrival. */
   readonly events: MemberEvent[] = []
   readonly #options: MembersOptions
   readonly #workers = new Map<number, Worker>()
@@ -48,12 +46,11 @@ export class Members {
     this.#options = options
   }
 
-  /** How many were ended. */
   get killedCount(): number {
     return this.#killedCount
   }
 
-  /** Works until `stay`. */
+  /** Starts the members and keeps killing them until `stopKilling` is called. */
   async run(): Promise<void> {
     const { count, killEveryMs, random, clock } = this.#options
     const { signal } = this.#stopping
@@ -68,12 +65,12 @@ export class Members {
     }
   }
 
-  /** Ends no further member. */
+  /** Leaves the current members running. */
   stay(): void {
     this.#stopping.abort()
   }
 
-  /** Throws the error that ended a member, if one was ended so. */
+  /** Rethrows the first uncaught error of a member, if there was one. */
   throwFailure(): void {
     if (this.#failure !== undefined) throw this.#failure.cause
   }
@@ -85,7 +82,7 @@ export class Members {
   }
 
   #start(place: number): void {
-    if (this.#isClosed) return // while the one before it was being ended
+    if (this.#isClosed) return // The pool was closed while the previous member was being killed.
     const { way, group, topic, copyTo, program = plainMember } = this.#options
     const name = `${group}-${place}`
     const start: MemberStart = {

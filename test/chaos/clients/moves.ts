@@ -1,4 +1,4 @@
-/** Plays an operator who moves partitions of the work topic to other brokers. */
+/** Reassigns partitions of the work topic to other brokers during a chaos run, as an operator would. */
 import { type Random } from '../../../src/base/random.ts'
 import { type Client } from '../../../src/app/sdk/client.ts'
 import { standing, workTopic } from '../roles.ts'
@@ -8,13 +8,13 @@ const replicaCount = 3
 const beginMsMax = 60_000
 const timeoutMs = 5000
 
-/** A move that has begun. */
+/** A reassignment in progress. */
 export interface Move {
   readonly partition: number
   readonly replicas: readonly number[]
 }
 
-/** Sends one partition to brokers that `random` draws. Undefined where all brokers have every partition. */
+/** Reassigns a random partition to random brokers. Returns undefined if every broker already hosts every partition. */
 export async function beginMove(
   { admin }: Client,
   until: Until,
@@ -32,22 +32,22 @@ export async function beginMove(
     .toSorted((left, right) => left.key - right.key)
     .slice(0, replicaCount)
     .map(({ id }) => id)
-  return until(`partition ${partition} begins to move`, beginMsMax, async () => {
+  return until(`the reassignment of partition ${partition} starts`, beginMsMax, async () => {
     const wish = { topic: workTopic, partition, replicas }
     const [moved] = await admin.reassignments.start([wish], { timeoutMs })
     return moved?.error === undefined ? { partition, replicas } : undefined
   })
 }
 
-/** Waits until the partition is where it was sent, and nowhere else. */
+/** Waits until the partition's replicas are exactly the target replicas. */
 export async function endMove(
   client: Client,
   until: Until,
   { partition, replicas, limitMs }: Move & { readonly limitMs: number },
 ): Promise<string> {
   const places = replicas.join(', ')
-  return until(`partition ${partition} has moved to ${places}`, limitMs, async () => {
+  return until(`partition ${partition} is reassigned to ${places}`, limitMs, async () => {
     const now = (await standing(client, until)).partitions[partition]?.replicas
-    return now?.join(', ') === places ? `partition ${partition} moved to ${places}` : undefined
+    return now?.join(', ') === places ? `partition ${partition} reassigned to ${places}` : undefined
   })
 }

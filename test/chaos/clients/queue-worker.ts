@@ -1,4 +1,7 @@
-/** One worker of a queue, in a thread of its own, which can be ended without a word. It says which records it has handled. */
+/**
+ * One queue worker, run in a worker thread so that it can be killed without leaving the group. It reports the records
+ * that it has processed.
+ */
 import { parentPort, workerData } from 'node:worker_threads'
 import { setTimeout as pause } from 'node:timers/promises'
 import { SluiceError } from '../../../src/engine/client/errors.ts'
@@ -6,7 +9,7 @@ import { type MemberEvent } from './judge-group.ts'
 import { type MemberStart } from './members.ts'
 import { quietClient } from './quiet-client.ts'
 
-/** The first try of each such record fails. */
+/** The first attempt fails for every offset that is a multiple of this number. */
 const failingEvery = 50
 
 const { way, group, topic, name } = workerData as MemberStart
@@ -15,10 +18,10 @@ for (;;) {
   try {
     await queue.run(
       ({ partition, offset }, { attempt }) => {
-        if (attempt === 1 && offset % failingEvery === 0) throw new Error('the first try fails')
+        if (attempt === 1 && offset % failingEvery === 0) throw new Error('injected failure of the first attempt')
         tell({ type: 'handled', partition, from: offset, to: offset + 1, atMs: Date.now() })
       },
-      // No record is to be given up, however often its workers are ended.
+      // No record may be dead-lettered, no matter how often its workers are killed.
       { concurrency: 8, retry: { attempts: 1000, backoff: { initialMs: 100, maxMs: 1000 } } },
     )
   } catch (cause) {

@@ -1,4 +1,4 @@
-/** The workers of a queue on the producers' topic, which are ended without a word now and then, and their judge. */
+/** Runs queue workers on the work topic, kills them at random, and checks that the queue loses no record. */
 import { type Client } from '../../../src/app/sdk/client.ts'
 import { SluiceError } from '../../../src/engine/client/errors.ts'
 import { sleep } from '../../../src/engine/runtime/sleep.ts'
@@ -12,7 +12,7 @@ const program = new URL('queue-worker.ts', import.meta.url)
 const lookMs = 500
 const finishMsMax = 60_000
 
-/** The cluster's word, at one look, that all before an offset is done. */
+/** One observation of a share partition's start offset: the cluster considers all earlier records complete. */
 export interface DoneTo {
   readonly partition: number
   readonly offset: number
@@ -36,25 +36,25 @@ export class QueueWorkers {
     return this.#members.killedCount
   }
 
-  /** How often a record was handled. */
+  /** The number of times that a record was processed, including redeliveries. */
   get handledCount(): number {
     return this.#members.events.filter(({ type }) => type === 'handled').length
   }
 
-  /** Works until `finish`. */
+  /** Runs the workers until `finish` is called. */
   async run(): Promise<void> {
     this.#watching = this.#watch()
     await Promise.all([this.#members.run(), this.#watching])
   }
 
-  /** Waits until the group is done with all partitions, and returns the broken rules. */
+  /** Waits until the group has completed all partitions, and returns the violations. */
   async finish(ends: ReadonlyMap<number, number>, until: Until): Promise<readonly Violation[]> {
     this.#members.stay()
     this.#staying.abort()
     await this.#watching
     const of = [...ends.values()].reduce((sum, end) => sum + end, 0)
     await untilDone(until, {
-      what: `the queue's workers are done with all ${of} records`,
+      what: `the queue workers have completed all ${of} records`,
       stillMsMax: finishMsMax,
       look: async () => {
         this.#members.throwFailure()
@@ -62,7 +62,7 @@ export class QueueWorkers {
         return { done, of, found: true }
       },
     })
-    // A thread that has ended has delivered all its messages.
+    // A terminated thread has delivered all its messages.
     await this.#members.close()
     return judgeQueue(this.#members.events, this.#looks)
   }
@@ -93,7 +93,7 @@ export class QueueWorkers {
   }
 }
 
-/** `Q1`: what was done is open again at a later look. `Q2`: the cluster calls a record done that nobody has handled. */
+/** Checks `Q1`, that a start offset never decreases, and `Q2`, that every record below it was processed. */
 export function judgeQueue(
   events: readonly MemberEvent[],
   looks: readonly DoneTo[],
@@ -102,7 +102,7 @@ export function judgeQueue(
   const doneTo = new Map<number, number>()
   for (const { partition, offset } of looks) {
     const before = doneTo.get(partition) ?? 0
-    const message = `the queue was done with ${partition} before @${before}, and later before @${offset}`
+    const message = `the start offset of partition ${partition} went back from ${before} to ${offset}`
     if (offset < before) violations.push({ rule: 'Q1', message })
     else doneTo.set(partition, offset)
   }

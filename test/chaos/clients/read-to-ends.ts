@@ -1,11 +1,11 @@
-/** Reads a topic up to known ends. */
+/** Reads a topic from its beginning up to known end offsets. */
 import { type Client } from '../../../src/app/sdk/client.ts'
 import { type SeenRecord } from '../../../src/sim/checker/history.ts'
 import { sentValueOf } from '../../../src/sim/cluster/keyed-values.ts'
 
 const readMsMax = 90_000
 
-/** Every record below the ends, by partition. Rejects when that takes longer than 90 s. */
+/** Returns all records below the end offsets, by partition. Rejects after 90 s. */
 export async function readToEnds(
   client: Client,
   topic: string,

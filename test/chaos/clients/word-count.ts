@@ -1,7 +1,6 @@
 /**
- * Counts the words of the work topic in a streams application with exactly-once. The application writes each
- * count as it grows, so what is committed for a word has to be 1, 2, 3 and so on, up to the number of times
- * that the word is in the topic.
+ * Runs and checks an exactly-once Streams application that counts the words of the work topic. The application emits
+ * every update, so the committed counts of a word must be 1, 2, 3 and so on, up to its number of occurrences.
  */
 import { type Client } from '../../../src/app/sdk/client.ts'
 import { type Violation } from '../../../src/sim/checker/history.ts'
@@ -11,20 +10,20 @@ import { readCommitted, type TextTopic } from './committed-read.ts'
 import { Members, type MembersOptions } from './members.ts'
 import { readToEnds } from './read-to-ends.ts'
 
-/** Gets a text such as `p0 17` each time a count grows. */
+/** The output topic. It receives a value such as `p0 17` each time a count increases. */
 export const wordCounts: TextTopic = { name: 'word-counts', partitionCount: 2 }
 
 const program = new URL('word-counter.ts', import.meta.url)
-/** A member that was ended without a word keeps its partitions for 45 s; then another starts. */
+/** A killed member keeps its partitions for 45 s, and its replacement then needs time to start. */
 const finishMsMax = 120_000
 
-/** A value such as `p0.137` has the words `p0` and `7`: some twenty words in all. */
+/** Splits a value into words: `p0.137` yields `p0` and `7`. There are about twenty distinct words. */
 export function wordsOf(value: string): readonly string[] {
   const text = value.trimEnd()
   return [text.slice(0, text.indexOf('.')), text.slice(-1)]
 }
 
-/** The processes of the application, each in a thread that can be ended without a word. */
+/** The application's instances, each in a worker thread that can be killed. */
 export class WordCount {
   readonly #client: Client
   readonly #members: Members
@@ -35,22 +34,21 @@ export class WordCount {
     this.#members = new Members({ ...options, group: 'word-count', topic: workTopic, program })
   }
 
-  /** How many processes were ended. */
   get killedCount(): number {
     return this.#members.killedCount
   }
 
-  /** How many words were counted. */
+  /** The number of words counted. Set by `finish`. */
   get wordCount(): number {
     return this.#wordCount
   }
 
-  /** Works until `finish`. */
+  /** Runs the application until `finish` is called. */
   async run(): Promise<void> {
     await this.#members.run()
   }
 
-  /** Waits until every word is counted, and judges the counts. Nobody may write to the work topic any more. */
+  /** Waits until every word is counted, and checks the counts. The producers of the work topic must have stopped. */
   async finish(until: Until): Promise<readonly Violation[]> {
     this.#members.stay()
     let counts: readonly string[] = []
@@ -61,7 +59,7 @@ export class WordCount {
       readonly found: true
     }> => {
       this.#members.throwFailure()
-      // The words second: so they include every word that was counted, also one that arrived a moment ago.
+      // Read the words after the counts, so that they include every word that was counted.
       counts = await readCommitted(this.#client, wordCounts, until)
       words = await this.#readWords()
       return { done: counts.length, of: words.length, found: true }
@@ -70,7 +68,7 @@ export class WordCount {
       await untilDone(until, { what: 'every word is counted', stillMsMax: finishMsMax, look })
     } catch (cause) {
       if (!(cause instanceof LateError)) throw cause
-      const message = `the word count stood still for ${finishMsMax / 1000} s: ${counts.length} of ${words.length} words are counted`
+      const message = `the word count made no progress for ${finishMsMax / 1000} s: ${counts.length} of ${words.length} words are counted`
       return [{ rule: 'liveness', message }, ...judgeCounts(counts, words, { isWhole: false })]
     }
     this.#wordCount = words.length
@@ -93,8 +91,8 @@ export class WordCount {
 }
 
 /**
- * `T4`: a count was written twice or left out, or it is not the number of times that the word is there.
- * `counts` are texts such as `p0 17`, those of one word in the order in which they were written.
+ * Checks `T4`: no count is duplicated or skipped, and each final count equals the word's number of occurrences.
+ * `counts` are values such as `p0 17`. Those of one word must be in the order in which they were written.
  */
 export function judgeCounts(
   counts: readonly string[],
@@ -118,7 +116,7 @@ export function judgeCounts(
   for (const word of new Set([...counted.keys(), ...there.keys()])) {
     const [count, real] = [counted.get(word) ?? 0, there.get(word) ?? 0]
     if (count > real || (isWhole && count < real))
-      broken(`the word '${word}' is there ${real} times, and its committed count is ${count}`)
+      broken(`the word '${word}' occurs ${real} times, but its committed count is ${count}`)
   }
   return violations
 }

@@ -1,4 +1,6 @@
-/** One process of the word count, in a thread of its own. An application that gave up is started again. */
+/**
+ * One instance of the word count application, run in a worker thread. It restarts the application after an SDK error.
+ */
 import { workerData } from 'node:worker_threads'
 import { setTimeout as pause } from 'node:timers/promises'
 import { serde, StreamsApp, StreamsBuilder, topic } from '../../../src/app/streams/index.ts'
@@ -31,7 +33,7 @@ for (;;) {
     await app.finished
   } catch (cause) {
     if (!(cause instanceof SluiceError)) throw cause
-    await app.close().catch(() => undefined) // the same error
+    await app.close().catch(() => undefined) // Rejects with the same error.
     await pause(1000)
   }
 }

@@ -1,15 +1,15 @@
-/** Faults of a node's machine: its disk is full, or its wall clock jumps. */
+/** Faults of a node's host: a full disk and a jump of the wall clock. */
 import { type Stage } from '../stage/stage.ts'
 import { until } from '../until.ts'
 import { type Fault } from './fault.ts'
 
-/** A broker refuses records from more than an hour ahead. */
+/** A broker rejects records with timestamps more than an hour in the future. */
 const jumpMsMax = 50 * 60_000
-/** A smaller jump cannot be told from the time that a node takes to answer. */
+/** A smaller jump is indistinguishable from a node's response time. */
 const toleranceMs = 20_000
 const jumpSeenMsMax = 60_000
 
-/** No room on the disk of a broker. */
+/** Fills a broker's disk. */
 export const fullDisk: Fault = async (stage, { ids }) => {
   const room = await Promise.all(ids.map(async (id) => stage.fillDisk(id)))
   return {
@@ -21,7 +21,7 @@ export const fullDisk: Fault = async (stage, { ids }) => {
   }
 }
 
-/** The wall clock jumps by up to fifty minutes, forward or back. Nothing that a node promises may depend on it. */
+/** Moves the wall clock forward or back by up to 50 minutes. No guarantee may depend on the wall clock. */
 export const clockJump: Fault = async (stage, { ids, choice }) => {
   const aheadMs = Math.round((choice - 0.5) * 2 * jumpMsMax)
   await Promise.all(ids.map(async (id) => jump(stage, id, aheadMs)))
@@ -34,7 +34,7 @@ export const clockJump: Fault = async (stage, { ids, choice }) => {
   }
 }
 
-/** Resolves when the node tells the new time: it looks at its clock file once a second. */
+/** Resolves when the node reports the new time. It rereads its clock file once per second. */
 async function jump(stage: Stage, id: number, aheadMs: number): Promise<void> {
   await stage.setClock(id, aheadMs)
   await until(`the clock of ${id} jumps by ${aheadMs} ms`, jumpSeenMsMax, async () => {

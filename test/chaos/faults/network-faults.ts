@@ -1,4 +1,4 @@
-/** Faults of the network between nodes. Clients reach every node throughout. */
+/** Faults of the network between nodes. Clients can always reach every node. */
 import { type Impairment, type Link } from '../stage/network.ts'
 import { type Stage } from '../stage/stage.ts'
 import { type Fault, mustBe } from './fault.ts'
@@ -7,19 +7,19 @@ const lossShare = 0.3
 const delayMsMax = 150
 const slowBytesPerS = 16_000
 
-/** Nobody hears the nodes, and they hear nobody. */
+/** Partitions the target nodes from the others in both directions. */
 export const cut: Fault = impaired({ type: 'drop' }, { isSilencing: true }, (stage, ids) => [
   ...linksInto(stage, ids),
   ...linksOutOf(stage, ids),
 ])
 
-/** The nodes hear nobody, and everybody hears them. */
+/** Drops only the packets sent to the target nodes. */
 export const cutIn: Fault = impaired({ type: 'drop' }, { isSilencing: false }, linksInto)
 
-/** Nobody hears the nodes, and they hear everybody. */
+/** Drops only the packets sent by the target nodes. */
 export const cutOut: Fault = impaired({ type: 'drop' }, { isSilencing: false }, linksOutOf)
 
-/** Each node reaches its two neighbours alone; of three, the first and the last lose each other. */
+/** Lets each node reach only its two neighbors. With three nodes, the first and the last cannot reach each other. */
 export const ring: Fault = impaired({ type: 'drop' }, { isSilencing: false }, (stage) => {
   const ids = stage.nodes.map(({ id }) => id)
   const areNeighbours = (left: number, right: number): boolean => {
@@ -29,27 +29,27 @@ export const ring: Fault = impaired({ type: 'drop' }, { isSilencing: false }, (s
   return linksBetween(ids, ids).filter(({ from, to }) => !areNeighbours(from, to))
 })
 
-/** Three packets of ten are lost. */
+/** Drops 30 % of the packets. */
 export const loss: Fault = impaired(
   { type: 'loss', share: lossShare },
   { isSilencing: false },
   (stage, ids) => [...linksInto(stage, ids), ...linksOutOf(stage, ids)],
 )
 
-/** Connections are reset, and new ones too. */
+/** Resets existing and new connections. */
 export const reset: Fault = impaired({ type: 'reset' }, { isSilencing: false }, (stage, ids) => [
   ...linksInto(stage, ids),
   ...linksOutOf(stage, ids),
 ])
 
-/** Each piece of data comes late, each by a different time. */
+/** Delays each chunk of data by a random time. */
 export const delay: Fault = impaired(
   { type: 'delay', ms: delayMsMax / 2 },
   { isSilencing: false },
   (stage, ids) => [...linksInto(stage, ids), ...linksOutOf(stage, ids)],
 )
 
-/** The nodes send very slowly. */
+/** Limits the outgoing bandwidth of the target nodes. */
 export const slow: Fault = impaired(
   { type: 'slow', bytesPerS: slowBytesPerS },
   { isSilencing: false },
@@ -67,14 +67,14 @@ function impaired(
       isSilencing,
       heal: async () => {
         const hitCount = await undo()
-        mustBe(hitCount > 0, `${how.type} hit something`)
-        return `${how.type} hit ${hitCount} packets`
+        mustBe(hitCount > 0, `${how.type} affects at least one packet`)
+        return `${how.type} affected ${hitCount} packets`
       },
     }
   }
 }
 
-/** From all others to these; with all nodes, between each two. */
+/** The links from all other nodes to these nodes. If all nodes are targets, the links between every pair. */
 function linksInto(stage: Stage, ids: readonly number[]): readonly Link[] {
   return linksBetween(othersThan(stage, ids), ids)
 }

@@ -1,4 +1,6 @@
-/** What operators do to a cluster that runs: they renew its certificates, withdraw a login, and upgrade a node. */
+/**
+ * Operational changes to a running cluster, injected as faults: certificate rotation, user removal and node upgrade.
+ */
 import { once } from 'node:events'
 import { connect } from 'node:tls'
 import { type Client, SluiceError } from '../../../src/app/sdk/index.ts'
@@ -9,7 +11,6 @@ import { loginMsMax, password } from '../stage/lock.ts'
 import { type Until } from '../until.ts'
 import { type Fault, mustBe } from './fault.ts'
 
-/** The run, as these faults need it. */
 export interface Operator {
   readonly client: Client
   readonly until: Until
@@ -19,10 +20,10 @@ export interface Operator {
 const limitMs = 30_000
 const timeoutMs = 5000
 
-/** All nodes get a new certificate. One is killed, so that it and the others have to make new connections. */
+/** Rotates the certificate of all nodes, and kills one node to force new connections between it and the others. */
 export function renewal({ until }: Operator): Fault {
   return async (stage, { ids, choice }) => {
-    const lock = present(stage.lock, 'the lock of a run with renewals')
+    const lock = present(stage.lock, 'the security configuration of a run with renewals')
     const id = oneOf(ids, choice)
     const fingerprint = await lock.renew()
     await stage.kill(id)
@@ -31,20 +32,23 @@ export function renewal({ until }: Operator): Fault {
       heal: async () => {
         await stage.start(id)
         for (const address of stage.bootstrap.split(','))
-          await until(`${address} shows the new certificate`, limitMs, async () =>
+          await until(`${address} presents the new certificate`, limitMs, async () =>
             (await shownAt(address, lock.trusted())) === fingerprint ? true : undefined,
           )
-        return `every broker shows the new certificate, and node ${id} began a new life`
+        return `every broker presents the new certificate, and node ${id} restarted`
       },
     }
   }
 }
 
-/** A user is removed while it works, and while one broker is dead. That broker must never let it in, old as its metadata are. */
+/**
+ * Removes an active user while one broker is down. After its restart, that broker must never authenticate the user,
+ * even though its metadata is stale.
+ */
 export function withdrawal({ client: { admin }, until }: Operator): Fault {
   let count = 0
   return async (stage, { choice }) => {
-    const lock = present(stage.lock, 'the lock of a run with withdrawals')
+    const lock = present(stage.lock, 'the security configuration of a run with withdrawals')
     const name = `guest-${(count += 1)}`
     const addresses = stage.bootstrap.split(',')
     const id = oneOf(
@@ -55,17 +59,17 @@ export function withdrawal({ client: { admin }, until }: Operator): Fault {
       await using client = quietClient(lock.wayOf(bootstrap, name), name)
       return await isServed(client)
     }
-    await until(`${name} is made`, limitMs, async () =>
+    await until(`${name} is created`, limitMs, async () =>
       admin.users.set(name, password).then(() => true),
     )
     for (const address of addresses)
       await until(
-        `${address} lets ${name} in`,
+        `${address} authenticates ${name}`,
         limitMs,
         async () => (await isLetIn(address)) || undefined,
       )
     const guest = quietClient(lock.wayOf(stage.bootstrap, name), name)
-    await until(`${name} works`, limitMs, async () => (await isServed(guest)) || undefined)
+    await until(`${name} is connected`, limitMs, async () => (await isServed(guest)) || undefined)
     await stage.kill(id)
     await until(`${name} is removed`, limitMs, async () => {
       if ((await admin.users.list({ timeoutMs })).every((user) => user.name !== name)) return true
@@ -77,28 +81,31 @@ export function withdrawal({ client: { admin }, until }: Operator): Fault {
       heal: async () => {
         await stage.start(id)
         try {
-          const first = await until(`broker ${id} answers ${name}`, limitMs, async () =>
+          const first = await until(`broker ${id} responds to ${name}`, limitMs, async () =>
             isLetIn(addresses[id - 1] ?? ''),
           )
-          mustBe(!first, `broker ${id} keeps ${name} out after its start`)
-          await until(`the login of ${name} ends`, loginMsMax + limitMs, async () =>
+          mustBe(!first, `broker ${id} rejects ${name} after its restart`)
+          await until(`the session of ${name} expires`, loginMsMax + limitMs, async () =>
             (await isServed(guest)) ? undefined : true,
           )
         } finally {
           await guest.close()
         }
-        return `${name} is kept out, also by broker ${id}, which was dead when it was removed`
+        return `${name} is rejected, also by broker ${id}, which was down during the removal`
       },
     }
   }
 }
 
-/** A node goes back to the last release and works. Then it stops, and when the strike ends it starts with this version. */
+/**
+ * Downgrades a node to the last release, waits for a healthy cluster and stops the node. Healing starts it with the
+ * current version.
+ */
 export function upgrade({ client: { admin }, until, isWhole }: Operator): Fault {
   return async (stage, { ids, choice }) => {
     const id = oneOf(ids, choice)
     const isBroker = stage.nodes.some((node) => node.id === id && node.isBroker)
-    /** The highest `metadata.version` that the node has told of, if it has. */
+    /** The highest `metadata.version` that the node reports as supported, if any. */
     const told = async (): Promise<number | undefined> =>
       isBroker
         ? (await admin.describeFeatures({ timeoutMs })).find(
@@ -129,7 +136,7 @@ function oneOf<T>(all: readonly T[], choice: number): T {
   return present(all[Math.floor(choice * all.length)], 'one of the nodes')
 }
 
-/** False when the login is refused; any other failure is thrown. */
+/** Returns false if authentication fails. Rethrows any other error. */
 async function isServed({ admin }: Client): Promise<boolean> {
   try {
     await admin.describeFeatures({ timeoutMs })
@@ -140,7 +147,7 @@ async function isServed({ admin }: Client): Promise<boolean> {
   }
 }
 
-/** The fingerprint of the certificate at an address; undefined while nobody is there. */
+/** Returns the fingerprint of the certificate at an address, or undefined if the TLS handshake fails. */
 async function shownAt(address: string, ca: string): Promise<string | undefined> {
   const [host = '', port] = address.split(':')
   const socket = connect({ host, port: Number(port), ca })

@@ -1,13 +1,13 @@
-/** Faults of the nodes themselves: they die, stand still, stop in a controlled way, or lose what they had. */
+/** Faults of node processes: kills, freezes, graceful restarts and wiped disks. */
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Stage } from '../stage/stage.ts'
 import { type Fault, mustBe, type Struck } from './fault.ts'
 
-/** kill -9, all at once. */
+/** Kills all target nodes at once with SIGKILL. */
 export const kill: Fault = async (stage, { ids }) => {
   const before = await livesOf(stage, ids)
   await all(ids, async (id) => stage.kill(id))
-  for (const id of ids) mustBe((await stage.look(id)).state === 'gone', `kill of node ${id}`)
+  for (const id of ids) mustBe((await stage.look(id)).state === 'gone', `node ${id} is killed`)
   return {
     isSilencing: true,
     heal: async () => {
@@ -17,7 +17,7 @@ export const kill: Fault = async (stage, { ids }) => {
   }
 }
 
-/** SIGTERM, and started again when it has ended. */
+/** Stops the target nodes with SIGTERM. Healing restarts them. */
 export const restart: Fault = async (stage, { ids }) => {
   const before = await livesOf(stage, ids)
   await all(ids, async (id) => stage.stop(id))
@@ -30,7 +30,7 @@ export const restart: Fault = async (stage, { ids }) => {
   }
 }
 
-/** One node after the other, as for an upgrade: the next when the last one serves again. */
+/** Restarts one node at a time, as in an upgrade, and waits for a healthy cluster after each. */
 export function rollingRestart(isWhole: () => Promise<unknown>): Fault {
   return async (stage, { ids }) => {
     const before = await livesOf(stage, ids)
@@ -43,16 +43,16 @@ export function rollingRestart(isWhole: () => Promise<unknown>): Fault {
   }
 }
 
-/** SIGSTOP: connections stay open and nobody answers. */
+/** Sends SIGSTOP. Connections stay open, but the node does not respond. */
 export const freeze: Fault = async (stage, { ids }) => standStill(stage, ids, 'signal')
 
-/** The kernel's freezer, as `docker pause` uses it. */
+/** Uses the cgroup freezer, like `docker pause`. */
 export const freezeAll: Fault = async (stage, { ids }) => standStill(stage, ids, 'freezer')
 
-/** A broker is killed and its records are deleted. */
+/** Kills a broker and deletes its data directories. */
 export const wipedDisk: Fault = async (stage, { ids }) => {
   const [id] = ids.filter((one) => stage.nodes.some((node) => node.id === one && node.isBroker))
-  mustBe(id !== undefined, 'a disk was to be wiped, and no broker was there for it')
+  mustBe(id !== undefined, 'a broker is among the targets of the disk wipe')
   if (id === undefined) return { isSilencing: false, heal: async () => Promise.resolve('') }
   await stage.kill(id)
   await stage.wipe(id)
@@ -60,7 +60,7 @@ export const wipedDisk: Fault = async (stage, { ids }) => {
     isSilencing: true,
     heal: async () => {
       await stage.start(id)
-      return `node ${id} began with empty directories`
+      return `node ${id} started with empty directories`
     },
   }
 }
@@ -71,17 +71,17 @@ async function standStill(
   how: 'signal' | 'freezer',
 ): Promise<Struck> {
   await all(ids, async (id) => stage.freeze(id, how))
-  // The kernel needs a moment to stop all threads of a process.
+  // The kernel takes a moment to stop all threads of a process.
   for (const id of ids) {
     for (let tries = 0; tries < 50 && (await stage.look(id)).state !== 'frozen'; tries += 1)
       await pause(20)
-    mustBe((await stage.look(id)).state === 'frozen', `node ${id} stands still`)
+    mustBe((await stage.look(id)).state === 'frozen', `node ${id} is frozen`)
   }
   return {
     isSilencing: true,
     heal: async () => {
       await all(ids, async (id) => stage.thaw(id))
-      return `${nodes(ids)} stood still`
+      return `froze ${nodes(ids)}`
     },
   }
 }
@@ -97,15 +97,15 @@ async function newLives(
 ): Promise<string> {
   const now = await livesOf(stage, ids)
   for (const [index, id] of ids.entries())
-    mustBe(now[index] !== before[index] && before[index] !== '', `node ${id} began a new life`)
-  return `${nodes(ids)} began a new life`
+    mustBe(now[index] !== before[index] && before[index] !== '', `node ${id} restarted`)
+  return `${nodes(ids)} restarted`
 }
 
 async function all(ids: readonly number[], act: (id: number) => Promise<void>): Promise<void> {
   await Promise.all(ids.map(act))
 }
 
-/** `node 2`, `nodes 1, 2, 3`. */
+/** Formats IDs as `node 2` or `nodes 1, 2, 3`. */
 function nodes(ids: readonly number[]): string {
   return `${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`
 }

@@ -1,4 +1,4 @@
-/** The stage where every node is a container of the image `sluice`, on a network of their own. */
+/** The `ChaosCluster` whose nodes are containers of the `sluice` image, on a dedicated Docker network. */
 import { execFile } from 'node:child_process'
 import { mkdir, mkdtemp, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -41,12 +41,12 @@ const pauseTriesMax = 5
 const data = '/data'
 const clockFolder = '/clock'
 const lockFolder = '/certificates'
-/** Has the file with which a container starts, which names the version. */
+/** Contains the container's entry script, which selects the version to run. */
 const versionFolder = '/version'
-/** The last release lies inside the checkout of the image, whose packages it uses. */
+/** The last release is mounted inside the image's checkout, so that it resolves the same packages. */
 const roots = { this: '/sluice', released: '/sluice/released' }
 
-/** The faults that are possible here. */
+/** The faults that this host supports with containers. */
 export function containerFaults(): readonly FaultKind[] {
   const needRoot: readonly FaultKind[] = [
     ...(['cut', 'cut-in', 'cut-out', 'ring', 'loss', 'reset', 'slow', 'full-disk'] as const),
@@ -60,7 +60,7 @@ export function containerFaults(): readonly FaultKind[] {
 interface Planned {
   readonly node: StageNode
   readonly name: string
-  /** Free ports of this machine, for clients and for proxies. */
+  /** Free ports on the host, for clients and for proxies. */
   readonly ports: NodePorts
   readonly proxied: NodePorts
 }
@@ -74,7 +74,7 @@ export async function openContainerStage(
   options: ContainerStageOptions,
   janitor: Janitor,
 ): Promise<Stage> {
-  process.env['TESTCONTAINERS_RYUK_DISABLED'] = 'true' // the janitor does its work, and needs no image
+  process.env['TESTCONTAINERS_RYUK_DISABLED'] = 'true' // The janitor replaces Ryuk, and needs no image.
   const { container } = await getContainerRuntimeClient()
   const docker = container.dockerode
   const label = `sluice.chaos=${options.name}`
@@ -84,7 +84,7 @@ export async function openContainerStage(
   const created = await docker.createNetwork({
     Name: network,
     Labels: labels,
-    // The ports of the nodes are for this machine alone.
+    // Publish the nodes' ports on loopback only.
     Options: { 'com.docker.network.bridge.host_binding_ipv4': '127.0.0.1' },
   })
   // Typed as `any` by dockerode.
@@ -120,7 +120,6 @@ interface Surroundings {
   readonly storeSettings: Readonly<Record<string, string>> | undefined
 }
 
-/** The nodes of one run. */
 class ContainerStage implements Stage {
   readonly nodes: readonly StageNode[]
   readonly network: Proxies | KernelNetwork
@@ -150,7 +149,7 @@ class ContainerStage implements Stage {
     return brokers.map(({ ports }) => `127.0.0.1:${ports.grpc ?? 0}`).join(',')
   }
 
-  /** Starts everything. */
+  /** Creates and starts all containers. */
   async open(): Promise<void> {
     const { brokerCount, isSplit } = this.#around.options
     const shape = { nodeCount: brokerCount, isSplit, ports: 'auto' } as const
@@ -246,12 +245,12 @@ class ContainerStage implements Stage {
     }
   }
 
-  /** The janitor removes containers, volumes and network. */
+  /** The janitor removes the containers, volumes and network. */
   async close(): Promise<void> {
     if (this.network instanceof Proxies) await this.network.close()
   }
 
-  /** The kernel freezes no process that is just being made: on a busy machine Docker gives up too early. */
+  /** Retries, because the kernel cannot freeze a process that is being created, and Docker times out on a busy host. */
   async #pause(id: number, triesMax: number): Promise<void> {
     try {
       await this.#container(id).pause()
@@ -306,8 +305,8 @@ class ContainerStage implements Stage {
         ...['start', '--config', 'cluster/container/node.properties', '--format-if-new'],
         ...['--cluster-id', quorum.clusterId, '--initial-controllers', quorum.voters],
       ])
-      // Docker's own health check is made rare: each check starts a process, which keeps a small machine
-      // busy, and the run looks for itself.
+      // Run Docker's health check rarely. Each check starts a process, which loads a small host, and the run checks the
+      // cluster's health itself.
       .withHealthCheck({ test: ['CMD', 'node', '--version'], interval: 3_600_000 })
       .withStartupTimeout(startMsMax)
       .withWaitStrategy(Wait.forLogMessage('Formatted'))
@@ -375,7 +374,7 @@ class ContainerStage implements Stage {
     if (this.network instanceof KernelNetwork) await this.network.ending(id)
   }
 
-  /** A node that is down keeps its address: Docker gives it back. */
+  /** A stopped node keeps its address, because Docker assigns it again on restart. */
   async #ended(id: number): Promise<void> {
     this.#namespaces.set(id, { pid: 0, address: this.#namespace(id).address })
     if (this.network instanceof Proxies) await this.network.shut(id)
@@ -395,7 +394,7 @@ class ContainerStage implements Stage {
 
   #container(id: number): Container {
     const container = this.#containers.get(id)
-    if (container === undefined) throw new Error(`there is no node ${id}`)
+    if (container === undefined) throw new Error(`unknown node ${id}`)
     return container
   }
 

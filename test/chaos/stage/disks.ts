@@ -1,4 +1,4 @@
-/** Small disks that can be filled, and clocks that can be set, for nodes on this machine. */
+/** Host-level support for faults: small tmpfs disks that can be filled, and wall clocks that libfaketime can shift. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdir, rm, statfs, utimes, writeFile } from 'node:fs/promises'
@@ -10,20 +10,20 @@ const diskSize = '400m'
 const fillRoundsMax = 20
 const isRoot = process.getuid?.() === 0
 
-/** True where a disk can be mounted. */
+/** Whether this process can mount a tmpfs. */
 export const canMount = isRoot && process.platform === 'linux'
 
-/** Mounts a small disk at a new path. */
+/** Creates the directory and mounts a small tmpfs on it. */
 export async function mountDisk(path: string): Promise<void> {
   await mkdir(path, { recursive: true })
   await run('mount', ['-t', 'tmpfs', '-o', `size=${diskSize},mode=777`, 'tmpfs', path])
 }
 
-/** Fills the disk with one file, and takes what its node frees meanwhile. Resolves with a function that removes it. */
+/** Fills the disk with one file, including any space that the node frees meanwhile. Returns a function to remove it. */
 export async function fill(path: string): Promise<() => Promise<void>> {
   const ballast = join(path, 'taken-by-the-test')
   for (let round = 1; ; round += 1) {
-    // It ends with "no space left", which is what it is for.
+    // `dd` is expected to fail with ENOSPC.
     await run('dd', [
       ...['if=/dev/zero', `of=${ballast}`, 'bs=1M'],
       ...['oflag=append', 'conv=notrunc'],
@@ -31,7 +31,7 @@ export async function fill(path: string): Promise<() => Promise<void>> {
     const { bavail } = await statfs(path)
     if (bavail <= 16) return async () => rm(ballast, { force: true })
     if (round === fillRoundsMax)
-      throw new Error(`${path} has ${bavail} free blocks where it should be full`)
+      throw new Error(`${path} should be full but has ${bavail} free blocks`)
   }
 }
 
@@ -39,10 +39,13 @@ const clockLibrary = ['x86_64', 'aarch64']
   .map((machine) => `/usr/lib/${machine}-linux-gnu/faketime/libfaketimeMT.so.1`)
   .find((path) => existsSync(path))
 
-/** The library that makes a process see another wall clock (Debian's package `faketime`); absent without it. */
+/** The path of libfaketime (Debian package `faketime`), or undefined if it is not installed. */
 export { clockLibrary }
 
-/** Variables of a process whose wall clock a file sets, looked at once a second; its monotonic clock stays true. */
+/**
+ * Environment variables that make a process read its wall clock offset from a file once per second. The monotonic clock
+ * is not affected.
+ */
 export function clockVariables(library: string, file: string): Readonly<Record<string, string>> {
   return {
     LD_PRELOAD: library,
@@ -52,14 +55,14 @@ export function clockVariables(library: string, file: string): Readonly<Record<s
   }
 }
 
-/** Sets the clock behind a file. */
+/** Writes a wall clock offset to a libfaketime file. */
 export async function setClockFile(file: string, aheadMs: number): Promise<void> {
   const seconds = Math.round(aheadMs / 1000)
   await writeFile(file, `${seconds < 0 ? '' : '+'}${seconds}\n`)
   await utimes(file, new Date(), new Date())
 }
 
-/** Reads the wall clock of a node, from the date in an answer of its HTTP port. */
+/** Reads a node's wall clock from the `Date` header of an HTTP response. */
 export async function clockOf(httpAddress: string): Promise<number> {
   const { headers } = await fetch(`http://${httpAddress}/livez`, {
     signal: AbortSignal.timeout(10_000),

@@ -1,4 +1,4 @@
-/** A Docker engine that answers, with the image of this checkout. */
+/** Provides a running Docker engine with an image built from this checkout. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -11,15 +11,14 @@ const buildImage = fileURLToPath(new URL('../../../scripts/build-image', import.
 const startMsMax = 60_000
 const daemon = ['/usr/sbin/dockerd', '/usr/bin/dockerd'].find((path) => existsSync(path))
 
-/** An engine in use. */
 export interface Docker {
-  /** The id of the image that was built here. Its name may point to the image of another checkout by now. */
+  /** The ID of the built image. The image's tag is not safe to use, because another checkout may have moved it. */
   readonly image: string
-  /** Ends the engine when it was started here, also when this process is killed. */
+  /** Stops the engine if `openDocker` started it, even if this process is killed. */
   readonly janitor: Janitor
 }
 
-/** Finds an engine, or starts the one that is installed, and builds the image. Resolves with a sentence when there is none. */
+/** Finds or starts a Docker engine and builds the image. If there is no engine, resolves with the reason. */
 export async function openDocker(): Promise<Docker | string> {
   const janitor = startJanitor()
   if (!(await answers())) {
@@ -35,15 +34,15 @@ export async function openDocker(): Promise<Docker | string> {
 
 async function start(janitor: Janitor): Promise<string | undefined> {
   if (daemon === undefined || process.getuid?.() !== 0)
-    return 'no Docker engine answers, and none can be started'
+    return 'no Docker engine is running, and none can be started'
   await janitor.watch({ type: 'program', path: daemon })
   try {
-    await until('the Docker engine answers', startMsMax, async () =>
+    await until('the Docker engine responds', startMsMax, async () =>
       (await answers()) ? true : undefined,
     )
     return undefined
   } catch (cause) {
-    return `${daemon} does not start: ${cause instanceof Error ? cause.message : String(cause)}`
+    return `${daemon} did not start: ${cause instanceof Error ? cause.message : String(cause)}`
   }
 }
 

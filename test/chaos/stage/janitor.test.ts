@@ -1,3 +1,4 @@
+/** Tests the order in which nested janitors clean up after a killed run. */
 import { spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { until } from '../until.ts'
 
-test('when a run is killed, its janitor is done before the one that was there first', async () => {
+test("after a kill, a later janitor finishes before the janitor that was started first", async () => {
   const folder = mkdtempSync(join(tmpdir(), 'sluice-janitor-'))
   const [made, said] = [join(folder, 'made'), join(folder, 'said')]
   const program = (name: string, begin: string, end: string): string => {
@@ -29,7 +30,7 @@ test('when a run is killed, its janitor is done before the one that was there fi
     Promise.resolve(existsSync(made) || undefined),
   )
   killed.kill('SIGKILL')
-  await until('the engine ended', 30_000, async () =>
+  await until('the engine has stopped', 30_000, async () =>
     Promise.resolve(existsSync(said) || undefined),
   )
   expect(readFileSync(said, 'utf8')).toBe('1\n')

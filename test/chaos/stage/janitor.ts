@@ -1,7 +1,7 @@
 /**
- * Removes what a run of chaos made, also when the run itself is killed. The janitor is a process of its own
- * that waits until its standard input ends: the kernel closes it when the run dies. Before the run makes
- * anything, it tells the janitor so, a JSON line each.
+ * Cleans up after a chaos run, even if the run is killed. The janitor is a separate process that waits for the end of
+ * its standard input, which the kernel closes when the run exits. The run registers each resource with it, as a line of
+ * JSON, before creating the resource.
  */
 import { execFileSync, spawn } from 'node:child_process'
 import { rmSync } from 'node:fs'
@@ -10,28 +10,28 @@ import { type Writable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { LocalCluster } from '../../../src/app/local-cluster/local-cluster.ts'
 
-/** Something to remove. */
+/** A resource to clean up. */
 export type Trace =
-  /** Everything in Docker that has this label. */
+  /** All Docker containers, networks and volumes with this label. */
   | { readonly type: 'label'; readonly label: string }
-  /** The processes of the cluster in a folder. */
+  /** The processes of the local cluster in this directory. */
   | { readonly type: 'cluster'; readonly path: string }
   | { readonly type: 'mount'; readonly path: string }
   | { readonly type: 'folder'; readonly path: string }
-  /** A program: the janitor starts it, so that it outlives the run, and ends it. */
+  /** A program that the janitor starts, so that it outlives the run, and later stops. */
   | { readonly type: 'program'; readonly path: string }
 
-/** The janitor of one run. */
+/** A handle to a janitor process. */
 export interface Janitor {
-  /** Resolves when the janitor knows. */
+  /** Registers a resource. Resolves once it is written to the janitor's pipe. */
   readonly watch: (trace: Trace) => Promise<void>
-  /** Removes everything that was told, and ends. */
+  /** Removes all registered resources and waits for the janitor to exit. */
   readonly close: () => Promise<void>
-  /** It waits until every process that holds this has closed it. */
+  /** The janitor's standard input. Cleanup starts when every process that holds this pipe has closed it. */
   readonly input: Writable
 }
 
-/** Starts one. Another janitor that was started before it waits until this one is done. */
+/** Starts a janitor. It inherits the pipe of `outer`, which therefore cleans up only after this janitor has exited. */
 export function startJanitor(before?: Janitor): Janitor {
   const child = spawn(process.execPath, [fileURLToPath(import.meta.url)], {
     detached: true,
@@ -65,7 +65,7 @@ export function startJanitor(before?: Janitor): Janitor {
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => undefined)
   const removals: (() => Promise<void>)[] = []
-  // Written by `watch` alone.
+  // The input is trusted, because only `watch` writes it.
   for await (const line of createInterface(process.stdin))
     removals.push(removalOf(JSON.parse(line) as Trace))
   for (const remove of removals.reverse()) await remove().catch(() => undefined)

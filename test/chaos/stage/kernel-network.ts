@@ -1,6 +1,6 @@
 /**
- * Breaks the network of containers in the kernel: rules of iptables and tc inside the network namespace of
- * each node, set from outside. Needs root on the machine that runs Docker.
+ * Injects network faults between containers with iptables and tc rules, which it sets from the host in each node's
+ * network namespace. Requires root on the Docker host.
  */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
@@ -8,9 +8,9 @@ import { type Impairment, type Link, type Network } from './network.ts'
 
 const run = promisify(execFile)
 
-/** A container as seen from its host. */
+/** A container's network namespace, as seen from the host. */
 export interface Namespace {
-  /** The id of the container's first process; 0 when it does not run. */
+  /** The PID of the container's init process, or 0 if the container is not running. */
   readonly pid: number
   readonly address: string
 }
@@ -18,14 +18,13 @@ export interface Namespace {
 interface Rule {
   readonly link: Link
   readonly how: Impairment
-  /** Packets that the rule hit in namespaces that are gone. */
+  /** The packets that the rule has matched so far, saved because the kernel's counters vanish with a namespace. */
   hitCount: number
 }
 
-/** Two full packets: a node that sends more at a time is held back. */
+/** The token bucket's size: two full packets. Larger bursts are delayed. */
 const burstBytes = 3200
 
-/** The wires between containers. */
 export class KernelNetwork implements Network {
   readonly #namespaceOf: (id: number) => Namespace
   readonly #rules = new Set<Rule>()
@@ -52,12 +51,12 @@ export class KernelNetwork implements Network {
     }
   }
 
-  /** To be called before a node ends: adds up the packets that its rules hit, since the kernel forgets them. */
+  /** Call before a node stops. Saves the packet counters of its rules, which the kernel discards with the namespace. */
   async ending(id: number): Promise<void> {
     for (const rule of this.#rules) if (placeOf(rule) === id) await this.#count(rule)
   }
 
-  /** A node has a new namespace: its rules are set again. */
+  /** Call after a node starts. Reapplies its rules in the new namespace. */
   async started(id: number): Promise<void> {
     for (const rule of this.#rules) if (placeOf(rule) === id) await this.#add(rule)
   }
@@ -77,7 +76,7 @@ export class KernelNetwork implements Network {
       rule.how.type === 'slow'
         ? ['tc', 'qdisc', 'del', 'dev', 'eth0', 'root']
         : ['iptables', '-w', '-D', 'INPUT', ...this.#match(rule)]
-    await this.#in(rule, command).catch(() => undefined) // gone with a namespace that is gone
+    await this.#in(rule, command).catch(() => undefined) // The rule is gone if its namespace is gone.
   }
 
   async #count(rule: Rule): Promise<void> {
@@ -110,11 +109,11 @@ export class KernelNetwork implements Network {
         return [...from, '-j', 'DROP']
       case 'delay':
       case 'slow':
-        throw new Error(`iptables cannot do ${how.type}`)
+        throw new Error(`iptables does not support ${how.type}`)
     }
   }
 
-  /** Runs a command in the namespace that the rule is set in; nothing where that node is down. */
+  /** Runs a command in the rule's network namespace. Does nothing if that node is down. */
   async #in(rule: Rule, command: readonly string[]): Promise<string> {
     const { pid } = this.#namespaceOf(placeOf(rule))
     if (pid === 0) return ''
@@ -123,7 +122,7 @@ export class KernelNetwork implements Network {
   }
 }
 
-/** The node where the rule is set: packets are dropped where they arrive, and slowed down where they are sent. */
+/** The node that holds the rule. Packets are dropped at the receiver and rate-limited at the sender. */
 function placeOf({ link, how }: Rule): number {
   return how.type === 'slow' ? link.from : link.to
 }

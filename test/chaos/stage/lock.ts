@@ -1,4 +1,6 @@
-/** Encryption, logins and rights of a cluster under chaos. All its nodes have one certificate, which two authorities take turns to sign. */
+/**
+ * The TLS, SASL and ACL configuration of a chaos cluster. All nodes share one certificate, which two CAs sign in turn.
+ */
 import { X509Certificate } from 'node:crypto'
 import { mkdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -10,21 +12,21 @@ import { type FaultKind } from '../plan.ts'
 /** The password of every user. */
 export const password = 'chaos'
 
-/** Nodes and clients log in again this often. */
+/** The interval at which nodes and clients must reauthenticate. */
 export const loginMsMax = 5000
 
 const dayMs = 86_400_000
 
-/** Whether a run with these faults needs a lock. */
+/** Whether a run with these faults needs a secured cluster. */
 export function needsLock(kinds: ReadonlySet<FaultKind>): boolean {
   return kinds.has('renewal') || kinds.has('withdrawal')
 }
 
 export class Lock {
-  /** Has the files that nodes read. */
+  /** The directory with the nodes' certificate and CA files. */
   readonly folder: string
   readonly #hosts: readonly string[]
-  /** Wider than any jump of a clock. */
+  /** The validity period is wider than any clock jump. */
   readonly #times = { nowMs: Date.now() - 100 * dayMs, validMs: 200 * dayMs }
   #authorities = ['first', 'second'].map((name) => makeAuthority({ name, ...this.#times }))
 
@@ -33,7 +35,7 @@ export class Lock {
     this.#hosts = ['127.0.0.1', ...hosts]
   }
 
-  /** `hosts` are where nodes call each other. */
+  /** `hosts` are the names and addresses at which nodes connect to each other. */
   static async open(parent: string, hosts: readonly string[]): Promise<Lock> {
     const lock = new Lock(join(parent, 'certificates'), hosts)
     await mkdir(lock.folder, { mode: 0o755 })
@@ -42,12 +44,12 @@ export class Lock {
     return lock
   }
 
-  /** Both authorities, as PEM. */
+  /** Both CA certificates, as PEM. */
   trusted(): string {
     return this.#authorities.map(({ certificate }) => certificate).join('')
   }
 
-  /** The settings of a node that finds the files in `folder`. */
+  /** The settings of a node that sees the certificate files in the given directory. */
   settings(folder: string): Readonly<Record<string, string>> {
     return {
       'listener.security.protocol.map': 'CLIENT:SASL_SSL,HOST:SASL_SSL,CONTROLLER:SASL_SSL',
@@ -64,10 +66,10 @@ export class Lock {
     return { bootstrap, tls: { ca: this.trusted() }, sasl: { username, password } }
   }
 
-  /** Replaces the nodes' certificate by one of the other authority, and returns its fingerprint. */
+  /** Replaces the nodes' certificate with one signed by the other CA, and returns its fingerprint. */
   async renew(): Promise<string> {
     this.#authorities = this.#authorities.toReversed()
-    const by = present(this.#authorities[0], 'an authority')
+    const by = present(this.#authorities[0], 'a CA')
     const { certificate, key } = makeCertificate(by, {
       name: 'node',
       hosts: this.#hosts,

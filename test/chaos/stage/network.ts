@@ -1,16 +1,19 @@
-/** Faults of the network between the nodes: the kernel makes them for containers, our own proxies for processes. */
+/**
+ * The interface for network faults between nodes. `KernelNetwork` implements it for containers, and `Proxies` for both
+ * containers and processes.
+ */
 
-/** Done to everything that one node sends to another. */
+/** A fault that applies to all traffic on a link. */
 export type Impairment =
-  /** Nothing arrives. */
+  /** All packets are dropped. */
   | { readonly type: 'drop' }
-  /** This share of packets is lost. */
+  /** This fraction of the packets is dropped. */
   | { readonly type: 'loss'; readonly share: number }
   /** Connections are reset. */
   | { readonly type: 'reset' }
-  /** It arrives late, by up to twice this. */
+  /** Data is delayed by a random time of up to twice `ms`. */
   | { readonly type: 'delay'; readonly ms: number }
-  /** This many bytes a second. */
+  /** Bandwidth is limited. */
   | { readonly type: 'slow'; readonly bytesPerS: number }
 
 /** One direction between two nodes. */
@@ -19,8 +22,7 @@ export interface Link {
   readonly to: number
 }
 
-/** The wires. */
 export interface Network {
-  /** Resolves with a function that undoes it and tells how many packets (or pieces) were hit. */
+  /** Applies an impairment. Resolves with a function that removes it and returns the number of affected packets. */
   readonly impair: (links: readonly Link[], how: Impairment) => Promise<() => Promise<number>>
 }

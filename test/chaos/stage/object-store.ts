@@ -1,21 +1,22 @@
 /**
- * A real object store for a run of chaos. It fails by itself from the beginning to the end, beside the strikes: one request in twenty, and
- * all of them for a few seconds now and then. Records leave the brokers within seconds, so the last reads of a run come from the store.
+ * A real object store for a chaos run. It fails throughout the run, independently of the plan: one request in twenty,
+ * and all requests during periodic outages of a few seconds. Brokers delete local records within seconds, so the final
+ * reads of a run come from the store.
  */
 import { seededRandom } from '../../../src/base/random.ts'
 import { type Violation } from '../../../src/sim/checker/history.ts'
 import { type S3Fault, s3Login, startS3Server } from '../../processes/s3-server.ts'
 
 export interface ChaosStore extends AsyncDisposable {
-  /** Opens the store at the address by which nodes reach this machine, and gives the settings of every node. */
+  /** Listens on the address at which nodes reach this host, and returns the nodes' tiered storage settings. */
   readonly openAt: (address: string) => Promise<Readonly<Record<string, string>>>
-  /** The login, as variables of the environment. Processes inherit them; containers must be given them. */
+  /** The credentials, as environment variables. Processes inherit them, but containers need them passed explicitly. */
   readonly login: Readonly<Record<string, string>>
-  /** Of every topic that the run makes. */
+  /** The configuration of every topic that the run creates. */
   readonly topicConfig: Readonly<Record<string, string>>
-  /** A line for the log. */
+  /** Summarizes the store's activity in one line. */
   readonly summary: () => string
-  /** A run in which nothing was read from the store has shown nothing about it. */
+  /** Reports a violation if nothing was read from the store, because such a run has not tested it. */
   readonly violations: () => readonly Violation[]
 }
 
@@ -35,7 +36,7 @@ export async function openChaosStore(seed: string): Promise<ChaosStore> {
       isOut || random.chance(faultShare) ? faults[random.below(faults.length)] : undefined
     if (fault !== undefined) counts.faults += 1
     else if (method === 'PUT' && url.includes('.records')) counts.uploads += 1
-    // The first range of an object has records; its index is read for other reasons, too.
+    // Count only an object's first range, which holds records. The index is also read for other reasons.
     else if (headers.range?.startsWith('bytes=0-') === true) counts.ranges += 1
     return fault
   }

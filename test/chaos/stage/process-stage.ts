@@ -1,4 +1,4 @@
-/** The stage where every node is a plain process of this machine, behind proxies of ours. */
+/** The `ChaosCluster` whose nodes are plain processes on this host, connected through the harness's proxies. */
 import { execFile } from 'node:child_process'
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -49,7 +49,7 @@ const sluice = fileURLToPath(new URL('../../../scripts/entry/sluice.js', import.
 const preload = new URL('source-address.ts', import.meta.url).href
 const endMsMax = 40_000
 
-/** The faults that are possible here. */
+/** The faults that this host supports with processes. */
 export function processFaults(): readonly FaultKind[] {
   return faultKinds.filter((kind) => {
     if (kind === 'full-disk') return canMount
@@ -84,7 +84,6 @@ export async function openProcessStage(options: StageOptions, janitor: Janitor):
   return stage
 }
 
-/** The nodes of one run. */
 class ProcessStage implements Stage {
   readonly nodes: readonly StageNode[]
   readonly bootstrap: string
@@ -100,7 +99,7 @@ class ProcessStage implements Stage {
   readonly #http = new Map<number, string>()
   readonly #disks = new Map<number, string>()
   readonly #released: StageOptions['released']
-  /** By node, the function that starts it where that is not the checkout's. */
+  /** The spawn function of each node that runs the last release instead of this checkout. */
   readonly #spawners = new Map<number, typeof spawnNode>()
   readonly #hasClocks = new Set<number>()
   #state: LocalClusterState
@@ -126,7 +125,7 @@ class ProcessStage implements Stage {
       .join(',')
   }
 
-  /** Puts proxies where others were told that the node is, and the node behind them. */
+  /** Puts proxies on a node's advertised ports, and configures the node to listen on other ports behind them. */
   async prepare(
     { id, ports }: PlannedNode,
     bound: NodePorts,
@@ -236,7 +235,7 @@ class ProcessStage implements Stage {
       await cp(logFileOf(this.#nodeDir(id)), join(folder, `node-${id}.log`))
   }
 
-  /** The janitor removes processes and files. */
+  /** The janitor removes the processes and files. */
   async close(): Promise<void> {
     await this.network.close()
   }
@@ -247,7 +246,7 @@ class ProcessStage implements Stage {
     signal(identity, name)
     const isGone = await waitForEnd(identity, endMsMax)
     await this.network.shut(id)
-    if (!isGone) throw new Error(`node ${id} did not end within ${endMsMax} ms of ${name}`)
+    if (!isGone) throw new Error(`node ${id} did not exit within ${endMsMax} ms of ${name}`)
   }
 
   #signal(id: number, name: NodeJS.Signals): void {
@@ -255,7 +254,7 @@ class ProcessStage implements Stage {
     if (identity !== undefined) signal(identity, name)
   }
 
-  /** Writes down the processes, so that the janitor can end them when this one is gone. */
+  /** Saves the process identities, so that the janitor can kill the nodes after this process has died. */
   async #remember(): Promise<void> {
     this.#state = {
       ...this.#state,
@@ -278,7 +277,7 @@ class ProcessStage implements Stage {
   }
 }
 
-/** Where the connections of a node come from. */
+/** The source address of a node's outgoing connections. */
 function sourceOf(id: number): string {
   return `127.0.1.${id}`
 }

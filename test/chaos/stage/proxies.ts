@@ -1,33 +1,32 @@
 /**
- * A network of our own between the nodes of a cluster: every address that a node tells others is a proxy
- * in this process, which knows who calls and can hold, delay, slow or reset what one node sends another.
+ * Injects network faults with TCP proxies. Every advertised address of a node is a proxy in this process. The proxy
+ * identifies the connecting node, and can block, delay, throttle or reset the traffic from one node to another.
  */
 import { createServer, connect as dial, type Server, type Socket } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Impairment, type Link, type Network } from './network.ts'
 
-/** One address of a node. */
+/** One advertised address of a node. */
 interface Door {
   readonly node: number
-  /** Where others call. */
+  /** The address that the proxy listens on. */
   readonly host: string
   readonly port: number
-  /** Where the node listens; looked up anew for each call. */
+  /** Returns the address that the node listens on. Called for each connection, because it can change. */
   readonly target: () => { readonly host: string; readonly port: number }
 }
 
 interface Rule {
   readonly how: Impairment
-  /** Rung when the rule ends. */
+  /** Resolves when the rule is removed. */
   readonly ended: Promise<void>
   hitCount: number
 }
 
-/** A lost packet is sent again after about this long. */
+/** The approximate TCP retransmission timeout, used to emulate packet loss. */
 const retransmissionMs = 200
 const pieceBytes = 16 << 10
 
-/** The proxies of one cluster. */
 export class Proxies implements Network {
   readonly #sourceOf: (socket: Socket) => number | undefined
   readonly #doors: Door[] = []
@@ -35,22 +34,22 @@ export class Proxies implements Network {
   readonly #rules = new Map<string, Set<Rule>>()
   readonly #open = new Map<Socket, { readonly from: number | undefined; readonly to: number }>()
 
-  /** `sourceOf` tells which node a connection comes from; undefined: a client. */
+  /** `sourceOf` returns the node that a connection comes from, or undefined for a client. */
   constructor(sourceOf: (socket: Socket) => number | undefined) {
     this.#sourceOf = sourceOf
   }
 
-  /** Adds an address of a node; nobody answers there before `open`. */
+  /** Registers an address of a node. The proxy does not listen until `open` is called. */
   add(door: Door): void {
     this.#doors.push(door)
   }
 
-  /** The node runs: its addresses take connections. */
+  /** Starts accepting connections for a node that has started. */
   async open(node: number): Promise<void> {
     for (const door of this.#doors) {
       if (door.node !== node || this.#servers.has(door)) continue
       const server = createServer({ pauseOnConnect: true, noDelay: true }, (socket) => {
-        socket.on('error', () => undefined) // its end is seen as `close`
+        socket.on('error', () => undefined) // The `close` handler cleans up.
         this.#accept(door, socket).catch(() => socket.destroy())
       })
       await new Promise<void>((resolve, reject) => {
@@ -61,7 +60,7 @@ export class Proxies implements Network {
     }
   }
 
-  /** The node is gone: connections to it are refused, as by the kernel. */
+  /** Resets a stopped node's connections and refuses new ones, as the kernel would. */
   async shut(node: number): Promise<void> {
     for (const [door, server] of this.#servers) {
       if (door.node !== node) continue
@@ -72,7 +71,6 @@ export class Proxies implements Network {
     }
   }
 
-  /** Shuts all of them. */
   async close(): Promise<void> {
     for (const { node } of this.#doors) await this.shut(node)
   }
@@ -115,7 +113,7 @@ export class Proxies implements Network {
     const end = (): void => {
       this.#open.delete(caller)
       if (!caller.destroyed) caller.resetAndDestroy()
-      // A socket that still connects would wait for that first, which holds the process for minutes.
+      // Resetting a connecting socket waits for the connection first, which can keep the process alive for minutes.
       if (callee.connecting) callee.destroy()
       else if (!callee.destroyed) callee.resetAndDestroy()
     }
@@ -127,7 +125,7 @@ export class Proxies implements Network {
     ])
   }
 
-  /** Hands on what `source` sends, one piece after another, as the rules of that direction say. */
+  /** Forwards data from `source` to `sink` chunk by chunk, and applies the rules of that direction. */
   async #pass(
     source: Socket,
     sink: Socket,
@@ -145,7 +143,7 @@ export class Proxies implements Network {
       }
       sink.end()
     } catch {
-      sink.destroy() // one end is gone, so the other goes
+      sink.destroy() // One side failed, so close the other.
     }
   }
 

@@ -1,6 +1,6 @@
 /**
- * Loaded into the process of a node before its program: its connections come from an address of its own, by
- * which the proxies know who calls. All of 127.0.0.0/8 is this machine.
+ * Preloaded into each node process. It binds the node's outgoing connections to a unique source address, by which the
+ * proxies identify the node. Every address in 127.0.0.0/8 is loopback.
  */
 import { type NetConnectOpts, Socket } from 'node:net'
 
@@ -9,10 +9,10 @@ const address = process.env['CHAOS_SOURCE_ADDRESS']
 const connect = Socket.prototype.connect as (this: Socket, ...rest: unknown[]) => Socket
 
 Socket.prototype.connect = function (this: Socket, ...rest: unknown[]) {
-  // `net.connect` hands over what it was given as one array, options first.
+  // `net.connect` passes its normalized arguments as one array, with the options first.
   const list: unknown[] = Array.isArray(rest[0]) ? rest[0] : rest
   const options = list[0] as NetConnectOpts
-  // A copy: an HTTP agent finds its sockets by their options, and would take closed ones for busy for ever.
+  // Copy the options. An HTTP agent keys its sockets by them, and would otherwise treat closed sockets as busy forever.
   if ('port' in options) list[0] = { ...options, localAddress: options.localAddress ?? address }
   return connect.apply(this, rest)
 }

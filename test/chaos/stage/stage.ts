@@ -1,6 +1,6 @@
 /**
- * The cluster that a run of chaos breaks, as the faults see it: the same on containers and on plain
- * processes. Every act resolves when it has happened.
+ * The interface through which faults control the cluster under test, implemented with containers and with plain
+ * processes. Each operation resolves once it has taken effect.
  */
 import { type Build } from '../../rolling/releases.ts'
 import { type FaultKind } from '../plan.ts'
@@ -8,70 +8,71 @@ import { type Lock } from './lock.ts'
 import { type Network } from './network.ts'
 import { type ChaosStore } from './object-store.ts'
 
-/** One node of it. */
 export interface StageNode {
   readonly id: number
   readonly isBroker: boolean
   readonly isController: boolean
 }
 
-/** The process of a node. `life` differs from that of every other process of the run; empty when nothing runs. */
+/** The state of a node's process. `incarnation` is unique among the run's processes, and empty if the node is down. */
 export interface NodeLife {
   readonly life: string
   readonly state: 'running' | 'frozen' | 'gone'
 }
 
-/** The cluster under test. */
 export interface Stage {
   readonly nodes: readonly StageNode[]
-  /** For clients of this process. */
+  /** The bootstrap addresses for clients in this process. */
   readonly bootstrap: string
   readonly network: Network
-  /** Absent: the cluster is open. */
+  /** Undefined if the cluster runs without TLS, authentication and ACLs. */
   readonly lock: Lock | undefined
   readonly look: (id: number) => Promise<NodeLife>
-  /** SIGKILL. */
+  /** Sends SIGKILL. */
   readonly kill: (id: number) => Promise<void>
-  /** SIGTERM, and waits for the end. */
+  /** Sends SIGTERM and waits for the process to exit. */
   readonly stop: (id: number) => Promise<void>
-  /** Starts a node that is gone; resolves when its process runs, which may be long before it serves. */
+  /** Starts a stopped node. Resolves when its process is running, which may be long before the node is ready. */
   readonly start: (id: number) => Promise<void>
-  /** The version with which a node starts from now on: that of the last release, or of the checkout. */
+  /** Selects the version for the node's next start: the last release or this checkout. */
   readonly setVersion: (id: number, version: 'released' | 'this') => Promise<void>
-  /** SIGSTOP, or all at once by the kernel's freezer. */
+  /** Suspends a node with SIGSTOP or with the cgroup freezer. */
   readonly freeze: (id: number, how: 'signal' | 'freezer') => Promise<void>
   readonly thaw: (id: number) => Promise<void>
-  /** Takes the records of a stopped broker away and formats new directories for them. */
+  /** Deletes the data directories of a stopped broker and formats new ones. */
   readonly wipe: (id: number) => Promise<void>
-  /** Fills the disk of a node. Resolves with a function that frees it again. */
+  /** Fills a node's disk. Resolves with a function that frees the space. */
   readonly fillDisk: (id: number) => Promise<() => Promise<void>>
-  /** Moves the wall clock of a node. */
+  /** Sets the offset of a node's wall clock. */
   readonly setClock: (id: number, aheadMs: number) => Promise<void>
-  /** Reads that clock, in ms since the Unix epoch. */
+  /** Reads a node's wall clock, in milliseconds since the Unix epoch. */
   readonly wallMs: (id: number) => Promise<number>
-  /** How long the cluster has waited for a processor since the start: on a busy machine that is much. */
+  /** The total time that the cluster has waited for a CPU, which is significant on a busy host. */
   readonly starvedMs: () => Promise<number>
-  /** Writes the newest log lines of all nodes into a folder, after a failure. */
+  /** Saves the recent logs of all nodes to a directory, after a failure. */
   readonly keepLogs: (folder: string) => Promise<void>
-  /** Removes every trace. */
+  /** Closes the proxies. The janitor removes everything else. */
   readonly close: () => Promise<void>
 }
 
 export interface StageOptions {
-  /** Unlike that of every other run. */
+  /** A name that is unique among all runs. */
   readonly name: string
   readonly brokerCount: number
   readonly isSplit: boolean
   readonly hasProxies: boolean
-  /** Some fault of the plan needs a small disk, a clock that can be set, or a lock. */
+  /** The planned faults. They determine whether nodes need a small disk, an adjustable clock or security settings. */
   readonly kinds: ReadonlySet<FaultKind>
-  /** The object store of every node, where the run has one. */
+  /** The object store that all nodes use, if the run has one. */
   readonly store: ChaosStore | undefined
-  /** The last release, where the plan has an upgrade. */
+  /** The build of the last release, if the plan includes an upgrade. */
   readonly released: Build | undefined
 }
 
-/** The nodes of a cluster: brokers from 1 on; the controllers are its first three, or three of their own behind them. */
+/**
+ * Lists a cluster's nodes. Brokers are numbered from 1. The controllers are either the first three brokers or three
+ * dedicated nodes numbered after the brokers.
+ */
 export function nodesOf({
   brokerCount,
   isSplit,
@@ -85,7 +86,7 @@ export function nodesOf({
   }))
 }
 
-/** Settings of every node: small enough for a test, else as they come. */
+/** Settings of every node, scaled down for a test. All others keep their defaults. */
 export const stageSettings: Readonly<Record<string, string>> = {
   'log.dir.reserve.bytes': String(16 << 20),
   'log.dir.ballast.bytes': String(4 << 20),
@@ -95,7 +96,7 @@ export const stageSettings: Readonly<Record<string, string>> = {
   'group.consumer.heartbeat.interval.ms': '1000',
   'offsets.topic.num.partitions': '5',
   'transaction.state.log.num.partitions': '5',
-  // Some snapshots of the metadata log in each run.
+  // Ensures several metadata snapshots in each run.
   'metadata.log.max.record.bytes.between.snapshots': '20000',
   'metadata.max.retention.bytes': '20000',
 }

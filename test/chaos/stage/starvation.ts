@@ -1,19 +1,19 @@
-/** Time in which processes were ready to run and did not get a processor, as Linux counts it. */
+/** Measures CPU starvation: the time that processes were runnable but not running, according to Linux's schedstat. */
 import { readFile } from 'node:fs/promises'
 
-/** The starvation of changing processes. */
+/** Accumulates the starvation of a changing set of processes. */
 export class Starvation {
   readonly #waitedMs = new Map<number, number>()
   #totalMs = 0
 
   /**
-   * Between two looks the process that waited longest counts, and no other: where five nodes wait side by side
-   * for one second, the cluster lost one second, not five.
+   * Adds the longest wait of any process since the previous call, and returns the total. If five nodes wait
+   * concurrently for one second, the cluster has lost one second, not five.
    */
   async totalMs(pids: Iterable<number>): Promise<number> {
     let longestMs = 0
     for (const pid of pids) {
-      // Main thread: time on a processor, time waiting for one, both in ns, and how often.
+      // The main thread's run time and run queue wait time, both in nanoseconds, and its number of time slices.
       const text = await readFile(`/proc/${pid}/schedstat`, 'utf8').catch(() => '')
       const waitedMs = Number(text.split(' ')[1] ?? 0) / 1e6
       longestMs = Math.max(longestMs, waitedMs - (this.#waitedMs.get(pid) ?? 0))
