@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { commandOf } from './campaign.ts'
 
-test("the reproduction command includes every option that determined the plan", () => {
+test('the reproduction command includes every option that determined the plan', () => {
   const campaign = { seconds: 60, seed: '17' }
   expect(commandOf({ ...campaign, docker: 'is used' }, '17.3')).toBe(
     'npm run chaos -- --seconds 60 --seed 17.3',

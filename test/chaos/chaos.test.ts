@@ -25,25 +25,28 @@ afterAll(async () => {
   if (hasDocker) await docker.janitor.close()
 })
 
-test.runIf(hasDocker)("a container cluster loses no records under five kinds of faults", async () => {
-  const lines: string[] = []
-  const verdict = await chaosCampaign(
-    {
-      ...(hasDocker && { docker }),
-      runCount: 1,
-      seconds: 20,
-      seed: 'gate-87', // This seed plans three nodes, and all five kinds in three steps.
-      kinds: ['kill', 'freeze', 'cut', 'restart', 'reset'],
-      evidenceFolder: join(tmpdir(), 'sluice-chaos-evidence'),
-    },
-    (line) => lines.push(line),
-  )
-  expect(verdict.failedSeeds, lines.join('\n')).toEqual([])
-  expect(verdict.faults.size).toBe(5)
-  expect(verdict.acknowledged).toBeGreaterThan(100)
-})
+test.runIf(hasDocker)(
+  'a container cluster loses no records under five kinds of faults',
+  async () => {
+    const lines: string[] = []
+    const verdict = await chaosCampaign(
+      {
+        ...(hasDocker && { docker }),
+        runCount: 1,
+        seconds: 20,
+        seed: 'gate-87', // This seed plans three nodes, and all five kinds in three steps.
+        kinds: ['kill', 'freeze', 'cut', 'restart', 'reset'],
+        evidenceFolder: join(tmpdir(), 'sluice-chaos-evidence'),
+      },
+      (line) => lines.push(line),
+    )
+    expect(verdict.failedSeeds, lines.join('\n')).toEqual([])
+    expect(verdict.faults.size).toBe(5)
+    expect(verdict.acknowledged).toBeGreaterThan(100)
+  },
+)
 
-test("a seed determines its plan, and ten seeds cover every kind of fault", () => {
+test('a seed determines its plan, and ten seeds cover every kind of fault', () => {
   const plan = (seed: string): ReturnType<typeof planChaos> =>
     planChaos({ seed, seconds: 120, kinds: faultKinds, isAlwaysProxied: false })
   expect(printPlan(plan('7'))).toBe(printPlan(plan('7')))
@@ -56,7 +59,7 @@ test("a seed determines its plan, and ten seeds cover every kind of fault", () =
   expect([...seen].sort()).toEqual([...faultKinds].sort())
 })
 
-test("a killed run leaves no processes or files behind", async () => {
+test('a killed run leaves no processes or files behind', async () => {
   await killsRun(['--process'], async (name) => {
     const commands = readdirSync('/proc')
       .filter((pid) => /^\d+$/.test(pid))
@@ -65,7 +68,7 @@ test("a killed run leaves no processes or files behind", async () => {
   })
 })
 
-test.runIf(hasDocker)("a killed run leaves no containers or networks behind", async () => {
+test.runIf(hasDocker)('a killed run leaves no containers or networks behind', async () => {
   await killsRun([], async (name) => {
     const filter = ['--quiet', '--filter', `name=${name}`]
     const all = [
@@ -88,11 +91,15 @@ async function killsRun(
   // The janitor shares this pipe, so `close` waits for it. A Docker engine stopped before that would not start again.
   const ended = once(killed, 'close')
   const name = `sluice-chaos-${killed.pid ?? 0}-`
-  await until('the nodes are running', 60_000, async () => ((await count(name)) >= 3 ? true : undefined))
+  await until('the nodes are running', 60_000, async () =>
+    (await count(name)) >= 3 ? true : undefined,
+  )
   killed.kill('SIGKILL')
   await ended
   // The last processes may still be exiting.
-  await until('everything is removed', 10_000, async () => ((await count(name)) === 0 ? true : undefined))
+  await until('everything is removed', 10_000, async () =>
+    (await count(name)) === 0 ? true : undefined,
+  )
   expect(readdirSync(tmpdir()).filter((folder) => folder.startsWith(name))).toEqual([])
 }
 

@@ -9,7 +9,7 @@ import { judgeCounts, wordsOf } from './clients/word-count.ts'
 const rulesOf = (violations: readonly { readonly rule: string }[]): readonly string[] =>
   violations.map(({ rule }) => rule)
 
-test("a group may reprocess uncommitted records, but may not repeat committed ones or skip any", () => {
+test('a group may reprocess uncommitted records, but may not repeat committed ones or skip any', () => {
   const first: readonly MemberEvent[] = [
     { type: 'began', partition: 0, offset: 0, atMs: 1 },
     { type: 'handled', partition: 0, from: 0, to: 10, atMs: 2 },
@@ -25,7 +25,7 @@ test("a group may reprocess uncommitted records, but may not repeat committed on
   expect(rulesOf(judgeGroup([...first, ...next(21)]))).toEqual(['L8'])
 })
 
-test("a transfer is atomic, appears once, and is visible only if it was committed", () => {
+test('a transfer is atomic, appears once, and is visible only if it was committed', () => {
   const judge = (entries: readonly string[], outcome: Outcome): readonly string[] =>
     rulesOf(judgeAccounts(entries, new Map([['a', outcome]])))
   expect(judge(['a -5', 'a 5'], 'committed')).toEqual([])
@@ -37,7 +37,7 @@ test("a transfer is atomic, appears once, and is visible only if it was committe
   expect(judge(['a -5', 'a 5'], 'aborted')).toEqual(['L9'])
 })
 
-test("each record is copied exactly once", () => {
+test('each record is copied exactly once', () => {
   expect(judgeCopies(['0@1', '0@0'], ['0@0', '0@1'])).toEqual([])
   expect(rulesOf(judgeCopies(['0@0', '0@0', '0@1'], ['0@0', '0@1']))).toEqual(['T4'])
   expect(rulesOf(judgeCopies(['0@0'], ['0@0', '0@1']))).toEqual(['T4'])
@@ -59,7 +59,7 @@ test("a word's count increases by one up to its number of occurrences", () => {
   ])
 })
 
-test("a queue may redeliver and reorder records, but may not lose one or reopen a completed one", () => {
+test('a queue may redeliver and reorder records, but may not lose one or reopen a completed one', () => {
   const handled = (...offsets: readonly number[]): readonly MemberEvent[] =>
     offsets.map((from) => ({ type: 'handled', partition: 0, from, to: from + 1, atMs: 0 }))
   const looks = (...offsets: readonly number[]) =>

@@ -20,7 +20,7 @@ async function endOf(folder: string, work: string): Promise<unknown> {
   return signal
 }
 
-test("a process that fails to exit is killed, and its profile names the busy loop", async () => {
+test('a process that fails to exit is killed, and its profile names the busy loop', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'leftovers-'))
   const forgotten = 'const forgotten = async () => { for (;;) await undefined }; forgotten()'
   expect(await endOf(folder, forgotten)).toBe('SIGKILL')
@@ -28,6 +28,6 @@ test("a process that fails to exit is killed, and its profile names the busy loo
   await rm(folder, { recursive: true })
 })
 
-test("a process with no remaining work exits normally", async () => {
+test('a process with no remaining work exits normally', async () => {
   expect(await endOf(tmpdir(), '')).toBe(null)
 })

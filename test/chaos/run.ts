@@ -182,8 +182,10 @@ class ChaosRun {
   /** Emulates a cluster that was upgraded but whose feature levels have not been raised yet. */
   async #lowerLevel(): Promise<void> {
     const levels = { 'metadata.version': lastRelease.level }
-    await this.#until('metadata.version is lowered to that of the last release', startMsMax, async () =>
-      this.#admin.admin.updateFeatures(levels, { mayLower: true }).then(() => true),
+    await this.#until(
+      'metadata.version is lowered to that of the last release',
+      startMsMax,
+      async () => this.#admin.admin.updateFeatures(levels, { mayLower: true }).then(() => true),
     )
   }
 
@@ -332,7 +334,8 @@ class ChaosRun {
       const isWhole = serving.length === brokerCount && behind?.length === 0
       return isWhole && silent().length === 0 ? true : undefined
     }
-    const what = 'every broker is unfenced, every replica is in sync, every partition accepts records'
+    const what =
+      'every broker is unfenced, every replica is in sync, every partition accepts records'
     await this.#until(what, limitMs, look).catch((cause: unknown) => {
       throw cause instanceof LateError
         ? new LateError(`${cause.message}; last seen: ${short}`)

@@ -98,10 +98,14 @@ export class Workload {
     await until('every partition accepts a last record', finishMsMax, async () =>
       (await this.#producers[0]?.sendToAll()) === true ? true : undefined,
     )
-    const ends = await until('the end offsets of all partitions are known', finishMsMax, async () => {
-      const found = await admin.listOffsets(workTopic, { type: 'latest' })
-      return found.every(({ offset }) => offset !== undefined) ? found : undefined
-    })
+    const ends = await until(
+      'the end offsets of all partitions are known',
+      finishMsMax,
+      async () => {
+        const found = await admin.listOffsets(workTopic, { type: 'latest' })
+        return found.every(({ offset }) => offset !== undefined) ? found : undefined
+      },
+    )
     await until('the consumer reaches the end', finishMsMax, async () =>
       Promise.resolve(
         ends.every(

@@ -1,4 +1,4 @@
-/** Looks at a log directory as a crash left it, to count which lines of the crash matrix occurred. */
+/** Inspects a log directory before recovery, to count which crash points of the crash matrix occurred. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { systemFileStore } from '../../src/edge/system/system-file-store.ts'
@@ -7,7 +7,7 @@ import { type OpenLogDirectory } from '../../src/engine/storage/directory-option
 import { readMarker } from '../../src/engine/storage/directory/marker.ts'
 import { linesOf, type CrashedDirectory } from '../../src/sim/storage/crash-lines.ts'
 
-/** The options with a look at the directory as soon as its table is open; nothing was changed by then. */
+/** Wraps the options so that the directory is inspected as soon as its table is open, before recovery changes it. */
 export function lookingFirst(
   options: OpenLogDirectory,
   tell: (line: string) => void,

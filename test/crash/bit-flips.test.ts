@@ -1,6 +1,6 @@
 /**
- * Flips a bit in any file of a real directory: then reads return what was written or fail by name, and never
- * return other bytes.
+ * Flips single bits in every file of a real log directory. Reads must then return the written bytes or fail with a
+ * `StorageFault`, and must never return other bytes.
  */
 import {
   cpSync,
@@ -27,7 +27,7 @@ const settings = { ...smallStorage, tailCacheBytes: 0 }
 const logCount = 3
 const flipsPerFile = 3
 
-/** Everything that can be read of a log, by batch: a range that fails by name is passed over. */
+/** Reads every readable batch of a log, and skips those that fail with a `StorageFault`. */
 async function readable(
   log: PartitionLog,
   ends: readonly number[],
@@ -46,7 +46,7 @@ async function readable(
   return found
 }
 
-/** Opens a directory with a flipped bit and reads all its logs: says how much of them is left. */
+/** Opens a directory with a flipped bit, reads all its logs, and reports whether they are complete. */
 async function openFlipped(
   directory: string,
   written: readonly (readonly Uint8Array[])[],
@@ -75,9 +75,10 @@ async function openFlipped(
     const isUnclean = mayMissLogs || uncleanLogs.some(({ topicId }) => topicId === topicOf(index))
     const isDamaged = log?.damagedFrom() !== undefined
     if (found.size < batches.length) {
-      expect(isUnclean || isDamaged, `${flipped}: log ${index} says nothing of what it lacks`).toBe(
-        true,
-      )
+      expect(
+        isUnclean || isDamaged,
+        `${flipped}: log ${index} does not report its missing records`,
+      ).toBe(true)
       isWhole = false
     }
   }
@@ -85,7 +86,7 @@ async function openFlipped(
   return isWhole ? 'whole' : 'partly'
 }
 
-test('a flipped bit in any file of a directory shows no wrong byte and hides no loss', async () => {
+test('a flipped bit in any file never yields wrong bytes or an unreported loss', async () => {
   const root = mkdtempSync(path.join(tmpdir(), 'sluice-flip-'))
   try {
     const directory = path.join(root, 'data')
@@ -104,8 +105,8 @@ test('a flipped bit in any file of a directory shows no wrong byte and hides no 
       }
       written.push(batches)
     }
-    // As a process kill leaves it, with much in the journal still; the lock goes with the process.
-    await makeLog(opened, logCount) // the mark names its row, and so all that went before
+    // Copy the open directory to emulate a killed process, with much data still in the journal and no lock held.
+    await makeLog(opened, logCount) // The commit mark now covers this log's row, and so all earlier writes.
     const killed = path.join(root, 'killed')
     cpSync(directory, killed, { recursive: true })
     await opened.close()
@@ -128,7 +129,7 @@ test('a flipped bit in any file of a directory shows no wrong byte and hides no 
   }
 })
 
-test('a flipped bit anywhere in the election state brings no older vote back; in both slots it is told', async () => {
+test('a flipped bit in the election state never restores an older vote, and corruption of both slots is reported', async () => {
   const root = mkdtempSync(path.join(tmpdir(), 'sluice-vote-'))
   const file = path.join(root, 'election')
   const { files } = storagePorts()
@@ -148,7 +149,7 @@ test('a flipped bit anywhere in the election state brings no older vote back; in
     for (let at = 0; at < 2 * slotBytes; at += at % slotBytes < 80 ? 1 : 500) {
       flipped(at)
       const again = await ElectionStore.open({ files, path: file })
-      expect(again.load(), `a bit at ${at}`).toEqual({ epoch: 5, votedFor })
+      expect(again.load(), `bit flipped at ${at}`).toEqual({ epoch: 5, votedFor })
       await again.close()
     }
     flipped(20, slotBytes + 20)
@@ -167,7 +168,7 @@ interface Flip {
   readonly bit: number
 }
 
-/** A few positions of each file. */
+/** Chooses a few bits to flip in each file. */
 function flipsIn(source: string): readonly Flip[] {
   return readdirSync(source, { recursive: true, encoding: 'utf8' }).flatMap((name) => {
     const stat = statSync(path.join(source, name))

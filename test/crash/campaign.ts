@@ -1,7 +1,7 @@
 /**
- * One directory and what happens to it: worker after worker is killed, and mostly the power goes with
- * it, at a moment that the seed chooses. After each opening every log is compared with what the
- * workers before told. The next worker loads its modules while the one before it works.
+ * The driver of a crash campaign: a sequence of crash cycles on one log directory. Each cycle starts a worker, kills it
+ * at a point chosen by the seed, and usually simulates a power loss. After each recovery, every log is compared with a
+ * model built from the reports of earlier workers. The next worker loads its modules while the current one runs.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
@@ -20,25 +20,24 @@ import { perform } from './told-model.ts'
 export interface CampaignOptions {
   readonly seed: string
   readonly cycleCount: number
-  /** The compiled shim; without it the power stays on. */
+  /** The path of the compiled shim. Without it, workers are killed but no power loss is simulated. */
   readonly shim: string | undefined
-  /** The power goes in the middle of writes each time, to reach cases that are rare otherwise. */
+  /** Loses power in the middle of writes in every cycle, to reach rare crash points. */
   readonly isRough?: boolean
-  /** A bug planted into the workers. */
+  /** A bug to inject into the workers. */
   readonly mutant?: Pick<Mutant, 'file' | 'find' | 'replacement'>
 }
 
-/** The outcome of a campaign. */
 export interface CampaignResult {
   readonly seed: string
-  /** The first broken rule, with the cycle in which it was seen. */
+  /** The first violation, with the cycle in which it was detected. */
   readonly violation: string | undefined
   readonly counts: ReadonlyMap<string, number>
 }
 
-/** How a cycle ends. */
+/** Determines how a cycle ends. */
 interface Plan {
-  /** After so long at work; `call`: or when the shim counts so many calls. */
+  /** The worker is stopped after this time, unless the shim kills it first at the call numbered `call`. */
   readonly workMs: number
   readonly call: number | undefined
   readonly isClosed: boolean
@@ -46,17 +45,17 @@ interface Plan {
 }
 
 const root = new URL('../../', import.meta.url).pathname
-/** A worker that does not end by itself by then hangs. */
+/** A worker that is still running after this time is considered hung. */
 const endsWithinMs = 30_000
 const countedMsMax = 5000
-/** An opening makes about as many calls. */
+/** The approximate number of file system calls that opening the directory makes. */
 const openingCalls = 90
 const callsMax = 1200
 const survivals = ['none', 'none', 'some', 'sectors', 'pages', 'all'] as const
 const roughSurvivals = ['some', 'sectors', 'pages'] as const
 const namings = ['none', 'some', 'all'] as const
 
-/** Runs the cycles of one seed, up to the first violation. */
+/** Runs the cycles of one seed, and stops at the first violation. */
 export async function runCampaign(options: CampaignOptions): Promise<CampaignResult> {
   const base = mkdtempSync(path.join(tmpdir(), 'sluice-crash-'))
   const campaign = new Campaign(options, base)
@@ -79,7 +78,7 @@ class Campaign {
   #boot = 1
   #next: Worker | undefined
   readonly #violations: string[] = []
-  /** The worker before this one was killed, and the power stayed on. */
+  /** Whether the previous worker was killed without a power loss. */
   #isSinceKill = false
 
   constructor(options: CampaignOptions, base: string) {
@@ -100,14 +99,14 @@ class Campaign {
     mkdirSync(path.join(this.#notes, 'kept'), { recursive: true })
     await formatDirectory(this.#path)
     for (let cycle = 0; cycle <= cycleCount && this.#violations.length === 0; cycle++) {
-      // The last one only looks.
+      // The extra last cycle only verifies the directory.
       const isLast = cycle === cycleCount
       await this.#cycle(cycle, isLast ? looking : this.#planOf(cycle), isLast)
     }
     return { seed, violation: this.#violations[0], counts: this.#counts }
   }
 
-  /** Ends what was started for nothing. */
+  /** Kills the worker that was started in advance and never used. */
   async close(): Promise<void> {
     this.#next?.kill()
     await this.#next?.ended
@@ -126,7 +125,7 @@ class Campaign {
     const workMs = 10 + random.below(isCut ? 500 : 150)
     const isCounted = isCut && shim !== undefined
     return {
-      // A count of calls gets as far on a busy machine as on an idle one, if the clock leaves it the time.
+      // A call count is independent of the host's load, provided that the time limit is generous.
       workMs: isCounted ? countedMsMax : workMs,
       call: isCounted ? call * (random.chance(0.5) ? 1 : -1) : undefined,
       isClosed,
@@ -173,9 +172,9 @@ class Campaign {
     await hear(worker.reports, receive)
     const end = await worker.ended
     for (const timer of timers) clearTimeout(timer)
-    if (end !== 'SIGKILL' && !seen.isClosed) this.#violated(`the worker ended with ${end}`)
+    if (end !== 'SIGKILL' && !seen.isClosed) this.#violated(`the worker exited with ${end}`)
     this.#count(
-      seen.isClosed ? 'clean stops' : seen.isOpen ? 'kills at work' : 'kills while opening',
+      seen.isClosed ? 'clean stops' : seen.isOpen ? 'kills while running' : 'kills while opening',
     )
     if (seen.isClosed) for (const model of this.#models) model.keepOnlyNewest()
     const [why] = this.#violations
@@ -219,7 +218,8 @@ class Campaign {
     for (const model of this.#models) {
       const unclean = report.uncleanLogs[names.indexOf(model.index)]
       if (unclean?.reason === 'interval') this.#count('interval, power lost')
-      if (unclean?.reason === 'corrupt') this.#violated(`log ${model.index} was called corrupt`)
+      if (unclean?.reason === 'corrupt')
+        this.#violated(`log ${model.index} was reported as corrupt`)
       const why = model.check(logs[model.index], unclean !== undefined)
       if (why !== undefined) this.#violated(why)
     }
@@ -229,7 +229,7 @@ class Campaign {
       const isShort = epoch === markedEnd.epoch && end.end < markedEnd.endOffset
       if (epoch < markedEnd.epoch || isShort)
         this.#violated(
-          `the log ends at ${end.end} of epoch ${epoch}, its mark says ${markedEnd.endOffset} of ${markedEnd.epoch}`,
+          `the log ends at ${end.end} in epoch ${epoch}, but its commit mark says ${markedEnd.endOffset} in epoch ${markedEnd.epoch}`,
         )
     }
     this.#count('comparisons')
@@ -255,10 +255,10 @@ class Campaign {
 
 const looking: Plan = { workMs: 1, call: undefined, isClosed: true, power: undefined }
 
-/** A worker process. */
+/** The driver's handle to a worker process. */
 class Worker {
   readonly #process: ChildProcess
-  /** The signal or status with which it ended. */
+  /** Resolves with the worker's exit signal or status. */
   readonly ended: Promise<string>
   readonly reports: Readable
   readonly #orders: Writable
@@ -266,7 +266,9 @@ class Worker {
 
   constructor(environment: Readonly<Record<string, string>>) {
     const plant =
-      'SLUICE_SIM_MUTANT' in environment ? ['--import', `${root}test/sim/mutants/plant.ts`] : []
+      'SLUICE_SIM_MUTANT' in environment
+        ? ['--import', path.join(root, 'test/sim/mutants/plant.ts')]
+        : []
     const child = spawn(process.execPath, [...plant, `${root}test/crash/worker.ts`], {
       stdio: ['pipe', 'ignore', 'pipe', 'pipe'],
       env: {
@@ -277,9 +279,9 @@ class Worker {
     })
     this.#process = child
     const { stdin, stderr } = child
-    if (stdin === null || stderr === null) throw new Error('a worker without pipes')
+    if (stdin === null || stderr === null) throw new Error('the worker has no pipes')
     this.#orders = stdin
-    // It may be gone before it has read its orders.
+    // The worker may exit before it has read its commands.
     stdin.on('error', () => undefined)
     stderr.on('data', (chunk: unknown) => {
       this.#errors = (this.#errors + String(chunk)).slice(-4000)

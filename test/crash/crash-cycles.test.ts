@@ -1,15 +1,20 @@
-/** Storage processes on real files that are killed, and lose their power; `npm run crash` does it a thousand times. */
+/** Runs six crash cycles on real files. `npm run crash` runs a thousand. */
 import { expect, test } from 'vitest'
 import { compiler } from './power-loss/compile.ts'
 import { crashCycles } from './crash-cycles.ts'
 
-const power = compiler === undefined ? 'kills (no C compiler: the power stays on)' : 'power losses'
+const power = compiler === undefined ? 'kills (no C compiler, so no power loss)' : 'power losses'
 
-test(`six ${power}: nothing that was acknowledged is gone or changed`, async () => {
+test(`no acknowledged record is lost or changed by six ${power}`, async () => {
   const lines: string[] = []
-  const mustCount = ['acknowledged', 'kills at work', 'kills while opening', 'compactions to less']
+  const mustCount = [
+    'acknowledged',
+    'kills while running',
+    'kills while opening',
+    'compactions to less',
+  ]
   if (compiler !== undefined) mustCount.push('writes lost')
-  // This seed has compacted logs, long cycles and a cut while opening: no further campaign is needed to meet them all.
+  // This seed has compacted logs, long cycles and a kill during recovery, so one campaign covers all required events.
   const options = { seed: 'gate-107', cycleCount: 6, mustCount }
   const { broken, missing } = await crashCycles(options, (line) => {
     lines.push(line)

@@ -1,6 +1,6 @@
 /**
- * Crash cycles, as the gate and `npm run crash` run them: campaigns of so many cycles each, two at a
- * time, up to the first violation. Without a C compiler processes are only killed.
+ * Runs crash cycles for CI and `npm run crash`, in campaigns of 20 cycles, two at a time, until the first violation.
+ * Without a C compiler, workers are killed but no power loss is simulated.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,23 +10,21 @@ import { endingLines, fileLines } from '../../src/sim/storage/crash-lines.ts'
 import { type CampaignOptions, type CampaignResult, runCampaign } from './campaign.ts'
 import { compile, compiler } from './power-loss/compile.ts'
 
-/** Every line of the crash matrix: a long enough run hits them all. Kills alone do not. */
+/** The crash points that a long run must hit. Empty without a compiler, because kills alone do not reach them all. */
 export const matrix = compiler === undefined ? [] : [...fileLines, ...endingLines]
 
-/** The options of a search. */
 export interface CrashOptions extends Pick<CampaignOptions, 'mutant'> {
   readonly seed: string
   readonly cycleCount: number
-  /** More campaigns follow, up to a limit, until each of these has occurred. */
+  /** Additional campaigns run, up to a limit, until each of these events has occurred. */
   readonly mustCount?: readonly string[]
 }
 
-/** The outcome of a search. */
 export interface CrashVerdict {
   readonly cycleCount: number
   readonly seconds: number
   readonly counts: ReadonlyMap<string, number>
-  /** Those of `mustCount` that never occurred. */
+  /** The events of `mustCount` that never occurred. */
   readonly missing: readonly string[]
   readonly broken: CampaignResult | undefined
 }
@@ -35,7 +33,7 @@ const campaignCycles = 20
 const campaignsAtOnce = 2
 const roughRoundsMax = 20
 
-/** Runs them; `report` hears what is worth a line. */
+/** Runs the campaigns, and passes notices and failures to `report`. */
 export async function crashCycles(
   { seed, cycleCount, mutant, mustCount = [] }: CrashOptions,
   report: (line: string) => void = () => undefined,
@@ -49,8 +47,8 @@ export async function crashCycles(
   try {
     const shim = compiler === undefined ? undefined : compile('shim.c', made)
     if (shim === undefined)
-      report('there is no C compiler: processes are killed, the power stays on')
-    // A seed that names its campaign repeats that one alone.
+      report('no C compiler found: workers are killed, but power loss is not simulated')
+    // A seed with a campaign suffix reproduces only that campaign.
     const isRoughOne = /\.rough\.\d+[ab]$/.test(seed)
     const isOne = isRoughOne || /\.\d+$/.test(seed)
     const seeds = isOne
@@ -66,7 +64,7 @@ export async function crashCycles(
       if (result.violation === undefined) return
       broken ??= result
       report(`seed ${each}: ${result.violation}`)
-      report(`repeat: npm run crash -- --seed ${each} --cycles ${left}`)
+      report(`reproduce with: npm run crash -- --seed ${each} --cycles ${left}`)
     }
     await mapBounded(campaignsAtOnce, seeds, async (each) => run(each, isRoughOne))
     const isRough = (): boolean => missing().length > 0 && broken === undefined
@@ -81,7 +79,6 @@ export async function crashCycles(
   return { cycleCount: done, seconds, counts, missing: missing(), broken }
 }
 
-/** The verdict as one line. */
 export function lineOf({ cycleCount, seconds, counts, missing, broken }: CrashVerdict): string {
   const facts = [...counts].sort().map(([what, count]) => `${what} ${count}`)
   const what = [`${cycleCount} cycles in ${seconds.toFixed(1)} s`, ...facts].join(', ')

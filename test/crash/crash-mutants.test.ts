@@ -1,17 +1,17 @@
-/** The crash cycles bite: bugs of the kind that they are there for do not get through. */
+/** Checks that the crash cycles detect injected durability bugs. */
 import { expect, test } from 'vitest'
 import { compiler } from './power-loss/compile.ts'
 import { findCrashMutants } from './find-mutants.ts'
 import { crashMutants } from './mutants.ts'
 
-/** One that loses bytes, and one that loses a name; `npm run crash -- --mutants` looks for all. */
+/** One mutant loses bytes and one loses a directory entry. `npm run crash -- --mutants` runs all of them. */
 const quickOnes = [
-  'appends are answered before they are durable',
+  'appends are acknowledged before they are durable',
   'the directory of a new journal file is not synced',
 ]
 
 test.skipIf(compiler === undefined)(
-  'planted bugs lose something (needs a C compiler)',
+  'the crash cycles detect mutants that lose data (needs a C compiler)',
   async () => {
     const mutants = crashMutants.filter(({ name }) => quickOnes.includes(name))
     expect(mutants).toHaveLength(quickOnes.length)

@@ -1,15 +1,17 @@
-/** Plants each bug into the workers of the crash cycles and looks whether the driver notices. */
+/**
+ * Mutation testing for the crash cycles: injects each mutant into the workers and checks that the driver detects it.
+ */
 import { crashCycles } from './crash-cycles.ts'
 import { type CrashMutant } from './mutants.ts'
 
 export interface CrashFinding {
   readonly mutant: CrashMutant
   readonly isFound: boolean
-  /** The violation that gave the bug away, or how long it was looked for. */
+  /** The violation that exposed the mutant, or the number of cycles that ran without one. */
   readonly evidence: string
 }
 
-/** Gives every bug the same seed and at most so many cycles, one after the other. */
+/** Runs the mutants in sequence, each with the same seed and at most `cycleCount` cycles. */
 export async function findCrashMutants(
   mutants: readonly CrashMutant[],
   cycleCount: number,
@@ -18,8 +20,8 @@ export async function findCrashMutants(
   const findings: CrashFinding[] = []
   for (const mutant of mutants) {
     const { broken, cycleCount: done } = await crashCycles({ seed: 'mutants', cycleCount, mutant })
-    const evidence = broken?.violation?.split('\n')[0] ?? `nothing in ${done} cycles`
-    // An edit that matches nothing, or a module that is not loaded, ends each worker by itself.
+    const evidence = broken?.violation?.split('\n')[0] ?? `no violation in ${done} cycles`
+    // A worker also exits if the edit does not match or its module is not loaded. That is not a detection.
     const isPlanted = !evidence.includes('matches') && !evidence.includes('never loaded')
     const finding = { mutant, isFound: broken !== undefined && isPlanted, evidence }
     onFinding(finding)

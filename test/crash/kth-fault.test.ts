@@ -1,8 +1,10 @@
 /**
- * ENOSPC, EIO, a failed sync and a torn write at every k-th act, k = 1 … 300: nothing that was
- * acknowledged is gone, unless the log is reported as one that another replica must give again; no
- * byte is wrong; the fault has a name. In the simulator with the power lost afterwards, and on real files and
- * LevelDB. The gate tries a sample; `KTH_FAULTS=all` every k.
+ * Injects ENOSPC, EIO, a failed sync or a torn write at the k-th storage operation, for k from 1 to 300. No
+ * acknowledged record may be lost unless the log is reported as unclean, no byte may be wrong, and the failure must be
+ * a `StorageFault`.
+ *
+ * The tests run in the simulator, followed by a power loss, and on real files with LevelDB. CI samples k, and
+ * `KTH_FAULTS=all` tries every value.
  */
 import { existsSync, mkdtempSync, readdirSync, readlinkSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -30,7 +32,7 @@ interface Fault {
   readonly k: number
 }
 
-/** `wrong`: the rules that were broken, in words. `hasFailed`: whether the fault struck at all. */
+/** The violations of one run, and whether the fault was triggered at all. */
 interface Run {
   readonly wrong: readonly string[]
   readonly hasFailed: boolean
@@ -89,7 +91,7 @@ async function onRealFiles(fault: Fault): Promise<Run> {
   }
 }
 
-/** Resolves when nothing was begun for two flush intervals, however slow the disk is. */
+/** Resolves once no operation has started for two flush intervals, however slow the disk is. */
 async function cameToRest(ports: FaultyPorts, clock: Clock): Promise<void> {
   for (let seen = -1; seen !== ports.actCount;) {
     seen = ports.actCount
@@ -97,7 +99,7 @@ async function cameToRest(ports: FaultyPorts, clock: Clock): Promise<void> {
   }
 }
 
-/** The files below a path that this process has open; empty where there is no /proc. */
+/** Lists this process's open files under a path. Returns nothing on systems without /proc. */
 function openFilesIn(root: string): readonly string[] {
   const folder = '/proc/self/fd'
   if (!existsSync(folder)) return []
@@ -106,28 +108,31 @@ function openFilesIn(root: string): readonly string[] {
       const file = readlinkSync(path.join(folder, name))
       return file.startsWith(root) ? [file] : []
     } catch {
-      return [] // closed since
+      return [] // The descriptor has been closed.
     }
   })
 }
 
-test.each(faultKinds)('%s at a k-th act, k = 1 … 300, in the simulator', async (kind) => {
-  // The kinds take steps of 11, 12, 13 and 14, so that they strike at different acts.
-  const step = isFull ? 1 : 11 + faultKinds.indexOf(kind)
-  for (let k = 1; k <= kMax; k += step) {
-    const { wrong, hasFailed } = await inSimulation({ kind, k })
-    expect(wrong, `${kind} ${k}`).toEqual([])
-    expect(hasFailed, `${kind} ${k}`).toBe(true)
-  }
-})
+test.each(faultKinds)(
+  'storage survives a %s fault at the k-th operation, k = 1 … 300, in the simulator',
+  async (kind) => {
+    // The fault kinds use steps of 11, 12, 13 and 14, so that they hit different operations.
+    const step = isFull ? 1 : 11 + faultKinds.indexOf(kind)
+    for (let k = 1; k <= kMax; k += step) {
+      const { wrong, hasFailed } = await inSimulation({ kind, k })
+      expect(wrong, `${kind} ${k}`).toEqual([])
+      expect(hasFailed, `${kind} ${k}`).toBe(true)
+    }
+  },
+)
 
 const onRealFilesMs = isFull ? 600_000 : 30_000
 test.each(faultKinds)(
-  '%s at a k-th act on real files and LevelDB',
+  'storage survives a %s fault at the k-th operation on real files and LevelDB',
   async (kind) => {
     const places: number[] = []
     for (let k = 1; k <= kMax; k += isFull ? 1 : Math.max(1, Math.floor(k / 2))) places.push(k)
-    // A run mostly waits for the table to come to rest.
+    // Runs are concurrent, because each spends most of its time waiting for the table to become idle.
     const runs = await mapBounded(6, places, async (k) => ({
       k,
       ...(await onRealFiles({ kind, k })),

@@ -1,6 +1,6 @@
 /**
- * Checks that the shim notes each call that changes files, and that `losePower` leaves of unsynced and synced
- * changes what a power loss leaves.
+ * Tests the power-loss simulation itself: the shim must record every call that changes files, and `losePower` must keep
+ * synced changes and discard unsynced ones.
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -46,7 +46,7 @@ describe.skipIf(compiler === undefined)('the power-loss shim (needs a C compiler
     rmSync(base, { recursive: true, force: true })
   })
 
-  /** Where one file is worked on, without and with a sync; the power goes afterwards. */
+  /** Runs one call under the shim, simulates a power loss, and returns the watched directory. */
   function after(
     call: string,
     how: Pick<PowerLoss, 'bytes' | 'names'>,
@@ -87,47 +87,50 @@ describe.skipIf(compiler === undefined)('the power-loss shim (needs a C compiler
   const none = { bytes: 'none', names: 'none' } as const
   const all = { bytes: 'all', names: 'all' } as const
 
-  test.each(calls.bytes)('%s: gone without a sync, there with one', (call) => {
+  test.each(calls.bytes)('%s is lost without a sync and survives with one', (call) => {
     expect(read(after(call, none, withFile))).toBe(old)
     const whole = read(after(call, all, withFile))
     expect(whole).not.toBe(old)
     expect(read(after(`${call}+sync`, none, withFile))).toBe(whole)
   })
 
-  test.each(calls.durable)('%s: there without a sync', (call) => {
+  test.each(calls.durable)('%s survives without a sync', (call) => {
     expect(read(after(call, none, withFile))).toBe(`${'a'.repeat(3000)}${'b'.repeat(6000)}`)
   })
 
-  test.each(calls.creations)('%s: a new name is gone until its directory is synced', (call) => {
+  test.each(calls.creations)('%s: a new file is lost unless its directory is synced', (call) => {
     const nothing = (): void => undefined
     expect(read(after(call, none, nothing))).toBeUndefined()
     expect(read(after(`${call}+sync`, none, nothing))).toBeDefined()
   })
 
-  test.each(calls.removals)('%s: the file is back until its directory is synced', (call) => {
-    expect(read(after(call, none, withFile))).toBe(old)
-    expect(read(after(`${call}+sync`, none, withFile))).toBeUndefined()
-  })
+  test.each(calls.removals)(
+    '%s: a removed file reappears unless its directory is synced',
+    (call) => {
+      expect(read(after(call, none, withFile))).toBe(old)
+      expect(read(after(`${call}+sync`, none, withFile))).toBeUndefined()
+    },
+  )
 
-  test.each(calls.renames)('%s: both names are back until the directory is synced', (call) => {
+  test.each(calls.renames)('%s: a rename is undone unless its directory is synced', (call) => {
     const lost = after(call, none, withBoth)
     expect([read(lost), read(lost, 'other')]).toEqual([old, 'other'])
     const kept = after(`${call}+sync`, none, withBoth)
     expect([read(kept), read(kept, 'other')]).toEqual([undefined, old])
   })
 
-  test('a torn write leaves whole sectors of the old and of the new bytes', () => {
+  test('a torn write leaves each sector entirely old or entirely new', () => {
     const torn = read(after('pwrite', { bytes: 'sectors', names: 'all' }, withFile)) ?? ''
     const sectors = Array.from({ length: 16 }, (_, index) =>
       torn.slice(index * 512, index * 512 + 512),
     )
-    // The write covers the bytes from 3000 to 9000: the sectors from the sixth on are all its own.
+    // The write covers bytes 3000 to 9000, so the sectors from index 6 on are entirely inside it.
     expect(new Set(sectors.slice(6).map((sector) => new Set(sector).size))).toEqual(new Set([1]))
     expect(torn).toContain('a')
     expect(torn).toContain('b')
   })
 
-  test('Node and LevelDB make no call that the shim does not see', async () => {
+  test('the shim intercepts every call that Node and LevelDB make', async () => {
     const made = after('node ', none, (root) => {
       for (const name of ['table', 'files']) mkdirSync(path.join(root, name))
       writeFileSync(path.join(root, 'files', 'there'), old)

@@ -1,7 +1,7 @@
 /**
- * The messages of a storage worker to the driver, over a pipe that outlives the worker. They are written with
- * a blocking call before the disk is touched. So whatever reached the disk was told before, and an
- * acknowledgement that was told was given.
+ * The messages from a crash worker to the driver, over a pipe that outlives the worker. A message is written with a
+ * blocking call before the disk is touched. Therefore everything on disk has been reported, and every reported
+ * acknowledgement was really given.
  */
 import { writeSync } from 'node:fs'
 import { type Readable } from 'node:stream'
@@ -11,7 +11,7 @@ import { type FlushMode } from '../../src/engine/storage/log-policy.ts'
 import { type MarkedEnd } from '../../src/engine/storage/log-query.ts'
 import { type FoundLog, type LogModel } from '../../src/sim/storage/log-model.ts'
 
-/** Something that a user of a log asked or was answered. */
+/** An operation on a log, or its acknowledgement, as a call on the log's model. */
 export type ModelEvent =
   | { readonly type: 'presence'; readonly presence: LogModel['presence'] }
   | { readonly type: 'flush'; readonly flush: FlushMode }
@@ -31,7 +31,7 @@ export type Message =
       readonly type: 'opened'
       readonly report: DirectoryReport
       readonly markedEnd: MarkedEnd | undefined
-      /** By the index of the log; absent if the directory has none. */
+      /** Indexed by log. An entry is undefined if the directory does not contain that log. */
       readonly logs: readonly (FoundLog | undefined)[]
       readonly lastEpochs: readonly (number | undefined)[]
     }
@@ -40,22 +40,22 @@ export type Message =
   | { readonly type: 'violated'; readonly message: string }
   | { readonly type: 'closed' }
 
-/** The first line on a worker's standard input; then comes `go`, and later `stop`. */
+/** The first line on a worker's standard input. The commands `go` and `stop` follow. */
 export interface Begin {
   readonly path: string
   readonly seed: string
   readonly cycle: number
-  /** Another one after each power loss. */
+  /** Changes after each power loss. */
   readonly bootId: string
-  /** As the driver's models have them: they change with the work. */
+  /** Each log's flush mode according to the driver's model. The workload can change it. */
   readonly flushes: readonly FlushMode[]
-  /** How far each log was offered to compaction; null: it is not compacted. */
+  /** The offset up to which each log was offered to compaction, or null if the log is not compacted. */
   readonly compactedTo: readonly (number | null)[]
 }
 
 const lengthBytes = 4
 
-/** Writes a message; it is in the pipe when this returns. */
+/** Writes a message synchronously, so that it is in the pipe on return. */
 export function say(pipe: number, message: Message): void {
   const body = v8.serialize(message)
   const framed = Buffer.alloc(lengthBytes + body.length)
@@ -64,7 +64,7 @@ export function say(pipe: number, message: Message): void {
   for (let at = 0; at < framed.length;) at += writeSync(pipe, framed, at)
 }
 
-/** Reads all messages of a worker, up to the last whole one. */
+/** Reads a worker's messages until the pipe closes. An incomplete last message is ignored. */
 export async function hear(pipe: Readable, receive: (message: Message) => void): Promise<void> {
   let rest: Buffer = Buffer.alloc(0)
   for await (const chunk of pipe as AsyncIterable<Buffer>) {

@@ -1,4 +1,7 @@
-/** Draws the shape of a campaign of crashes from its seed: settings, logs and kind of directory. */
+/**
+ * Derives the configuration of a crash campaign from its seed: the storage settings, the logs and the kind of
+ * directory.
+ */
 import { clusterId, nodeId } from '../../src/base/id.ts'
 import { type Random, seededRandom } from '../../src/base/random.ts'
 import { levelStores } from '../../src/edge/leveldb/level-stores.ts'
@@ -13,18 +16,17 @@ import { drawSettings } from '../../src/sim/storage/storage-world.ts'
 
 const kib = 1024
 
-/** A campaign. */
 export interface Shape {
-  /** One log, and the mark follows each group. */
+  /** A metadata directory has one log, and writes the commit mark after every group. */
   readonly isMetadata: boolean
   readonly settings: StorageSettings
   readonly flushes: readonly FlushMode[]
-  /** By log. */
+  /** Indexed by log. */
   readonly areCompacted: readonly boolean[]
   readonly segmentBytes: number
 }
 
-/** The shape of a seed; every fifth is a directory of metadata. */
+/** One seed in five gets a metadata directory. */
 export function shapeOf(seed: string): Shape {
   const random = seededRandom(seed).fork('shape')
   const isMetadata = random.chance(0.2)
@@ -34,7 +36,7 @@ export function shapeOf(seed: string): Shape {
   return {
     areCompacted: Array.from({ length: count }, () => !isMetadata && keyed.chance(0.3)),
     isMetadata,
-    // In every run some of the batches that go straight to a file go to a log's own file, and some to a shared one.
+    // Ensures that some direct writes go to a log's dedicated file and others to a shared file.
     settings: { ...settings, ownFileBytesMin: 1.5 * settings.directBytesMin },
     flushes: Array.from({ length: count }, () => flushOf(isMetadata, random)),
     segmentBytes: random.chance(0.5) ? 16 * kib : 64 * kib,
@@ -47,13 +49,13 @@ function flushOf(isMetadata: boolean, random: Random): FlushMode {
 
 const owner = { clusterId: clusterId('C'.repeat(22)), nodeId: nodeId(1) }
 
-/** Makes the directory, outside of any crash. */
+/** Formats the directory before the first cycle, without crashes. */
 export async function formatDirectory(path: string): Promise<void> {
   const ports = { files: systemFileStore(), stores: levelStores(), entropy: systemEntropy() }
   await LogDirectory.format({ ...ports, ...owner, path })
 }
 
-/** How the directory is opened, on this host's files. */
+/** The options that open the directory on the real file system. */
 export function openOptions(
   path: string,
   { settings, isMetadata }: Shape,

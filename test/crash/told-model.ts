@@ -1,6 +1,6 @@
 /**
- * A log's model that exists twice. The worker tells each call over the pipe before it makes it, and the
- * driver makes the same call on its own model, which survives the worker.
+ * Keeps the model of a log in both the worker and the driver. The worker reports each call over the pipe before it
+ * applies the call. The driver replays it on its own model, which survives the worker.
  */
 import { type FlushMode } from '../../src/engine/storage/log-policy.ts'
 import { CompactedLog } from '../../src/sim/storage/compacted-log.ts'
@@ -8,11 +8,11 @@ import { type FoundLog, LogModel } from '../../src/sim/storage/log-model.ts'
 import { type ActorModel } from '../../src/sim/storage/storage-actor.ts'
 import { type ModelEvent } from './protocol.ts'
 
-/** The worker's side. */
+/** The worker's model, which reports every change to the driver. */
 export class ToldModel implements ActorModel {
   readonly index: number
   readonly compacted?: CompactedLog
-  /** Set anew in each worker: the number of its cycle says where epochs go on. */
+  /** Each worker derives its first epoch from its cycle number, so that epochs never decrease. */
   epoch = 0
   readonly #inner: LogModel
   readonly #tell: (event: ModelEvent) => void
@@ -21,7 +21,7 @@ export class ToldModel implements ActorModel {
     of: {
       readonly index: number
       readonly flush: FlushMode
-      /** How far the log was offered to compaction; null: it is not compacted. */
+      /** The offset up to which the log was offered to compaction, or null if the log is not compacted. */
       readonly compactedTo: number | null
     },
     tell: (event: ModelEvent) => void,
@@ -37,7 +37,7 @@ export class ToldModel implements ActorModel {
     this.#tell = tell
   }
 
-  /** Takes the state of the log from the directory, which the driver has compared with its model. */
+  /** Initializes the model from the recovered log, which the driver verifies against its own model. */
   adopt(found: FoundLog | undefined): void {
     this.#inner.presence = found === undefined ? 'gone' : 'there'
     if (found !== undefined) this.#inner.adopt(found)
@@ -114,7 +114,7 @@ export class ToldModel implements ActorModel {
   }
 }
 
-/** Makes the call on the driver's model that the worker told. */
+/** Applies a reported event to a model. */
 export function perform(model: LogModel, event: ModelEvent): void {
   switch (event.type) {
     case 'presence':

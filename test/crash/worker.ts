@@ -1,7 +1,7 @@
 /**
- * A storage process that the driver starts and kills: opens the directory, tells what is in it, and on `go`
- * lets one user a log work on it (`src/sim/storage/storage-actor.ts`, as in the simulator), on real files and
- * a real LevelDB. Standard input brings its orders, descriptor 3 takes its reports.
+ * The storage process that the crash driver starts and kills. It opens the directory on real files and LevelDB, and
+ * reports its contents. On `go` it runs one of the simulator's actors (`src/sim/storage/storage-actor.ts`) per log.
+ * Commands arrive on standard input, and reports go to file descriptor 3.
  */
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -15,7 +15,7 @@ import { type Begin, say } from './protocol.ts'
 import { openOptions, shapeOf } from './shape.ts'
 import { ToldModel } from './told-model.ts'
 
-/** More than one cycle can use. */
+/** More epochs than one cycle can use. */
 const epochsPerCycle = 1000
 
 const pipe = 3
@@ -26,7 +26,7 @@ process.exit(0)
 
 async function order(): Promise<string> {
   const { value, done } = await orders.next()
-  // The driver is gone.
+  // The driver has exited.
   if (done === true) process.exit(0)
   return value
 }
@@ -60,7 +60,7 @@ async function work({ path, seed, cycle, bootId, flushes, compactedTo }: Begin):
     model: ToldModel,
     draws: ReturnType<typeof seededRandom>,
   ): StorageActor {
-    // This worker does not know whether an earlier one was still to change the log's flush mode.
+    // An earlier worker may have been killed during a change of the flush mode, so the mode is unknown.
     model.epoch = cycle * epochsPerCycle
     model.isModeKnown = false
     return new StorageActor({
@@ -81,7 +81,7 @@ async function work({ path, seed, cycle, bootId, flushes, compactedTo }: Begin):
   }
 }
 
-/** Tells what is in the directory, and takes it as the truth. */
+/** Reports the recovered logs to the driver, and initializes the worker's models from them. */
 async function tell(directory: LogDirectory, models: readonly ToldModel[]): Promise<void> {
   const logs = models.map(({ index }) => directory.find(topicOf(index), partition))
   const found = await Promise.all(

@@ -21,7 +21,7 @@ const planted: Mutant = {
 // The parent process only forks workers. It loads the scenario anyway, because `plant.ts` fails if its edit is unused.
 const imports = [
   '--import',
-  `${root}test/sim/mutants/plant.ts`,
+  new URL('mutants/plant.ts', import.meta.url).href,
   '--import',
   `${root}${planted.file}`,
 ]

@@ -256,7 +256,8 @@ async function untilNoneLeft<T>(
 ): Promise<void> {
   const limitAtMs = performance.now() + limitMs
   for (let left = await attempt(items); left.length > 0; left = await attempt(left)) {
-    if (performance.now() > limitAtMs) throw new Error(`timed out retrying ${JSON.stringify(left[0])}`)
+    if (performance.now() > limitAtMs)
+      throw new Error(`timed out retrying ${JSON.stringify(left[0])}`)
     await pause(retryMs)
   }
 }

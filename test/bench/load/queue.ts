@@ -31,6 +31,7 @@ export async function queue(spec: LoadSpec, work: QueueWork): Promise<LoadResult
     await client.queue(topic, { group }).run(handle, { signal, onFailure: () => 'stop' })
   })
   await Promise.all(workers)
-  if (result === undefined) throw new Error(`the workers received ${count} of ${recordCount} records`)
+  if (result === undefined)
+    throw new Error(`the workers received ${count} of ${recordCount} records`)
   return result
 }

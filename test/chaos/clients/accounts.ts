@@ -116,7 +116,10 @@ export function judgeAccounts(
     if (outcomes.get(id) === 'aborted')
       violations.push({ rule: 'L9', message: `${id} was aborted but is visible` })
     else if (sum !== 0)
-      violations.push({ rule: 'T1', message: `the total is off by ${sum}: ${id} is only partly visible` })
+      violations.push({
+        rule: 'T1',
+        message: `the total is off by ${sum}: ${id} is only partly visible`,
+      })
     else if (sides.length > 2)
       violations.push({ rule: 'L6', message: `${id} appears ${sides.length / 2} times` })
   }

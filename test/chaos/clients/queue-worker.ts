@@ -18,7 +18,8 @@ for (;;) {
   try {
     await queue.run(
       ({ partition, offset }, { attempt }) => {
-        if (attempt === 1 && offset % failingEvery === 0) throw new Error('injected failure of the first attempt')
+        if (attempt === 1 && offset % failingEvery === 0)
+          throw new Error('injected failure of the first attempt')
         tell({ type: 'handled', partition, from: offset, to: offset + 1, atMs: Date.now() })
       },
       // No record may be dead-lettered, no matter how often its workers are killed.

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { until } from '../until.ts'
 
-test("after a kill, a later janitor finishes before the janitor that was started first", async () => {
+test('after a kill, a later janitor finishes before the janitor that was started first', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'sluice-janitor-'))
   const [made, said] = [join(folder, 'made'), join(folder, 'said')]
   const program = (name: string, begin: string, end: string): string => {

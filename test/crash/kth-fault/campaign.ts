@@ -1,7 +1,7 @@
 /**
- * One run with one fault: several logs of both flush modes are written, settled, rolled and cut until
- * the fault strikes or the work is done; then the directory is opened again without faults, and what
- * was acknowledged is looked for.
+ * One run with a single injected fault. Logs of both flush modes are written, checkpointed, rolled and truncated until
+ * the fault occurs or the workload ends. The directory is then reopened without faults and checked for all acknowledged
+ * records.
  */
 import { compareBytes, concatBytes } from '../../../src/base/bytes.ts'
 import { offset } from '../../../src/base/id.ts'
@@ -10,13 +10,13 @@ import { type LogDirectory } from '../../../src/engine/storage/log-directory.ts'
 import { type PartitionLog } from '../../../src/engine/storage/partition-log.ts'
 import { makeBatch, makeLog, readAll, topicOf } from '../../../src/sim/storage/storage-world.ts'
 
-/** Where a run happens. */
+/** The environment of a run: the simulator or real files. */
 export interface Place {
-  /** Opens the directory, with the faults or without. */
+  /** Opens the directory with or without fault injection. */
   readonly open: (isFaulty: boolean) => Promise<LogDirectory>
-  /** Lets the table and the settler come to rest. */
+  /** Waits until the table and the checkpointer are idle. */
   readonly rest: () => Promise<void>
-  /** Ends the process, or closes what is left of it. */
+  /** Cuts the simulated power, or closes the real directory. */
   readonly end: (directory: LogDirectory | undefined) => Promise<void>
 }
 
@@ -24,16 +24,16 @@ interface Tracked {
   readonly index: number
   readonly mode: 'ack' | 'interval'
   batches: { readonly next: number; readonly bytes: Uint8Array }[]
-  /** Everything below was acknowledged. */
+  /** All records below this offset were acknowledged. */
   acked: number
-  /** The batches before each cut: a log that is opened as unclean may have them again. */
+  /** The batches before each truncation. They may reappear in a log that is recovered as unclean. */
   readonly former: (readonly { readonly bytes: Uint8Array }[])[]
 }
 
 const rounds = 22
 const segmentBytes = 24 * 1024
 
-/** Runs it; what is wrong, in words, or nothing. */
+/** Runs the workload and returns the violations. */
 export async function runWithFault(place: Place): Promise<readonly string[]> {
   const logs: Tracked[] = [0, 1, 2, 3].map((index) => ({
     index,
@@ -51,8 +51,8 @@ export async function runWithFault(place: Place): Promise<readonly string[]> {
   } catch (cause) {
     if (!(cause instanceof StorageFault)) wrong.push(`not a storage fault: ${String(cause)}`)
     else if (directory !== undefined && directory.state() === 'online' && cause.code === 'poisoned')
-      wrong.push(`poisoned and online: ${cause.message}`)
-    else if (cause.message.length === 0) wrong.push('a fault without a name')
+      wrong.push(`the directory is poisoned but online: ${cause.message}`)
+    else if (cause.message.length === 0) wrong.push('a storage fault has no message')
   }
   const wasNoSpace = directory?.state() !== 'offline'
   await place.end(directory)
@@ -116,14 +116,15 @@ async function compare(
   mustBeWhole: boolean,
 ): Promise<readonly string[]> {
   const log = directory.logs().find(({ topicId }) => topicId === topicOf(index))
-  if (log === undefined) return acked > 0 ? [`log ${index} is gone, ${acked} acknowledged`] : []
+  if (log === undefined)
+    return acked > 0 ? [`log ${index} is missing, but was acknowledged up to ${acked}`] : []
   const found = concatBytes(await readAll(log))
   const isExcused = directory.report.uncleanLogs.some(({ topicId }) => topicId === topicOf(index))
   const wrong: string[] = []
   if (![batches, ...(isExcused ? former : [])].some((each) => isPrefix(found, each)))
-    wrong.push(`log ${index}: other bytes than were appended`)
+    wrong.push(`log ${index} contains bytes that were not appended`)
   if (log.endOffset() < acked && (mustBeWhole || !isExcused))
-    wrong.push(`log ${index} ends at ${log.endOffset()}, acknowledged to ${acked}`)
+    wrong.push(`log ${index} ends at ${log.endOffset()}, but was acknowledged up to ${acked}`)
   return wrong
 }
 

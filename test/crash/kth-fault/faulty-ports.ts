@@ -1,6 +1,6 @@
 /**
- * Storage ports that fail once, at the k-th write or sync, and pass everything else on: for real files and
- * LevelDB as for the simulator's. After the fault they count who writes to what failed.
+ * Wraps the storage ports so that the k-th write or sync fails once and all other operations pass through. It works
+ * with both the real ports and the simulator's.
  */
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { StorageFault } from '../../../src/engine/ports/fault.ts'
@@ -10,13 +10,12 @@ import {
   type KeyValueStores,
 } from '../../../src/engine/ports/key-value-store.ts'
 
-/** `torn`: a write leaves a part of its bytes; `sync`: the bytes are there, and may be gone. */
+/** With `torn`, a write stores only part of its bytes. With `sync`, the bytes are written but may not be durable. */
 export type FaultKind = 'no-space' | 'io' | 'sync' | 'torn'
 
-/** All of them. */
 export const faultKinds: readonly FaultKind[] = ['no-space', 'io', 'sync', 'torn']
 
-/** Fails the `k`-th write, or sync, of both ports. */
+/** Counts operations across both ports, and fails the `k`-th one that matches the kind of fault. */
 export class FaultyPorts {
   readonly files: FileStore
   readonly stores: KeyValueStores
@@ -37,12 +36,12 @@ export class FaultyPorts {
     }
   }
 
-  /** Whether the k-th act came. */
+  /** Whether the fault has been triggered. */
   get hasFailed(): boolean {
     return this.#hasFailed
   }
 
-  /** Writes, syncs and new names so far, the failed one and those after it included. */
+  /** The number of writes, syncs, creations and renames so far, including the failed one and those after it. */
   get actCount(): number {
     return this.#actCount
   }

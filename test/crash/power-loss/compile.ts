@@ -1,8 +1,8 @@
-/** Compiles C sources of this folder into a directory that the caller removes. Absent: no compiler. */
+/** Compiles the C sources of the power-loss simulation into a directory that the caller removes. */
 import { execFileSync } from 'node:child_process'
 import path from 'node:path'
 
-/** The C compiler of the host, by name; the tests that need one say so when there is none. */
+/** The host's C compiler, or undefined if there is none. Tests that need a compiler report its absence. */
 export const compiler: string | undefined = ['cc', 'gcc', 'clang'].find((name) => {
   try {
     execFileSync(name, ['--version'], { stdio: 'ignore' })
@@ -12,9 +12,9 @@ export const compiler: string | undefined = ['cc', 'gcc', 'clang'].find((name) =
   }
 })
 
-/** Compiles `shim.c` to a library, or another source to a program; the path of what was made. */
+/** Compiles `shim.c` to a shared library or `probe.c` to an executable, and returns the output path. */
 export function compile(source: 'shim.c' | 'probe.c', into: string): string {
-  if (compiler === undefined) throw new Error('there is no C compiler')
+  if (compiler === undefined) throw new Error('no C compiler found')
   const isLibrary = source === 'shim.c'
   const made = path.join(into, isLibrary ? 'shim.so' : 'probe')
   const flags = ['-Wall', '-Wextra', '-Werror', '-O1', '-o', made]

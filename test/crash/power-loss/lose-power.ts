@@ -1,13 +1,13 @@
 /**
- * Takes back from a directory what a power loss would take, after a process worked in it under the shim:
- * everything that a sync covered stays, and of the rest chance decides. Afterwards all that is there is
- * durable.
+ * Simulates a power loss on a directory that a process has modified under the shim. Every change covered by a sync
+ * survives, and the others survive at random. Afterwards, everything that remains counts as durable.
  *
- * Bytes: a write survives whole, not at all, or in part (by sectors of 512 bytes or pages of 4 KiB); files of
- * stdio end anywhere between their size at the last sync and their present one. Names: any of the changes
- * that no sync of their directory covered may be missing. In directories that are `journaled` they go in
- * order, and the sync of a file covers its own name: LevelDB asks that of its file system (ext4, xfs, btrfs
- * do so), our own files do not.
+ * Data: a write survives entirely, not at all, or in part, by sectors of 512 bytes or pages of 4 KiB. A file written
+ * through stdio is truncated anywhere between its size at the last sync and its current size.
+ *
+ * Directory entries: any change that no directory sync covered may be lost. In `journaled` directories, changes persist
+ * in order, and syncing a file also persists its entry. LevelDB requires this behavior, which ext4, xfs and btrfs
+ * provide. Sluice's own files do not rely on it.
  */
 import {
   closeSync,
@@ -28,33 +28,32 @@ import path from 'node:path'
 import { type Random } from '../../../src/base/random.ts'
 import { type BytesChange, type NameChange, type Notes, readNotes, type Sync } from './notes.ts'
 
-/** How much survives of the writes that no sync covered. */
+/** The fate of unsynced writes. With `some`, each write independently survives or is lost. */
 export type Survival = 'all' | 'none' | 'some' | 'sectors' | 'pages'
 
-/** Where, and how bad. */
+/** The location and severity of a power loss. */
 export interface PowerLoss {
-  /** The watched directory. */
+  /** The directory that the shim watched. */
   readonly root: string
-  /** Where the shim wrote; emptied. */
+  /** The directory with the shim's undo log. `losePower` empties it. */
   readonly notes: string
-  /** Directories, by their name under the root, in which names are journaled. */
+  /** The directories, relative to the root, whose entries persist in order. */
   readonly journaled: readonly string[]
   readonly random: Random
   readonly bytes: Survival
   readonly names: 'all' | 'none' | 'some'
 }
 
-/** How much was taken back. */
+/** Counts of the changes that a power loss discarded. */
 export interface Lost {
   readonly writes: number
   readonly names: number
-  /** Bytes off the ends of files that stdio wrote. */
+  /** Bytes truncated from files written through stdio. */
   readonly tailBytes: number
 }
 
-/** Takes back what the power loss takes. */
 export function losePower(loss: PowerLoss): Lost {
-  // Killed before its first call: it changed nothing.
+  // The process was killed before its first call, so nothing changed.
   if (!existsSync(path.join(loss.notes, 'undo'))) return { writes: 0, names: 0, tailBytes: 0 }
   const notes = readNotes(path.join(loss.notes, 'undo'))
   const inodes = presentInodes(loss)
@@ -70,7 +69,7 @@ function keptIn({ notes }: PowerLoss): string {
   return path.join(notes, 'kept')
 }
 
-/** A path for each file that has, or had, a name. */
+/** Maps each inode to a path, including the inodes of files that were unlinked or replaced. */
 function presentInodes(loss: PowerLoss): ReadonlyMap<number, string> {
   const found = new Map<number, string>()
   const directories = [loss.root, keptIn(loss)]
@@ -83,7 +82,7 @@ function presentInodes(loss: PowerLoss): ReadonlyMap<number, string> {
   return found
 }
 
-/** True when a sync of `inode` that began after the change was over has ended well. */
+/** Whether the change was durable on return, or a sync of `inode` started after it completed and succeeded. */
 function isCovered(
   change: BytesChange | NameChange,
   inode: number,
@@ -142,7 +141,7 @@ function loseBytes(notes: Notes, loss: PowerLoss, inodes: ReadonlyMap<number, st
   return lost
 }
 
-/** Takes all changes back, newest first, then makes those again that survive, oldest first. */
+/** Undoes all changes, newest first, then redoes the surviving ones, oldest first. Returns the number lost. */
 function rewrite(
   at: string,
   changes: readonly BytesChange[],
@@ -167,7 +166,7 @@ function rewrite(
     }
     const bytes = after.get(change) ?? new Uint8Array(0)
     const ranges = parts === 'whole' ? [{ from: 0, to: bytes.length }] : parts
-    // A call that the end of the process cut short may have written less than it noted.
+    // A call that was interrupted by the kill may have written less than the shim recorded.
     for (const { from, to } of ranges)
       if (from < bytes.length)
         writeSync(file, bytes, from, Math.min(to, bytes.length) - from, change.position + from)
@@ -186,7 +185,7 @@ interface Range {
   readonly to: number
 }
 
-/** The parts of a write, by bytes from its start, that the disk has. */
+/** Returns the byte ranges of a write that reached the disk, relative to the start of the write. */
 function survivingParts(
   { position, bytes }: BytesChange,
   { bytes: how, random }: PowerLoss,
@@ -225,7 +224,7 @@ function loseNames(notes: Notes, loss: PowerLoss): number {
   return lost
 }
 
-/** Which of a directory's changes are on the disk, as a decision for one after the other. */
+/** Returns a predicate that decides which changes of a directory's entries reached the disk. */
 function survivingNames(
   directory: string,
   { syncs, names }: Notes,
@@ -245,7 +244,7 @@ function survivingNames(
   return (change) => firstLost < 0 || mine.indexOf(change) < firstLost
 }
 
-/** Takes all changes of names back, then makes those again that survive, and puts the files there. */
+/** Undoes all changes of a directory's entries, redoes the surviving ones, and relinks the files accordingly. */
 function renameIn(
   directory: string,
   changes: readonly NameChange[],
@@ -293,7 +292,7 @@ function namesIn(directory: string): ReadonlyMap<string, number> {
   )
 }
 
-/** Every file that lost its name is kept aside; from there it gets the one it shall have. */
+/** Relinks files from their current names to their target names, by way of the `kept` directory. */
 function place(
   present: ReadonlyMap<string, number>,
   wanted: ReadonlyMap<string, number>,

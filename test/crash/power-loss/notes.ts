@@ -1,20 +1,20 @@
 /**
- * Reads what the shim wrote down: changes of bytes and names in the order in which they began, each
- * with whether it is over, and the syncs. The layout is that of `struct record` in `shim.c`.
+ * Parses the shim's undo log: changes of data and directory entries in the order in which they started, their
+ * completion status, and the syncs. The record layout is `struct record` in `shim.c`.
  */
 import { readFileSync, truncateSync } from 'node:fs'
 
 interface Noted {
-  /** Numbers grow with time, over all records. */
+  /** The record's position in the undo log, which orders all records in time. */
   readonly at: number
-  /** Absent: the process ended during the call, and no other has begun since. It may have happened. */
+  /** Undefined if the process died during the call and no other has started since. The call may have taken effect. */
   doneAt: number | undefined
   hasFailed: boolean
-  /** It was durable when it returned (O_DSYNC). */
+  /** Whether the change was durable when the call returned (O_DSYNC). */
   isDurable: boolean
 }
 
-/** A write, or a change of a file's size; `before` stood at `position`. */
+/** A write or a resize. `before` holds the previous bytes at `position`. */
 export interface BytesChange extends Noted {
   readonly kind: 'write' | 'resize'
   readonly inode: number
@@ -24,7 +24,7 @@ export interface BytesChange extends Noted {
   readonly before: Uint8Array
 }
 
-/** A change of names in one directory. */
+/** A change of the entries of one directory. */
 export type NameChange = Noted &
   (
     | { readonly kind: 'create'; readonly path: string; inode: number | undefined }
@@ -38,14 +38,14 @@ export type NameChange = Noted &
       }
   )
 
-/** A sync of a file or a directory; `size` is the file's when it began. */
+/** A sync of a file or directory. `size` is the file's size when the sync started. */
 export interface Sync extends Noted {
   readonly kind: 'sync'
   readonly inode: number
   readonly size: number
 }
 
-/** A file that stdio writes: its size when it was opened. */
+/** A file opened for writing through stdio, with its size at that time. */
 interface StdioOpen {
   readonly at: number
   readonly kind: 'stdio'
@@ -53,7 +53,6 @@ interface StdioOpen {
   readonly size: number
 }
 
-/** All that the shim wrote down. */
 export interface Notes {
   readonly bytes: readonly BytesChange[]
   readonly names: readonly NameChange[]
@@ -63,7 +62,7 @@ export interface Notes {
 
 const headerBytes = 56
 
-/** Reads the records; one that the end of the process cut off is removed (its call never began). */
+/** Reads the undo log. Truncates an incomplete last record, whose call never started. */
 export function readNotes(path: string): Notes {
   const all = readFileSync(path)
   const started = new Map<number, BytesChange | NameChange | Sync>()
@@ -129,7 +128,7 @@ function change(record: Buffer, at: number, kind: number): BytesChange | NameCha
     case 6:
       return { ...noted, kind: 'sync', inode, size: sizeBefore }
     default:
-      throw new Error(`a record of kind ${kind}`)
+      throw new Error(`unknown record kind ${kind}`)
   }
 }
 
@@ -145,7 +144,7 @@ function finish(
   ended.isDurable = record.readUInt32LE(52) !== 0
 }
 
-/** Another process begins: what the one before it left in the middle is over, though no sync is. */
+/** Handles the start of a new process: the previous one's unfinished changes are complete, and its syncs failed. */
 function leave(at: number, started: ReadonlyMap<number, BytesChange | NameChange | Sync>): void {
   for (const left of started.values()) {
     if (left.doneAt !== undefined) continue
@@ -154,7 +153,7 @@ function leave(at: number, started: ReadonlyMap<number, BytesChange | NameChange
   }
 }
 
-/** A created file's inode is known only afterwards. */
+/** Records the inode of a created file, which is known only after the call. */
 function name(record: Buffer, started: ReadonlyMap<number, BytesChange | NameChange | Sync>): void {
   const created = started.get(Number(record.readBigUInt64LE(16)))
   if (created?.kind === 'create') created.inode = at8(record)

@@ -1,6 +1,6 @@
 /**
- * Changes files and a database below a directory through the ports that the storage engine uses, and
- * syncs next to nothing: `node probe-node.ts ROOT`.
+ * A test program for the shim. It changes files and a LevelDB database through the storage engine's ports, and syncs
+ * almost nothing. Usage: `node probe-node.ts ROOT`.
  */
 import path from 'node:path'
 import { utf8 } from '../../../src/base/bytes.ts'

@@ -1,6 +1,8 @@
 /*
- * Changes one file, or its name, with one call, so that a test can see that the shim knows the call:
- * probe CALL FILE OTHER, with `CALL+sync` syncing the file or, for names, its directory afterwards.
+ * A test program for the shim. It changes one file or its directory entry with a single libc call, so that a test can
+ * check that the shim intercepts that call.
+ *
+ * Usage: probe CALL FILE OTHER. `CALL+sync` then syncs the file, or its directory if the call changed an entry.
  */
 #define _GNU_SOURCE
 #include <fcntl.h>

@@ -1,19 +1,19 @@
 /*
- * The power-loss shim: loaded into a process with LD_PRELOAD, it writes down, for every change of a
- * file or name below one directory, what stood there before, and when which file or directory was
- * synced. `lose-power.ts` reads that afterwards and takes back what no sync had covered. It decides
- * nothing itself, but for one thing: it can kill the process at its k-th call.
+ * The power-loss shim, loaded into a process with LD_PRELOAD. It writes an undo log for one directory tree: the
+ * previous state of every changed file or directory entry, and every sync. `lose-power.ts` later uses that log to
+ * undo the changes that no sync covered. The shim's only other effect is that it can kill the process at its k-th call.
  *
- *   SLUICE_POWER_ROOT   the directory that is watched; it and its sub-directories are there already
- *   SLUICE_POWER_NOTES  an existing directory, on the same file system, outside of it: gets `undo` (the
- *                       records) and `kept/<inode>` (files that were unlinked or replaced)
- *   SLUICE_POWER_CUT    k: SIGKILL before the k-th call, or -k: right after it (absent: never)
+ *   SLUICE_POWER_ROOT   The directory to watch. It and its subdirectories must already exist.
+ *   SLUICE_POWER_NOTES  An existing directory outside the root, on the same file system. It receives `undo` (the
+ *                       log) and `kept/<inode>` (files that were unlinked or replaced).
+ *   SLUICE_POWER_CUT    k sends SIGKILL before the k-th call, and -k immediately after it. Default: never.
  *
- * A record is written before its call and a DONE record after it, so a process that is killed in
- * between leaves a change that may or may not have happened, which is what it is. LevelDB writes
- * through stdio, whose calls go past the symbols of libc: such a file is only noted with its size when
- * it is opened and when it is synced, since it is append-only. What cannot be followed (a shared
- * writable mapping, copy_file_range, sendfile into a watched file) ends the process with a sentence.
+ * A record is written before each call and a DONE record after it. A process that is killed in between therefore
+ * leaves a change that may or may not have happened, which matches reality.
+ *
+ * LevelDB writes through stdio, whose system calls bypass the symbols that LD_PRELOAD can replace. Its files are
+ * append-only, so the shim records just their size on open and on sync. Calls that the shim cannot track (a shared
+ * writable mapping, copy_file_range or sendfile into a watched file) abort the process with a message.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -34,7 +34,7 @@
 
 enum kind { WRITE = 1, RESIZE, CREATE, UNLINK, RENAME, SYNC, STDIO, DONE, START };
 
-/* Little-endian as the host is; then the two paths and the bytes that stood there before. */
+/* A record header, in the host's byte order (little-endian). The two paths and the previous bytes follow it. */
 struct record {
   uint32_t length, kind;
   uint64_t inode, position, bytes, size;
@@ -53,13 +53,13 @@ static const char *root, *notes;
 static size_t root_length;
 static int undo = -1;
 static uint64_t undo_end;
-static long cut_at, call_count;
+static long kill_at, call_count;
 
 #define REAL(type, name, ...) \
   static type (*real_##name)(__VA_ARGS__); \
   if (!real_##name) real_##name = (type (*)(__VA_ARGS__))dlsym(RTLD_NEXT, #name)
 
-static void end_with(const char *why) {
+static void abort_with(const char *why) {
   dprintf(2, "power-loss shim: %s\n", why);
   abort();
 }
@@ -84,15 +84,15 @@ __attribute__((constructor)) static void begin(void) {
   root = notes ? getenv("SLUICE_POWER_ROOT") : NULL;
   if (root) root_length = strlen(root);
   const char *cut = getenv("SLUICE_POWER_CUT");
-  if (cut) cut_at = atol(cut);
+  if (cut) kill_at = atol(cut);
 }
 
-/* Only now: a process may be started while the one before it still writes records. */
+/* Opened on first use, because a process may start while its predecessor is still writing records. */
 static void open_undo(void) {
   char path[PATH_MAX];
   snprintf(path, sizeof path, "%s/undo", notes);
   undo = raw_open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-  if (undo < 0) end_with("cannot open its records");
+  if (undo < 0) abort_with("cannot open the undo log");
   undo_end = (uint64_t)lseek(undo, 0, SEEK_END);
 }
 
@@ -101,7 +101,7 @@ static int is_watched_path(const char *path) {
   return strncmp(path, root, root_length) == 0 && (path[root_length] == '/' || !path[root_length]);
 }
 
-/* The path that a call names: absolute ones as they are, relative ones by their directory. */
+/* Resolves a relative path against its directory descriptor. An absolute path is returned unchanged. */
 static const char *resolved(int directory, const char *path, char *into) {
   if (!root || !path || path[0] == '/') return path;
   char link[64];
@@ -118,13 +118,13 @@ static struct watched *watched(int fd) {
   return fd >= 0 && fd < files_max && files[fd].is_watched ? &files[fd] : NULL;
 }
 
-static void cut_when(int is_after) {
-  if (!cut_at || call_count != labs(cut_at) || is_after != (cut_at < 0)) return;
+static void maybe_kill(int is_after) {
+  if (!kill_at || call_count != labs(kill_at) || is_after != (kill_at < 0)) return;
   kill(getpid(), SIGKILL);
   for (;;) pause();
 }
 
-/* Writes a record down; the lock is held. Its number is its place among the bytes. */
+/* Appends a record and returns its position in the log, which identifies it. The caller holds the lock. */
 static uint64_t note(struct record record, const char *path, const char *other, const void *before) {
   if (undo < 0) {
     open_undo();
@@ -138,28 +138,28 @@ static uint64_t note(struct record record, const char *path, const char *other, 
   if (path) memcpy(at, path, record.path_length), at += record.path_length;
   if (other) memcpy(at, other, record.other_length), at += record.other_length;
   if (record.before_length) memcpy(at, before, record.before_length);
-  if (raw_write(undo, whole, record.length) != (ssize_t)record.length) end_with("cannot write a record");
+  if (raw_write(undo, whole, record.length) != (ssize_t)record.length) abort_with("cannot write a record");
   free(whole);
   uint64_t number = undo_end;
   undo_end += record.length;
   return number;
 }
 
-/* A call that changes or syncs something begins; it may be the one that is cut. */
+/* Records the start of a call that changes or syncs something, and kills the process if it is the k-th. */
 static uint64_t begins(struct record record, const char *path, const char *other, const void *before) {
   pthread_mutex_lock(&lock);
   call_count++;
   uint64_t number = note(record, path, other, before);
-  cut_when(0);
+  maybe_kill(0);
   pthread_mutex_unlock(&lock);
   return number;
 }
 
-/* It returned; `is_durable`: what it wrote needs no sync. */
+/* Records that a call returned. `is_durable` means that its data needs no sync. */
 static void ends(uint64_t number, int has_failed, int is_durable) {
   int kept = errno;
   pthread_mutex_lock(&lock);
-  cut_when(1);
+  maybe_kill(1);
   note((struct record){.kind = DONE, .position = number, .size = has_failed, .flag = is_durable}, 0, 0, 0);
   pthread_mutex_unlock(&lock);
   errno = kept;
@@ -175,14 +175,14 @@ static uint64_t size_of(int fd) {
   return fstat(fd, &about) == 0 ? (uint64_t)about.st_size : 0;
 }
 
-/* What stands in a range of a file, whichever way `fd` may be used; the caller frees it. */
+/* Reads the current bytes of a range, even if `fd` is write-only. The caller frees the result. */
 static void *before_in(int fd, uint64_t position, uint64_t end, uint32_t *length) {
   *length = 0;
   if (end <= position) return NULL;
   char path[64];
   snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
   int reader = raw_open(path, O_RDONLY | O_CLOEXEC, 0);
-  if (reader < 0) end_with("cannot read what a write will replace");
+  if (reader < 0) abort_with("cannot read the bytes that a write will replace");
   char *bytes = malloc(end - position);
   while (position + *length < end) {
     ssize_t count = pread(reader, bytes + *length, end - position - *length, (off_t)(position + *length));
@@ -193,11 +193,11 @@ static void *before_in(int fd, uint64_t position, uint64_t end, uint32_t *length
   return bytes;
 }
 
-/* Keeps a file that is about to lose its name. */
+/* Hard-links a file that is about to be unlinked or replaced, so that it can be restored. */
 static void keep(const char *path, uint64_t inode) {
   char kept[PATH_MAX];
   snprintf(kept, sizeof kept, "%s/kept/%llu", notes, (unsigned long long)inode);
-  if (link(path, kept) != 0 && errno != EEXIST) end_with("cannot keep a file");
+  if (link(path, kept) != 0 && errno != EEXIST) abort_with("cannot keep a file");
 }
 
 /* ---- opening and closing ---- */
@@ -326,7 +326,7 @@ int fclose(FILE *stream) {
   return real_fclose(stream);
 }
 
-/* ---- bytes ---- */
+/* ---- data ---- */
 
 static uint64_t note_write(int fd, struct watched *file, off_t position, size_t length) {
   uint64_t size = size_of(fd), at = position >= 0 ? (uint64_t)position : 0;
@@ -344,7 +344,7 @@ static size_t bytes_in(const struct iovec *slices, int count) {
   return bytes;
 }
 
-/* Notes the write of `length` bytes at `position` (-1: where the file stands), then makes `call`. */
+/* Records a write of `length` bytes at `position` (-1 for the current file offset), then performs `call`. */
 #define WRITTEN(fd, position, length, durable, call) \
   struct watched *file = watched(fd); \
   if (!file) return call; \
@@ -415,12 +415,12 @@ static int resized_by_name(const char *path, off_t length) {
 int truncate(const char *path, off_t length) { return resized_by_name(path, length); }
 int truncate64(const char *path, off_t length) { return resized_by_name(path, length); }
 
-/* Only what makes a file longer is used here; anything else would have to be followed. */
+/* Only preallocation is supported. Modes that change existing bytes are not tracked, and abort the process. */
 static int allocated(int fd, int how, off_t position, off_t length) {
   REAL(int, fallocate64, int, int, off_t, off_t);
   struct watched *file = watched(fd);
   if (!file) return real_fallocate64(fd, how, position, length);
-  if (how & ~FALLOC_FL_KEEP_SIZE) end_with("a fallocate that changes bytes");
+  if (how & ~FALLOC_FL_KEEP_SIZE) abort_with("unsupported call: fallocate that changes bytes");
   uint64_t size = size_of(fd), end = (uint64_t)(position + length), number;
   note_resize(fd, file->inode, how || end < size ? size : end, &number);
   int result = real_fallocate64(fd, how, position, length);
@@ -453,7 +453,7 @@ int posix_fallocate64(int fd, off_t position, off_t length) {
 SYNCED(fsync)
 SYNCED(fdatasync)
 
-/* ---- names ---- */
+/* ---- directory entries ---- */
 
 static int unlinked(int directory, const char *path, int flags) {
   REAL(int, unlinkat, int, const char *, int);
@@ -461,7 +461,7 @@ static int unlinked(int directory, const char *path, int flags) {
   const char *whole = resolved(directory, path, into);
   uint64_t inode = is_watched_path(whole) ? inode_of(whole) : 0;
   if (!inode) return real_unlinkat(directory, path, flags);
-  if (flags & AT_REMOVEDIR) end_with("a directory is removed");
+  if (flags & AT_REMOVEDIR) abort_with("unsupported call: removing a directory");
   keep(whole, inode);
   uint64_t number = begins((struct record){.kind = UNLINK, .inode = inode}, whole, 0, 0);
   int result = real_unlinkat(directory, path, flags);
@@ -495,36 +495,36 @@ int renameat(int directory, const char *from, int other, const char *to) {
   return renamed(directory, from, other, to);
 }
 
-/* ---- what cannot be followed ---- */
+/* ---- unsupported calls ---- */
 
 int mkdir(const char *path, mode_t mode) {
   REAL(int, mkdir, const char *, mode_t);
-  if (is_watched_path(path) && !inode_of(path)) end_with("a directory is made");
+  if (is_watched_path(path) && !inode_of(path)) abort_with("unsupported call: mkdir");
   return real_mkdir(path, mode);
 }
 
-static void *mapped(void *at, size_t length, int rights, int flags, int fd, off_t position) {
+static void *mapped(void *at, size_t length, int protection, int flags, int fd, off_t position) {
   REAL(void *, mmap64, void *, size_t, int, int, int, off_t);
-  if ((rights & PROT_WRITE) && (flags & MAP_SHARED) && watched(fd)) end_with("a writable mapping");
-  return real_mmap64(at, length, rights, flags, fd, position);
+  if ((protection & PROT_WRITE) && (flags & MAP_SHARED) && watched(fd)) abort_with("unsupported call: shared writable mmap");
+  return real_mmap64(at, length, protection, flags, fd, position);
 }
 
-void *mmap(void *at, size_t length, int rights, int flags, int fd, off_t position) {
-  return mapped(at, length, rights, flags, fd, position);
+void *mmap(void *at, size_t length, int protection, int flags, int fd, off_t position) {
+  return mapped(at, length, protection, flags, fd, position);
 }
-void *mmap64(void *at, size_t length, int rights, int flags, int fd, off_t position) {
-  return mapped(at, length, rights, flags, fd, position);
+void *mmap64(void *at, size_t length, int protection, int flags, int fd, off_t position) {
+  return mapped(at, length, protection, flags, fd, position);
 }
 
 ssize_t copy_file_range(int from, off_t *from_at, int to, off_t *to_at, size_t length, unsigned flags) {
   REAL(ssize_t, copy_file_range, int, off_t *, int, off_t *, size_t, unsigned);
-  if (watched(to)) end_with("a copied range");
+  if (watched(to)) abort_with("unsupported call: copy_file_range");
   return real_copy_file_range(from, from_at, to, to_at, length, flags);
 }
 
 ssize_t sendfile64(int to, int from, off_t *position, size_t length) {
   REAL(ssize_t, sendfile64, int, int, off_t *, size_t);
-  if (watched(to)) end_with("a sendfile into a file");
+  if (watched(to)) abort_with("unsupported call: sendfile");
   return real_sendfile64(to, from, position, length);
 }
 ssize_t sendfile(int to, int from, off_t *position, size_t length) {

@@ -1,4 +1,4 @@
-/** Every planted bug. */
+/** The list of all simulator mutants, for `npm run sim -- --mutants` and `test/sim/mutants.test.ts`. */
 import { clockMutants } from './clocks.ts'
 import { controllerMutants } from './controller.ts'
 import { groupMutants } from './groups.ts'
@@ -21,7 +21,7 @@ import { tieredMutants } from './tiered.ts'
 import { transactionMutants } from './transactions.ts'
 import { voterMutants } from './voters.ts'
 
-/** All of them, in the order in which `npm run sim -- --mutants` looks for them. */
+/** In execution order. */
 export const mutants: readonly Mutant[] = [
   ...raftMutants,
   ...voterMutants,

@@ -1,10 +1,10 @@
-/** Planted bugs of waits and ages on machines whose wall clocks jump ahead and back. */
+/** Mutants of timeouts and age calculations on hosts whose wall clocks jump forward and back. */
 import { type Mutant } from './mutant.ts'
 
-/** Each edit makes one place go by the time of day alone. */
+/** Each edit makes one calculation trust the wall clock alone. */
 export const clockMutants: readonly Mutant[] = [
   {
-    name: 'offsets stay for as long as the clocks were ahead when they were committed',
+    name: 'offset expiry is delayed by a clock that was ahead at commit time',
     file: 'src/engine/coordinator/group-desk.ts',
     find: 'this.#ages.at(this.#parts.time.now())',
     replacement: '(_, storedAtMs) => this.#parts.ports.clock.wallMs() - storedAtMs',
@@ -13,7 +13,7 @@ export const clockMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/clocks.test.ts',
   },
   {
-    name: 'a clock that is ahead for a while deletes records and offsets early',
+    name: 'a temporary forward clock jump deletes records and offsets early',
     file: 'src/engine/runtime/steady-time.ts',
     find: 'wallMs: Math.round(nowMs + this.#leastMs)',
     replacement: 'wallMs: this.#clock.wallMs()',
@@ -22,7 +22,7 @@ export const clockMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/clocks.test.ts',
   },
   {
-    name: 'a broker whose clock is behind for a while refuses records as too far ahead',
+    name: 'a temporary backward clock jump makes a broker reject timestamps as too far in the future',
     file: 'src/engine/runtime/steady-time.ts',
     find: 'latestMs: Math.round(nowMs + this.#mostMs)',
     replacement: 'latestMs: this.#clock.wallMs()',
@@ -31,7 +31,7 @@ export const clockMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/clocks.test.ts',
   },
   {
-    name: 'a tombstone keeps the horizon that a clock far ahead has set',
+    name: 'a tombstone keeps a delete horizon that was set while the clock was far ahead',
     file: 'src/core/replica/compaction.ts',
     find: ' || horizonMs > newHorizonMs',
     replacement: '',
@@ -40,7 +40,7 @@ export const clockMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/core/replica/thinned-batch.test.ts',
   },
   {
-    name: 'a segment does not end in time after the clock was set back',
+    name: 'a segment does not roll on time after the clock is set back',
     file: 'src/engine/storage/files/segment-writer.ts',
     find: 'this.#parts.clock.nowMs() - begunAtMs',
     replacement: '0',
@@ -49,7 +49,7 @@ export const clockMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/retention.test.ts',
   },
   {
-    name: 'a pass of the scrubber lasts longer for a clock that was ahead when it began',
+    name: 'a scrubber pass is prolonged by a clock that was ahead when it started',
     file: 'src/engine/storage/upkeep/scrubber.ts',
     find: 'Math.max(0, this.#endsAtMs - clock.nowMs())',
     replacement: `Math.max(0, Math.min(this.#parts.settings.scrubIntervalMs,
@@ -59,7 +59,7 @@ export const clockMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/scrubber.test.ts',
   },
   {
-    name: 'calls by the wall clock wait for a clock that was set back',
+    name: 'wall-clock punctuation stalls after the clock is set back',
     file: 'src/core/topology/task.ts',
     find: 'if (backMs <= 0) return',
     replacement: 'return',
@@ -68,7 +68,7 @@ export const clockMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/core/topology/task.test.ts',
   },
   {
-    name: 'a checkpoint counts however far it lies ahead of the clock',
+    name: 'a Streams checkpoint is accepted although its timestamp is far in the future',
     file: 'src/engine/streams/disk-state.ts',
     find: 'Math.abs(wallMs - savedAtMs)',
     replacement: 'wallMs - savedAtMs',
@@ -77,7 +77,7 @@ export const clockMutants: readonly Mutant[] = [
     stagedIn: 'test/contract/disk-state.test.ts',
   },
   {
-    name: 'an unused transactional id stays for as long as the clocks were ahead',
+    name: 'the expiry of an idle transactional ID is delayed by a clock that was ahead',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'ages.idle.at(time.now())',
     replacement: '(_, storedAtMs) => ports.clock.wallMs() - storedAtMs',
@@ -86,7 +86,7 @@ export const clockMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/clocks.test.ts',
   },
   {
-    name: 'compaction waits for a clock that was ahead when records came',
+    name: 'compaction is delayed by a clock that was ahead when the records arrived',
     file: 'src/engine/partitions/compactions.ts',
     find: 'this.#ages.at(this.#parts.time.now())',
     replacement: '(_, storedAtMs) => this.#parts.ports.clock.wallMs() - storedAtMs',
@@ -95,7 +95,7 @@ export const clockMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/clocks.test.ts',
   },
   {
-    name: 'the metadata log stays uncut for as long as the clock was ahead when it began',
+    name: 'metadata log retention is delayed by a clock that was ahead when the log started',
     file: 'src/engine/quorum/snapshot-keeper.ts',
     find: "ageOf('oldest', oldestAtMs)",
     replacement: 'this.#parts.clock.wallMs() - oldestAtMs',
@@ -104,7 +104,7 @@ export const clockMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/quiet-log-clocks.test.ts',
   },
   {
-    name: 'a quiet compacted log stays in the journal for as long as the clock was ahead',
+    name: 'the checkpoint of an idle compacted log is delayed by a clock that was ahead',
     file: 'src/engine/partitions/compactions.ts',
     find: 'ageMs > logPolicy(',
     replacement: 'this.#parts.ports.clock.wallMs() - segment.firstTimestampMs > logPolicy(',

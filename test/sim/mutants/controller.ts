@@ -1,10 +1,9 @@
-/** Planted bugs of the controller: who may lead and who is in the ISR. */
+/** Mutants of the controller: broker registration, leader election and ISR membership. */
 import { type Mutant } from './mutant.ts'
 
-/** One edit each. */
 export const controllerMutants: readonly Mutant[] = [
   {
-    name: 'a late registration of an earlier process replaces the one in service',
+    name: 'a late registration from an earlier incarnation replaces the active broker',
     file: 'src/core/controller/cluster/register.ts',
     find: 'before?.isFenced === false &&',
     replacement: 'before?.isFenced === true &&',
@@ -13,7 +12,7 @@ export const controllerMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/late-registration.test.ts',
   },
   {
-    name: 'a fenced broker stays in the ISR and goes on leading',
+    name: 'a fenced broker stays in the ISR and keeps its leaderships',
     file: 'src/core/controller/replication/eligibility.ts',
     find: 'return broker !== undefined && !broker.isFenced && !broker.inControlledShutdown',
     replacement: 'return broker !== undefined && !broker.inControlledShutdown',
@@ -21,7 +20,7 @@ export const controllerMutants: readonly Mutant[] = [
     seedCountMax: 20,
   },
   {
-    name: 'a new leader leads under the epoch of the one before',
+    name: 'a leader change does not increment the leader epoch',
     file: 'src/core/metadata/delta/apply.ts',
     find: 'leaderEpoch: record.leader === undefined ? leaderEpoch : epochOf(leaderEpoch + 1),',
     replacement: 'leaderEpoch: epochOf(leaderEpoch),',
@@ -29,7 +28,7 @@ export const controllerMutants: readonly Mutant[] = [
     seedCountMax: 20,
   },
   {
-    name: 'any live replica is elected when the ISR is gone, whatever it misses',
+    name: 'an unclean election happens although it is disabled',
     file: 'src/core/controller/election/unclean.ts',
     find: 'if (!ballot.allowsUnclean()) return undefined',
     replacement: '',
@@ -38,7 +37,7 @@ export const controllerMutants: readonly Mutant[] = [
     seedCountMax: 10,
   },
   {
-    name: 'replicas stay eligible although the ISR is large enough to commit without them',
+    name: 'the ELR is not cleared when the ISR reaches min.insync.replicas',
     file: 'src/core/controller/replication/plan-change.ts',
     find: 'withIsr.length >= minIsr',
     replacement: 'withIsr.length < 0',
@@ -46,7 +45,7 @@ export const controllerMutants: readonly Mutant[] = [
     seedCountMax: 20,
   },
   {
-    name: 'a live replica outside the ELR counts as eligible',
+    name: 'a live replica outside the ELR is treated as eligible',
     file: 'src/core/controller/election/eligible.ts',
     find: 'elr.includes(replica) && isEligible(replica)',
     replacement: 'isEligible(replica)',
@@ -54,7 +53,7 @@ export const controllerMutants: readonly Mutant[] = [
     seedCountMax: 50,
   },
   {
-    name: 'a restarted broker keeps its leaderships and its place in every ISR',
+    name: 'a restarted broker keeps its leaderships and ISR memberships',
     file: 'src/core/controller/cluster/register.ts',
     find: '  endPreviousLife(draft, request, uncleanLogs)\n',
     replacement: '',
@@ -62,7 +61,7 @@ export const controllerMutants: readonly Mutant[] = [
     seedCountMax: 20,
   },
   {
-    name: 'a partition leaves its old replicas when the first new one is in sync',
+    name: 'a reassignment completes as soon as the first new replica is in sync',
     file: 'src/core/controller/moves/completion.ts',
     find: 'const isWhole = missing.length === 0',
     replacement: 'const isWhole = missing.length < target.length',
@@ -71,7 +70,7 @@ export const controllerMutants: readonly Mutant[] = [
     seedCountMax: 10,
   },
   {
-    name: 'what a replica said before it left counts when it is back',
+    name: 'the leader epoch is kept when a replica is removed, so its stale progress counts if it returns',
     file: 'src/core/controller/replication/plan-change.ts',
     find: '(leader !== before.leader || isLeft)',
     replacement: '(leader !== before.leader)',
@@ -80,7 +79,7 @@ export const controllerMutants: readonly Mutant[] = [
     seedCountMax: 10,
   },
   {
-    name: 'the leader that a partition has left goes on serving',
+    name: 'a leader keeps serving a partition that was reassigned away from it',
     file: 'src/engine/broker/replicas.ts',
     find: '    if (this.#isPresent(this.#image)) this.#drop(hosted)\n',
     replacement: `    if (hosted.state.leader() !== undefined) return
@@ -91,7 +90,7 @@ export const controllerMutants: readonly Mutant[] = [
     seedCountMax: 5,
   },
   {
-    name: 'a leader that resigns for a full disk counts as unclean',
+    name: 'a leader that resigns because of a full disk is treated as unclean',
     file: 'src/core/controller/replication/alter-partition.ts',
     find: "alteration.hasAll === true ? 'whole' : 'unclean'",
     replacement: "'unclean'",
@@ -100,7 +99,7 @@ export const controllerMutants: readonly Mutant[] = [
     stagedIn: 'test/golden/controller/controller.test.ts',
   },
   {
-    name: 'a process that a namesake has replaced is refused as late, and tries for ever',
+    name: 'a broker replaced by one with the same ID is rejected as stale instead of duplicate, and retries forever',
     file: 'src/core/controller/cluster/register.ts',
     find: 'facts.isAlive(before.id) && ',
     replacement:

@@ -1,6 +1,6 @@
 /**
- * Runs each planted bug in a child process, two at a time, until its first violation. It counts as found only
- * if the clean tree passes the seed or the test that found it.
+ * The mutation test runner. It runs each mutant in a child process, two at a time, until the first violation. A mutant
+ * counts as found only if the unmodified source passes the seed or test that detected it.
  */
 import { spawn } from 'node:child_process'
 import { tmpdir } from 'node:os'
@@ -9,13 +9,17 @@ import { mapBounded } from '../../../src/engine/runtime/gate.ts'
 import { type Mutant } from './mutant.ts'
 
 /**
- * `missed`: no seed noticed the bug. `unfounded`: the clean tree fails the same seed. `stale`: its edit no
- * longer matches the source.
+ * The result for one mutant.
+ *
+ * - `found`: a seed or test detected the mutant.
+ * - `missed`: nothing detected it.
+ * - `unfounded`: the unmodified source fails the same seed or test.
+ * - `stale`: the edit no longer matches the source, or its module was never loaded.
  */
 export interface Finding {
   readonly mutant: Mutant
   readonly verdict: 'found' | 'missed' | 'stale' | 'unfounded'
-  /** The line of the run with its verdict. */
+  /** The summary line of the run's output. */
   readonly evidence: string
 }
 
@@ -30,12 +34,12 @@ const root = new URL('../../../', import.meta.url).pathname
 const childrenMax = 2
 const timeLimitMs = 600_000
 
-/** Looks for all of them; `onFinding` hears of each as it comes. */
+/** Runs the mutants, and calls `onFinding` as each one finishes. */
 export async function findMutants(
   mutants: readonly Mutant[],
   options: {
     readonly onFinding?: (finding: Finding) => void
-    /** Whether the clean tree is run too. Default true. */
+    /** Whether to confirm each detection with a control run of the unmodified source. Default true. */
     readonly hasControl?: boolean
   } = {},
 ): Promise<readonly Finding[]> {
@@ -58,7 +62,7 @@ export async function findMutants(
     const control = isFound && hasControl ? await runClean(again) : undefined
     const finding: Finding =
       control !== undefined && control.status !== 0
-        ? { mutant, verdict: 'unfounded', evidence: `the clean tree: ${control.lastLine}` }
+        ? { mutant, verdict: 'unfounded', evidence: `unmodified source: ${control.lastLine}` }
         : { mutant, verdict: isFound ? 'found' : status === 3 ? 'stale' : 'missed', evidence }
     onFinding?.(finding)
     return finding

@@ -1,16 +1,16 @@
-/** Planted bugs of consumer groups: members that come and go must lose nothing, and never own a partition twice. */
+/** Mutants of consumer groups. Membership changes must never lose a record or give a partition two owners. */
 import { type Mutant } from './mutant.ts'
 
 const group = 'src/core/coordinator/group'
 const desk = 'src/engine/coordinator/group-desk.ts'
 const found = { scenario: 'groups', seedCountMax: 40 } as const
 
-/** Planted into the coordinator's decisions, into the engine that runs it, and into the SDK. */
+/** Edits of the coordinator's state machine, the engine that runs it, and the SDK. */
 export const groupMutants: readonly Mutant[] = [
   {
     ...found,
     seedCountMax: 3,
-    name: 'a partition is given away while another member owns it',
+    name: 'a partition is assigned while another member still owns it',
     inGate: true,
     file: `${group}/consumer-group.ts`,
     find: 'isFree: (topic, partition) => ownerOf(group, topic, partition) === undefined',
@@ -18,14 +18,14 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'the topic that keeps offsets gets more partitions',
+    name: 'partitions can be added to the offsets topic',
     file: 'src/core/controller/topics/change.ts',
     find: 'const topic = isInternalTopic(growth.name)',
     replacement: `const topic = growth.name === ''`,
   },
   {
     ...found,
-    name: 'a partition is free as soon as its owner was told to let go',
+    name: 'a partition is reassigned before its owner has confirmed the revocation',
     file: `${group}/reconcile.ts`,
     find: 'if (revoking.size > 0 && holdsAny(owned, revoking)) {',
     replacement: 'if (revoking.size > 0 && target.size < 0) {',
@@ -34,7 +34,7 @@ export const groupMutants: readonly Mutant[] = [
     ...found,
     seedCountMax: 1,
     stagedIn: 'test/unit/core/coordinator/refusals.test.ts',
-    name: 'whoever was in the group once may commit for any partition',
+    name: 'an offset commit is accepted without checking membership or ownership',
     file: `${group}/offsets.ts`,
     find: `  const refusal = refuseMember(view, request)
   if (refusal !== undefined) return refusal
@@ -52,7 +52,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a new coordinator serves offsets before it has read the end of its log',
+    name: 'a new coordinator serves offsets before it has replayed its entire log',
     file: 'src/engine/term/machine-replica.ts',
     find: '      if (this.#end >= upTo) {',
     replacement: `      if (led !== undefined) this.#end = log.endOffset()
@@ -69,7 +69,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a member loses its partitions after a tenth of its session',
+    name: "a member's session expires after a tenth of its timeout",
     file: desk,
     find: 'classic?.sessionTimeoutMs ?? sessionMsOfGroup',
     replacement: '(classic?.sessionTimeoutMs ?? sessionMsOfGroup) / 10',
@@ -78,21 +78,21 @@ export const groupMutants: readonly Mutant[] = [
     ...found,
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/coordinator/silent-member.test.ts',
-    name: 'a member that was silent is removed though it speaks again',
+    name: 'a timed-out member is removed although it has sent a heartbeat since',
     file: desk,
     find: `why === 'silent' && !this.#sessions`,
     replacement: `why === undefined && !this.#sessions`,
   },
   {
     ...found,
-    name: 'nobody waits for the members that a new coordinator finds, so that dead ones keep their partitions',
+    name: 'a new coordinator starts no session timers for loaded members, so dead members keep their partitions',
     file: desk,
     find: 'for (const groupId of loaded.value.ids()) desk.#watch(groupId)',
     replacement: '',
   },
   {
     ...found,
-    name: 'the partitions of a member that is gone stay its own',
+    name: 'a removed member keeps ownership of its partitions',
     file: `${group}/consumer-group.ts`,
     find: 'if (owners.get(key) === memberId) owners = owners.delete(key)',
     replacement: '',
@@ -101,7 +101,7 @@ export const groupMutants: readonly Mutant[] = [
     ...found,
     firstSeed: 29,
     seedCountMax: 5,
-    name: 'a member whose answer was lost never hears of its partitions',
+    name: 'the assignment is not resent to a member whose heartbeat response was lost',
     file: `${group}/consumer-heartbeat.ts`,
     find: 'return rebalanceTimeoutMs !== undefined && topicNames !== undefined && owned !== undefined',
     replacement:
@@ -111,7 +111,7 @@ export const groupMutants: readonly Mutant[] = [
     ...found,
     firstSeed: 29,
     seedCountMax: 5,
-    name: 'a broker that was the coordinator before never takes its seat again',
+    name: 'a former coordinator never loads its shard again',
     file: 'src/engine/term/machine-replica.ts',
     find: 'if (this.#taken?.term.isOn() === false) this.#leave()',
     replacement: '',
@@ -119,7 +119,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/mirror/promotion.test.ts',
-    name: 'a commit that arrives late takes its group back',
+    name: "a late forward-only commit rewinds the group's offset",
     file: `${group}/offsets.ts`,
     find: 'if (request.onlyForward === true && isBehind(view, request, item)) return { topicId, partition }',
     replacement: '',
@@ -127,21 +127,21 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/client/commits.test.ts',
-    name: 'the SDK commits what was handed over, done or not',
+    name: 'the SDK commits records that were delivered but not yet processed',
     file: 'src/engine/client/group/group-partition.ts',
     find: 'return this.unfinished ?? this.reader.position',
     replacement: 'return this.reader.position',
   },
   {
     ...found,
-    name: 'records of a lost partition that wait for a handler are begun',
+    name: 'queued records of a lost partition are still passed to the handler',
     file: 'src/engine/client/group/run.ts',
     find: 'return reader.isPaused || isGivenUp() ? undefined',
     replacement: 'return reader.isPaused ? undefined',
     stagedIn: 'test/unit/engine/client/group-run.test.ts',
   },
   {
-    name: 'a heartbeat counts although a newer one has overtaken it',
+    name: 'a stale heartbeat is applied after a newer one',
     file: 'src/engine/coordinator/sessions.ts',
     find: 'newest === reportNumber',
     replacement: 'true',
@@ -150,7 +150,7 @@ export const groupMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
   },
   {
-    name: 'a new coordinator believes a heartbeat that was made for the one before',
+    name: 'a new coordinator trusts a heartbeat that was meant for its predecessor',
     file: 'src/engine/coordinator/sessions.ts',
     find: 'session.isInherited = true',
     replacement: 'session.isInherited = false',
@@ -159,7 +159,7 @@ export const groupMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
   },
   {
-    name: 'a member forgets that a commit without an answer may have happened',
+    name: 'a member forgets that a commit without a response may have succeeded',
     file: 'src/engine/client/group/commits.ts',
     find: 'if (offset >= (partition.unanswered ?? 0)) partition.unanswered = offset',
     replacement: 'if (offset < 0) partition.unanswered = offset',
@@ -168,7 +168,7 @@ export const groupMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
   },
   {
-    name: 'a seek back that is refused keeps other partitions from being committed',
+    name: 'a rejected backward commit blocks the commits of other partitions',
     file: 'src/engine/client/group/commits.ts',
     find: 'refused.set(partition, new SluiceError(error.code, error.message))',
     replacement: 'throw new SluiceError(error.code, error.message)',
@@ -177,7 +177,7 @@ export const groupMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/lost-answers.test.ts',
   },
   {
-    name: 'a commit counts although a newer one has overtaken it',
+    name: 'a stale commit is applied after a newer one',
     file: 'src/core/coordinator/group/offsets.ts',
     find: 'commitNumber < source.commitNumber',
     replacement: 'commitNumber < 0',
@@ -187,7 +187,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a program ends while its member waits for an answer of the group',
+    name: 'the process exits while its member waits for a coordinator response',
     stagedIn: 'test/unit/engine/client/membership.test.ts',
     file: 'src/engine/client/group/membership.ts',
     find: 'keepAlive(this.#ports.clock)',
@@ -195,7 +195,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a record goes past those that wait for an answer of the group',
+    name: 'a record overtakes records that are waiting for membership confirmation',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/reading.ts',
     find: 'this.#resting !== undefined || ',
@@ -203,7 +203,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a member that stood still for a session goes on without asking its group',
+    name: 'a member that stalled for a session timeout resumes without confirming its membership',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/reading.ts',
     find: 'await this.#confirmed?.(signal)',
@@ -211,7 +211,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a transaction commits the records that it has not begun when their partition goes',
+    name: 'a transaction commits offsets of unprocessed records when their partition is revoked',
     stagedIn: 'test/unit/engine/client/transactional-run.test.ts',
     file: 'src/engine/client/group/transactional-run.ts',
     find: 'partition.takeBack(record.offset)',
@@ -219,7 +219,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'an older join counts while the newer one waits for its commit',
+    name: 'a stale join is accepted while a newer one waits for its commit',
     stagedIn: 'test/unit/engine/coordinator/sessions.test.ts',
     file: 'src/engine/coordinator/sessions.ts',
     find: 'this.#joining.get(key) ?? 0, reportNumber)',
@@ -227,7 +227,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a member that changes its topics asks for ever for the records of lost partitions',
+    name: 'a member that changes its subscription keeps fetching lost partitions forever',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/group/group-session.ts',
     find: 'this.#arrange() // including those',
@@ -235,14 +235,14 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'records that rested together begin without a look at how long the one before took',
+    name: 'handlers that yielded together resume without checking how long the previous one ran',
     stagedIn: 'test/unit/engine/client/broken-lines.test.ts',
     file: 'src/engine/client/group/run.ts',
     find: 'while (reading.isRestDue() && !isGivenUp())',
     replacement: 'if (reading.isRestDue() && !isGivenUp())',
   },
   {
-    name: 'a handler that sends its consumer elsewhere in a transaction gets the rest of its batch',
+    name: 'a handler that seeks inside a transaction still receives the rest of its batch',
     file: 'src/engine/client/group/transactional-run.ts',
     find: 'if (!owner.isCurrent()) return',
     replacement: '',
@@ -251,7 +251,7 @@ export const groupMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/client/transactional-run.test.ts',
   },
   {
-    name: 'the session of a member that has joined does not get the number of its join',
+    name: 'a new session does not record the sequence number of its join',
     file: 'src/engine/coordinator/sessions.ts',
     find: 'session.reportNumber = Math.max(session.reportNumber, this.#joining.get(key) ?? 0)',
     replacement: '{}',

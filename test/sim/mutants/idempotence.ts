@@ -1,15 +1,15 @@
-/** Planted bugs of idempotence: the cluster simulation must see a duplicate, a loss or a wrong order. */
+/** Mutants of idempotent producers. The cluster simulation must detect a duplicated, lost or reordered record. */
 import { type Mutant } from './mutant.ts'
 
 const state = 'src/core/replica/producer-state.ts'
 const producers = 'src/engine/partitions/partition-producers.ts'
 const found = { scenario: 'cluster', seedCountMax: 60 } as const
 
-/** On the broker and in the SDK. */
+/** Edits of the broker's producer state. */
 export const idempotenceMutants: readonly Mutant[] = [
   {
     ...found,
-    name: 'a follower does not remember the producers of what it appends, so that fail-over loses them',
+    name: 'a follower does not track the producers of replicated batches, so failover loses their state',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: `    const durable = this.log.appendFetched(bytes)
     this.producers.appended(bytes)`,
@@ -23,7 +23,7 @@ export const idempotenceMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'what a producer sends again is appended again',
+    name: 'a duplicate batch is appended again',
     firstSeed: 8,
     file: 'src/engine/broker/handlers/produce.ts',
     find: `if (verdict.type === 'accept') return 'new'`,
@@ -31,14 +31,14 @@ export const idempotenceMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a new epoch of a producer is taken for its old one',
+    name: 'a new producer epoch is treated as the old one',
     file: state,
     find: 'if (claim.producerEpoch > known.epoch)',
     replacement: 'if (claim.producerEpoch > known.epoch + 99)',
   },
   {
     ...found,
-    name: 'sequences are not compared: whatever is no duplicate is next',
+    name: 'an out-of-order sequence number is accepted',
     file: state,
     find: '?? outOfOrder(claim, next)',
     replacement: `?? { type: 'accept' }`,
@@ -47,7 +47,7 @@ export const idempotenceMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'the producers of what was cut off stay remembered',
+    name: 'producer state is not rebuilt after a truncation',
     file: producers,
     find: `    this.#generation += 1
     this.#state = undefined`,
@@ -57,13 +57,13 @@ export const idempotenceMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'the producers of a log are not looked for when it is opened',
+    name: 'producer state is not loaded when a log is opened',
     file: producers,
     find: '      const state = this.#newestState()\n',
     replacement: '      const state = new ProducerState(this.#log.endOffset(), true)\n',
   },
   {
-    name: 'the transactions behind a damaged range are not read',
+    name: 'transactions after a corrupt range are not loaded',
     file: producers,
     find: 'Math.min(range.next, this.#log.endOffset())',
     replacement: 'this.#log.endOffset()',
@@ -72,7 +72,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
   },
   {
-    name: 'a snapshot that a cut has removed counts as saved',
+    name: 'a producer snapshot that a truncation deleted is treated as saved',
     file: producers,
     find: 'isKept && this.#savedEnd',
     replacement: '(isKept || !isKept) && this.#savedEnd',
@@ -81,7 +81,7 @@ export const idempotenceMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
   },
   {
-    name: 'the last stable offset lies below the start of the log',
+    name: 'the last stable offset can be below the log start offset',
     file: producers,
     find: 'Math.max(start, Math.min(stable',
     replacement: 'Math.max(start * 0, Math.min(stable',

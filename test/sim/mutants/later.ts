@@ -1,4 +1,4 @@
-/** Planted bugs of records for later. */
+/** Mutants of scheduled records. An acknowledged record is delivered once unless it is cancelled, and never early. */
 import { type Mutant } from './mutant.ts'
 
 const later = { scenario: 'later', seedCountMax: 40 } as const
@@ -7,7 +7,7 @@ const later = { scenario: 'later', seedCountMax: 40 } as const
 export const laterMutants: readonly Mutant[] = [
   {
     ...later,
-    name: 'records of a transaction that aborted are delivered',
+    name: 'scheduled records of an aborted transaction are delivered',
     inGate: true,
     file: 'src/core/schedule/schedule.ts',
     find: 'if (isCommit) this.#enter(id, placing, draft)',
@@ -15,21 +15,21 @@ export const laterMutants: readonly Mutant[] = [
   },
   {
     ...later,
-    name: 'a shipment is sent again under another epoch',
+    name: 'a delivery batch is retried with a different producer epoch',
     file: 'src/engine/schedule/deliver.ts',
     find: 'epoch: shipment.producerEpoch,',
     replacement: 'epoch: (shipment.producerEpoch += 1),',
   },
   {
     ...later,
-    name: 'a new leader takes the shipments of the old one for delivered',
+    name: "a new leader treats its predecessor's pending delivery batches as delivered",
     file: 'src/engine/schedule/deliver.ts',
     find: 'let mayHaveArrived = cargo.isInherited',
     replacement: 'let mayHaveArrived = false; if (cargo.isInherited) return {}',
   },
   {
     ...later,
-    name: 'a new leader sends the shipments of the old one without their producer',
+    name: "a new leader resends its predecessor's delivery batches without their producer ID",
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'const cargo = { ...sending,',
     replacement:
@@ -37,21 +37,21 @@ export const laterMutants: readonly Mutant[] = [
   },
   {
     ...later,
-    name: 'two shipments have the same epoch',
+    name: 'two delivery batches use the same producer epoch',
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'this.#producer.producerEpoch += 1',
     replacement: 'this.#producer.producerEpoch += 0',
   },
   {
     ...later,
-    name: 'a record on its way to its topic is cancelled',
+    name: 'a record can be cancelled while its delivery is in flight',
     file: 'src/core/schedule/round.ts',
     find: '?.ids.includes(id) === true',
     replacement: '?.ids.includes(-1) === true',
   },
   {
     ...later,
-    name: 'a dead letter that may have arrived is cancelled or hurried',
+    name: 'a dead-letter record that may have been delivered can be cancelled or expedited',
     stagedIn: 'test/unit/engine/schedule/doubt.test.ts',
     file: 'src/core/schedule/round.ts',
     find: 'sparesDoubtful === true && isInDoubt(entry)',
@@ -59,7 +59,7 @@ export const laterMutants: readonly Mutant[] = [
   },
   {
     ...later,
-    name: 'a retry forgets that a dead letter may have arrived',
+    name: 'a retry forgets that a dead-letter record may have been delivered',
     stagedIn: 'test/unit/engine/schedule/doubt.test.ts',
     file: 'src/core/schedule/judge.ts',
     find: "withDoubt('', isInDoubt(entry))",
@@ -67,63 +67,63 @@ export const laterMutants: readonly Mutant[] = [
   },
   {
     ...later,
-    name: 'a cancellation is answered before it is committed',
+    name: 'a cancellation is acknowledged before it is committed',
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'await unlessAborted(proposed.committed, signal)',
     replacement: 'await unlessAborted(Promise.resolve(true), signal)',
   },
   {
     ...later,
-    name: 'a round begins before the last one is replayed',
+    name: 'a dispatch round starts before the previous one is replayed',
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'if (replayedEnd < this.#roundEnd) return Infinity',
     replacement: 'if (this.#options.log.highWatermark() < this.#roundEnd) return Infinity',
   },
   {
     ...later,
-    name: 'the index has records that are not committed',
+    name: 'the schedule index includes uncommitted records',
     file: 'src/engine/schedule/schedule-replica.ts',
     find: 'const upTo = log.highWatermark()',
     replacement: 'const upTo = log.endOffset()',
   },
   {
     ...later,
-    name: 'a restart forgets the shipments that are under way',
+    name: 'a restart forgets the delivery batches in flight',
     file: 'src/engine/schedule/schedule-index.ts',
     find: '[keyTypes.shipment, keyTypes.held]',
     replacement: '[keyTypes.held]',
   },
   {
     ...later,
-    name: 'a restart forgets the records of open transactions',
+    name: 'a restart forgets the scheduled records of open transactions',
     file: 'src/engine/schedule/schedule-index.ts',
     find: '[keyTypes.shipment, keyTypes.held]',
     replacement: '[keyTypes.shipment]',
   },
   {
     ...later,
-    name: 'a record that is due before all others of its lane is not seen',
+    name: 'a record that is due before all others in its lane is overlooked',
     file: 'src/core/schedule/schedule.ts',
     find: 'lane.count === 0 || comparePlaces(place, lane.first) < 0',
     replacement: 'lane.count === 0',
   },
   {
     ...later,
-    name: 'a record that its topic refuses is dropped without a dead letter',
+    name: 'a record that its topic rejects is dropped instead of dead-lettered',
     file: 'src/core/schedule/round.ts',
     find: "{ ...entry, kind: 'dead', dueMs: this.#now.timeOfDayMs, reason }",
     replacement: 'undefined',
   },
   {
     ...later,
-    name: 'a jump of the clock is believed at once',
+    name: 'a clock jump is trusted immediately',
     firstSeed: 35,
     file: 'src/core/schedule/schedule-clock.ts',
     find: 'const doubtMs = 30_000',
     replacement: 'const doubtMs = 0',
   },
   {
-    name: 'a record whose topic was deleted after a try without an answer counts as not arrived',
+    name: 'a record whose topic is deleted after an attempt with unknown outcome is treated as undelivered',
     file: 'src/engine/schedule/deliver.ts',
     find: 'withDoubt(goneReason(image, topic), mayHaveArrived)',
     replacement: 'goneReason(image, topic)',
@@ -132,7 +132,7 @@ export const laterMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/schedule/doubt.test.ts',
   },
   {
-    name: 'a second death forgets that a dead letter may have arrived',
+    name: 'dead-lettering a record again forgets that it may have been delivered',
     file: 'src/core/schedule/round.ts',
     find: 'withDoubt(cause, isInDoubt(entry))',
     replacement: 'cause',

@@ -1,13 +1,13 @@
-/** Planted bugs in the life of a log: what is deleted, moved to another directory, or damaged on disk. */
+/** Mutants of a log's lifecycle: retention, deletion, log directory moves and corruption on disk. */
 import { type Mutant } from './mutant.ts'
 
 const found = { scenario: 'cluster', seedCountMax: 20 } as const
 
-/** Edits of the broker, of its storage, and of the copies that a mirror keeps. */
+/** Edits of the broker, its storage engine and mirror partitions. */
 export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
-    name: 'a follower starts its log beyond what is committed',
+    name: 'a follower advances its log start offset past the committed records',
     firstSeed: 2,
     file: 'src/engine/broker/replica-stream.ts',
     find: 'const start = Math.min(fetched.logStartOffset, log.endOffset())',
@@ -15,14 +15,14 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a follower keeps what its leader has deleted, so that fail-over brings it back',
+    name: 'a follower keeps records that its leader deleted, so failover restores them',
     file: 'src/engine/broker/replica-stream.ts',
     find: 'if (start > log.startOffset()) await hosted.startAt(offset(start))',
     replacement: '',
   },
   {
     ...found,
-    name: 'a time that lies ahead of now does not count as now',
+    name: 'a timestamp in the future is not treated as the current time',
     firstSeed: 12,
     seedCountMax: 3,
     file: 'src/base/ages.ts',
@@ -31,7 +31,7 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'retention waits for a clock that was ahead when records came',
+    name: 'retention is delayed by a clock that was ahead when the records arrived',
     firstSeed: 12,
     seedCountMax: 3,
     file: 'src/engine/partitions/log-upkeep.ts',
@@ -40,14 +40,14 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a log changes directories while records are appended to it',
+    name: 'a log switches directories while appends are in progress',
     file: 'src/engine/partitions/log-move.ts',
     find: 'await hosted.hold(async () => handOver(move, copy)).finally(move.released)',
     replacement: 'await handOver(move, copy)',
   },
   {
     ...found,
-    name: 'a copy takes the place of its log before it is durable',
+    name: 'a future log replaces the current log before it is durable',
     file: 'src/engine/partitions/log-move.ts',
     find: 'await Promise.all(planned.runs.map(async (run) => copy.appendFetched(run)))',
     replacement: 'for (const run of planned.runs) copy.appendFetched(run).catch(() => undefined)',
@@ -56,7 +56,7 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a leader whose records are damaged goes on leading',
+    name: 'a leader with corrupt records does not resign',
     file: 'src/engine/partitions/storage-failures.ts',
     find: '      this.failed(hosted, cause)\n',
     replacement: '',
@@ -65,7 +65,7 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a replica vouches for records that it knows are damaged',
+    name: 'a replica reports records that it knows are corrupt as durable',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'const damagedFrom = log.damagedFrom()',
     replacement: 'const damagedFrom: Offset | undefined = undefined',
@@ -73,7 +73,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/partitions/log-move.test.ts',
-    name: 'a log is handed over to another directory although its partition has left the broker',
+    name: 'a log directory move completes although the partition has left the broker',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'if (this.#isDropped) return undefined',
     replacement: '',
@@ -81,7 +81,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
-    name: 'an empty log takes the place of one in a directory that is not open',
+    name: 'an empty log is created in place of one in an offline directory',
     file: 'src/engine/broker/absent-logs.ts',
     find: 'if (directories.unopened.length === 0) return false',
     replacement: 'if (directories.find(id.topicId, id.partition) === undefined) return false',
@@ -89,7 +89,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
-    name: 'the old log of a move goes before the controller has the new directory',
+    name: 'the old log of a move is deleted before the controller has recorded the new directory',
     file: 'src/engine/partitions/log-moves.ts',
     find: 'if (await placed(hosted, signal)) await',
     replacement: 'await',
@@ -97,7 +97,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
-    name: 'a start drops the old log of a move that the controller has not heard of',
+    name: 'startup deletes the old log of a move that the controller does not know about',
     file: 'src/engine/storage/log-directories.ts',
     find: 'if (!isHandedOver(loser))',
     replacement: '',
@@ -105,7 +105,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
-    name: 'an empty log takes the place of the old log of a move while the partition has no leader',
+    name: 'an empty log replaces the old log of a move while the partition has no leader',
     file: 'src/engine/broker/absent-logs.ts',
     find: ' || this.#isLastResort(image, id)',
     replacement: '',
@@ -113,7 +113,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
-    name: 'a log counts as clean although no report has named it',
+    name: "a log's unclean flag is cleared although the log was never reported",
     file: 'src/engine/storage/log-directory.ts',
     find: '(row) => !this.hasLeft(row)',
     replacement: '() => true',
@@ -121,13 +121,13 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/storage/reopen.test.ts',
-    name: 'an append that waited is not told that the disk is only full',
+    name: 'a waiting append fails without reporting that the disk is merely full',
     file: 'src/engine/storage/log/open-log.ts',
     find: 'this.parts.guard.failure() ?? new',
     replacement: 'new',
   },
   {
-    name: 'a move goes on with a copy that has missed tombstones',
+    name: 'a move resumes with a future log that has missed tombstones',
     file: 'src/engine/partitions/log-move.ts',
     find: 'isCleaned && copy.endOffset()',
     replacement: '!isCleaned && copy.endOffset()',
@@ -136,7 +136,7 @@ export const logLifeMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
   },
   {
-    name: 'a move goes on with its copy of a compacted log that was fetched anew',
+    name: 'a move keeps its future log although the compacted source log was fetched again',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'this.copyInStep = undefined',
     replacement: '',
@@ -147,7 +147,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/old-images.test.ts',
-    name: 'a log is run by the flush mode of an old image',
+    name: 'a log takes its flush mode from a stale metadata image',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'if (!this.knowsPresent) return false',
     replacement: '',
@@ -155,7 +155,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/old-images.test.ts',
-    name: 'producers expire by an old image',
+    name: 'producers are expired according to a stale metadata image',
     file: 'src/engine/partitions/producer-upkeep.ts',
     find: ' && hosted.knowsPresent',
     replacement: '',
@@ -163,7 +163,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/damage.test.ts',
-    name: 'a move meets damaged records again and again, and nobody learns of them',
+    name: 'a move retries corrupt records forever without reporting them',
     file: 'src/engine/partitions/log-move.ts',
     find: ', provesBodies: true',
     replacement: '',
@@ -171,7 +171,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/unclean-election.test.ts',
-    name: 'an empty log keeps the producers of records that an unclean election has lost',
+    name: 'an empty log keeps the producer state of records lost in an unclean election',
     file: 'src/engine/broker/replica-stream.ts',
     find: ' && !hasUnprovenProducers(hosted, this.#parts.localId)',
     replacement: '',
@@ -179,14 +179,14 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
-    name: 'the copy of a move outlives its partition for ever',
+    name: 'the future log of a move is never deleted after its partition is gone',
     file: 'src/engine/broker/replicas.ts',
     find: ', ...directories.arriving()]',
     replacement: ']',
   },
   {
     ...found,
-    name: 'a log whose creation failed on a full disk is there when the disk has room again',
+    name: 'a log whose creation failed on a full disk appears once space is free',
     file: 'src/engine/storage/log-directory.ts',
     find: 'await this.#dropNeverMade(life)',
     replacement: '',
@@ -194,7 +194,7 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a new log gets no greater number than the one that a failed directory keeps',
+    name: 'a new log does not get a higher copy number than the one in a failed directory',
     file: 'src/engine/storage/log-directories.ts',
     find: 'home.createLog({ ...what, copy })',
     replacement: 'home.createLog(what)',
@@ -202,7 +202,7 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'of two logs of a partition a start takes the greater number, whatever it lacks',
+    name: 'startup chooses between two logs of a partition by copy number, ignoring missing records',
     file: 'src/engine/storage/log-directories.ts',
     find: '[first, ...rivals].toSorted(byRecords)[0] ?? first',
     replacement: 'first',
@@ -210,7 +210,7 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a new log is made of the arriving copy of an earlier one',
+    name: 'a new log reuses the future log of an earlier move',
     file: 'src/engine/storage/log-directory.ts',
     find: "opened.state.row.role !== 'current' && this.find(topicId, partition) === undefined",
     replacement: 'false',
@@ -218,7 +218,7 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a failed directory still gives out a dropped log, which is dropped again without end',
+    name: 'a failed directory still lists a dropped log, which is then dropped again forever',
     file: 'src/engine/storage/log-directories.ts',
     find: 'directory.forgetLog({ topicId, partition })',
     replacement: 'continue',
@@ -226,7 +226,7 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a replica that comes back keeps its log if the topic is compacted only since it left',
+    name: 'a returning replica keeps its log although the topic became compacted in its absence',
     file: 'src/engine/broker/replicas.ts',
     find: ' || isCompacted(config)',
     replacement: '',
@@ -234,7 +234,7 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a replica that comes back keeps its log in a failed directory',
+    name: 'a returning replica keeps its log in a failed directory',
     file: 'src/engine/broker/replicas.ts',
     find: "log.home().state() === 'offline' || (isCleaned",
     replacement: '(isCleaned',
@@ -242,14 +242,14 @@ export const logLifeMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'records far apart in time go into one segment, which is never compacted',
+    name: 'records far apart in time are checkpointed into one segment, which is never compacted',
     file: 'src/engine/storage/upkeep/settler.ts',
     find: 'log.takeHeld(log.policy.segmentMs)',
     replacement: 'log.takeHeld()',
     stagedIn: 'test/unit/engine/broker/compaction.test.ts',
   },
   {
-    name: 'a clock that is an hour ahead for a while stops the copy of a compacted topic',
+    name: 'a temporary forward clock jump of an hour stops the mirror of a compacted topic',
     file: 'src/engine/mirror/led-copy.ts',
     find: 'wallMs - steady.wallMs > jumpMsMax ? { nowMs: steady.nowMs, wallMs } : steady',
     replacement: '{ nowMs: steady.nowMs, wallMs }',
@@ -258,7 +258,7 @@ export const logLifeMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
   },
   {
-    name: 'a clock that is set back hides for how long a compacted copy is behind',
+    name: 'a backward clock jump hides how long the mirror of a compacted topic has lagged',
     file: 'src/core/mirror/progress.ts',
     find: 'Math.max(now.nowMs - at.nowMs, now.wallMs - at.wallMs)',
     replacement: 'now.wallMs - at.wallMs',
@@ -267,7 +267,7 @@ export const logLifeMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
   },
   {
-    name: 'the note of a compacted copy keeps a time that lies ahead of the clock',
+    name: 'the recorded progress of a compacted mirror keeps a timestamp in the future',
     file: 'src/core/mirror/progress.ts',
     find: 'Math.abs(currentAtMs - (noted.currentAtMs ?? -Infinity))',
     replacement: 'currentAtMs - (noted.currentAtMs ?? -Infinity)',
@@ -276,7 +276,7 @@ export const logLifeMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/mirror/compacted.test.ts',
   },
   {
-    name: 'the old log of a move is described as a replica',
+    name: 'DescribeLogDirs lists the old log of a move as a replica',
     file: 'src/engine/broker/handlers/log-dirs.ts',
     find: ' || directory.hasLeft(row)',
     replacement: '',
@@ -285,7 +285,7 @@ export const logLifeMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
   },
   {
-    name: 'moves resume by old images, before the broker serves',
+    name: 'moves resume from stale metadata images before the broker is serving',
     file: 'src/engine/broker/broker.ts',
     find: `standing.changed.until(() => standing.isServing(), { signal }))
       await moves.run`,
@@ -296,7 +296,7 @@ export const logLifeMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
   },
   {
-    name: 'a start serves the old log of a move while the new directory is not open',
+    name: 'startup serves the old log of a move while the new directory is offline',
     file: 'src/engine/storage/log-directories.ts',
     find: 'if (isLeaving && !isHere && !areAllOpen)',
     replacement: 'if (false)',
@@ -305,7 +305,7 @@ export const logLifeMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/storage/hand-over.test.ts',
   },
   {
-    name: 'a move whose copy went with its stray log is tried for ever',
+    name: 'a move whose future log was deleted with its stray log is retried forever',
     file: 'src/engine/partitions/log-moves.ts',
     find: ' || !hasCopy()',
     replacement: '',
@@ -316,7 +316,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/move-back.test.ts',
-    name: 'a move back begins before the controller has heard of the move there',
+    name: 'a move back starts before the controller knows about the first move',
     file: 'src/engine/partitions/log-moves.ts',
     find: 'if (!(await placed(hosted, signal))) return true',
     replacement: '',
@@ -324,7 +324,7 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
-    name: 'the old log of a move stays for good, as its drop is tried before the broker serves',
+    name: 'the old log of a move is never deleted, because deletion is tried before the broker is serving',
     file: 'src/engine/broker/broker.ts',
     find: 'this.#moveLogs(signal))',
     replacement: 'this.#parts.moves.run(signal))',
@@ -332,9 +332,9 @@ export const logLifeMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/broker/log-moves.test.ts',
-    name: 'a repeated request for a move cancels the drop of its old log after a restart',
+    name: 'a repeated move request cancels the deletion of the old log after a restart',
     file: 'src/engine/partitions/log-moves.ts',
-    // The drop is a wanted move to where the log is, which `request` gives up.
+    // The edit models the deletion as a pending move to the log's current directory, which `request` cancels.
     find: 'await this.#dropHandedOver(signal)',
     replacement: `for (const log of this.#parts.directories.handedOver())
       if (!this.#met.has(partitionKey(log))) this.#wanted.set(partitionKey(log), log.home().directoryId)`,

@@ -1,4 +1,4 @@
-/** Planted bugs of mirrors: their scenario must see a copy that differs from its source, or a loss after a promotion. */
+/** Mutants of mirroring. The mirror scenario must detect a divergence from the source, or a loss after promotion. */
 import { type Mutant } from './mutant.ts'
 
 const found = { scenario: 'mirror', seedCountMax: 40 } as const
@@ -6,35 +6,35 @@ const found = { scenario: 'mirror', seedCountMax: 40 } as const
 export const mirrorMutants: readonly Mutant[] = [
   {
     ...found,
-    name: 'a promoted partition remembers the producers of the source',
+    name: 'a promoted partition keeps the producer state of the source',
     file: 'src/core/replica/producer-state.ts',
     find: 'this.#producers.clear()',
     replacement: 'this.#producers.has(0)',
   },
   {
     ...found,
-    name: 'a copy goes on though the source has lost its tail',
+    name: 'a mirror continues although the source has lost the end of its log',
     file: 'src/core/mirror/history.ts',
     find: 'if (agreedTo < next) {',
     replacement: 'if (agreedTo < 0) {',
   },
   {
     ...found,
-    name: 'a promotion leaves the transactions of the source open',
+    name: "a promotion leaves the source's transactions open",
     file: 'src/engine/partitions/appender.ts',
     find: '[...aborts, encodeProducerReset',
     replacement: '[...aborts.slice(0, 0), encodeProducerReset',
   },
   {
     ...found,
-    name: 'a copied batch is appended without a look at its CRC',
+    name: 'a mirrored batch is appended although its CRC is wrong',
     file: 'src/core/record/copied-batches.ts',
     find: 'if (unsound !== undefined) return',
     replacement: "if (unsound !== undefined && unsound !== 'wrong CRC') return",
   },
   {
     ...found,
-    name: 'a promotion ignores the settings of its final survey',
+    name: 'a promotion ignores the topic configuration from the final source scan',
     file: 'src/core/controller/mirrors/final-survey.ts',
     find: 'syncConfigs(draft, topic, surveyed)',
     replacement: '[syncConfigs.name].slice(1)',

@@ -1,30 +1,30 @@
-/** A planted bug: an edit of a source file that the simulator must notice. */
-// Erased as a whole: whoever plants a bug must load nothing of the simulation before.
+/** The type of a mutant: a bug injected into one source file, which the simulator or a test must detect. */
+// This import is erased entirely. No simulator module may be loaded before the mutant is injected.
 import type { Scenario } from '../../../src/sim/scenarios.ts'
 
 /** One edit of a source file, applied while the module loads. */
 export interface Mutant {
-  /** The bug as a sentence. */
+  /** A plain statement of the injected bug. `--name` matches any part of it. */
   readonly name: string
-  /** Path from the root of the project. */
+  /** The path relative to the repository root. */
   readonly file: string
-  /** Text that stands in the file exactly once. */
+  /** The text to replace, which must occur exactly once in the file. */
   readonly find: string
   readonly replacement: string
-  /** Which simulation must find it. */
+  /** The simulator scenario that must detect the mutant. */
   readonly scenario: Scenario
-  /** Seeds within which it must be found. */
+  /** The number of seeds within which the mutant must be detected. */
   readonly seedCountMax: number
   /**
-   * The first of these seeds; default 1. Set for a bug that shows in one seed of a hundred: it must be looked
-   * for anew when the simulated histories change (`--mutants --name NAME --first-seed 1000 --seeds 300`).
+   * The first of those seeds. Default 1. Set it for a mutant that only about one seed in a hundred detects. When the
+   * simulated histories change, search for a new value with `--mutants --name NAME --first-seed 1000 --seeds 300`.
    */
   readonly firstSeed?: number
   /**
-   * For a bug that few seeds show, or none: the test file that stages its history, and must fail. No seeds are run
-   * then, so other histories do not hide it.
+   * For a mutant that few or no seeds detect: the test file that scripts the required history and must fail. No seeds
+   * are run in that case, so changes to the simulated histories cannot hide the mutant.
    */
   readonly stagedIn?: string
-  /** True for one bug of a scenario, which the first few seeds find: the gate looks for these only. */
+  /** Marks the one mutant of a scenario that CI runs. The first few seeds must detect it. */
   readonly inGate?: true
 }

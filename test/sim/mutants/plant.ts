@@ -1,7 +1,6 @@
 /**
- * Loaded with `--import` before a simulation: plants the bug that the environment names into its
- * module's source while the module loads. Exits with status 3 when the edit does not match or its
- * module was never loaded: then the mutant proves nothing.
+ * Preloaded with `--import` to inject the mutant in `SLUICE_SIM_MUTANT` into its module's source at load time. Exits
+ * with status 3 if the edit does not match or the module is never loaded, because the run would then prove nothing.
  */
 import { registerHooks } from 'node:module'
 import { type Mutant } from './mutant.ts'
@@ -24,7 +23,7 @@ function plant(mutant: Mutant): void {
     },
   })
   process.on('exit', () => {
-    // Of the processes of a test run only the workers load sources.
+    // In a test run only the worker processes load the sources, so this check does not apply.
     if (!isPlanted && mutant.stagedIn === undefined) fail(`${mutant.file} was never loaded`)
   })
 }

@@ -1,4 +1,4 @@
-/** Planted bugs of share groups: no record may be lost, come back when it is done, or be in two hands. */
+/** Mutants of share groups. A record must never be lost, redelivered after completion, or acquired by two members. */
 import { type Mutant } from './mutant.ts'
 
 const partition = 'src/core/replica/share/share-partition.ts'
@@ -7,48 +7,48 @@ const leader = 'src/engine/broker/share'
 const worker = 'src/engine/client/queue'
 const found = { scenario: 'queues', seedCountMax: 20 } as const
 
-/** Planted into the decisions of a partition's leader, into the way to their store, and into the SDK's worker. */
+/** Edits of the share partition leader, the share coordinator and the SDK's queue worker. */
 export const queueMutants: readonly Mutant[] = [
   {
     ...found,
     seedCountMax: 3,
     inGate: true,
-    name: 'a record that comes again has the count that it had',
+    name: 'the delivery count is not incremented',
     file: partition,
     find: 'stretch.deliveryCount += 1',
     replacement: '',
   },
   {
     ...found,
-    name: 'a released record is done',
+    name: 'a released record is treated as accepted',
     file: partition,
     find: `      case 'accept':\n`,
     replacement: `      case 'accept':\n      case 'release':\n`,
   },
   {
     ...found,
-    name: 'a lock ends after a tenth of its time',
+    name: 'an acquisition lock expires after a tenth of its duration',
     file: partition,
     find: 'untilMs: rules.nowMs + holder.lockMs } as const',
     replacement: 'untilMs: rules.nowMs + holder.lockMs / 10 } as const',
   },
   {
     ...found,
-    name: 'a renewed lock lasts no longer',
+    name: 'renewing an acquisition lock does not extend it',
     file: partition,
     find: 'stretch.untilMs = rules.nowMs + holder.lockMs',
     replacement: '',
   },
   {
     ...found,
-    name: 'a record whose lock has ended is done',
+    name: 'a record whose acquisition lock expires is treated as complete',
     file: partition,
     find: 'return !isOver || this.#fail(stretch, 0, rules)',
     replacement: 'return !isOver',
   },
   {
     ...found,
-    name: 'a member that leaves frees the records of all others',
+    name: 'a leaving member releases the records of all other members',
     file: partition,
     find: 'if (stretch.holder?.memberId !== memberId) return true',
     replacement: 'if (stretch.holder === undefined) return true',
@@ -62,21 +62,21 @@ export const queueMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a new leader counts deliveries anew',
+    name: 'a new leader resets the delivery counts',
     file: partition,
     find: 'last: Math.min(last, this.#cursor - 1), deliveryCount }',
     replacement: 'last, deliveryCount: 0 }',
   },
   {
     ...found,
-    name: 'a new leader begins at the start of the log',
+    name: 'a new leader ignores the stored share state and starts from the beginning',
     file: states,
     find: 'stored ?? initialState(asked, firstCountOf(asked.topicId))',
     replacement: 'initialState(asked, firstCountOf(asked.topicId))',
   },
   {
     ...found,
-    name: 'a save is answered and not written',
+    name: 'a share state write is acknowledged but not stored',
     file: states,
     find: 'if (sequence > stored.sequence)',
     replacement: 'if (sequence > stored.sequence + 10)',
@@ -84,35 +84,35 @@ export const queueMutants: readonly Mutant[] = [
   {
     ...found,
     seedCountMax: 60,
-    name: 'a save that failed counts as done',
+    name: 'a failed share state write is treated as successful',
     file: `${leader}/led-share.ts`,
     find: 'if (version <= this.#savedVersion) return undefined',
     replacement: 'if (version <= this.#savedVersion || this.#failure) return undefined',
   },
   {
     ...found,
-    name: 'a member is answered before the save',
+    name: 'a member gets its response before the share state is stored',
     file: `${leader}/led-share.ts`,
     find: 'if (version <= this.#savedVersion) return undefined',
     replacement: 'if (version >= 0) return undefined',
   },
   {
     ...found,
-    name: 'a worker accepts what it hands back',
+    name: 'a worker accepts the records that it should return',
     file: `${worker}/job-work.ts`,
     find: `export const handBack: Verdict = { type: 'return' }`,
     replacement: `export const handBack: Verdict = { type: 'accept' }`,
   },
   {
     ...found,
-    name: 'a worker rejects a record without a dead letter',
+    name: 'a worker rejects a record without dead-lettering it',
     file: `${worker}/job-work.ts`,
     find: 'await this.#failures.giveUp(read, failure, this.#parts.producer())',
     replacement: '',
   },
   {
     ...found,
-    name: 'a reset of offsets is carried out again when its first try arrives late',
+    name: 'an offset reset is applied again when its first attempt arrives late',
     file: `${leader}/share-keeper.ts`,
     find: 'this.#changes.get(changeId) === true',
     replacement: 'false',
@@ -120,7 +120,7 @@ export const queueMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a former leader cuts a state to the end of its dropped log when its claim is answered',
+    name: 'a former leader truncates share state to the end of its dropped log when its fencing write completes',
     stagedIn: 'test/unit/engine/broker/share/led-group.test.ts',
     file: 'src/engine/broker/share/led-group.ts',
     find: 'if (hosted.state.leader() !== leader || hosted.isDropped()) continue',

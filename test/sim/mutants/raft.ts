@@ -1,14 +1,13 @@
-/** Planted bugs of the quorum core: the classic ways to get Raft wrong. */
+/** Mutants of the Raft core: the classic mistakes in elections, replication and commitment. */
 import { type Mutant } from './mutant.ts'
 
 const core = 'src/core/raft'
 const found = { scenario: 'raft', seedCountMax: 200 } as const
 
-/** Each breaks one rule. */
 export const raftMutants: readonly Mutant[] = [
   {
     ...found,
-    name: 'a voter gives its vote twice in an epoch',
+    name: 'a voter votes twice in one epoch',
     inGate: true,
     file: `${core}/requests.ts`,
     find: 'if (votedFor !== undefined) return isSameReplica(votedFor, candidate)',
@@ -17,14 +16,14 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'the epoch is saved, the vote is not',
+    name: 'the epoch is persisted but the vote is not',
     file: `${core}/quorum-state.ts`,
     find: '...(save && { save: this.#election })',
     replacement: '...(save && { save: { epoch: this.#election.epoch } })',
   },
   {
     ...found,
-    name: 'a new epoch is not saved',
+    name: 'a new epoch is not persisted',
     file: `${core}/quorum-state.ts`,
     find: `this.#election = { epoch }
     this.#mustSave = true`,
@@ -32,14 +31,14 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a voter does not ask whether the candidate is up to date',
+    name: "a voter does not check that the candidate's log is up to date",
     file: `${core}/requests.ts`,
     find: 'const isUpToDate = state.isUpToDate(request.lastEpoch, request.lastOffset)',
     replacement: 'const isUpToDate = true',
   },
   {
     ...found,
-    name: 'the longer log wins, whatever its last epoch',
+    name: 'the longer log wins an election regardless of its last epoch',
     file: `${core}/quorum-state.ts`,
     find: 'return lastEpoch > own || (lastEpoch === own && lastOffset >= this.#logEnd)',
     replacement:
@@ -47,42 +46,42 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'an entry of an older epoch commits by being on a majority',
+    name: 'an entry of an older epoch is committed by counting replicas',
     file: `${core}/high-watermark.ts`,
     find: 'held === undefined || held <= facts.epochStartOffset',
     replacement: 'held === undefined',
   },
   {
     ...found,
-    name: 'the high watermark takes half of the voters for a majority',
+    name: 'the high watermark treats half of the voters as a majority',
     file: `${core}/high-watermark.ts`,
     find: 'ends[Math.floor(ends.length / 2)]',
     replacement: 'ends[Math.max(0, Math.floor(ends.length / 2) - 1)]',
   },
   {
     ...found,
-    name: 'the leader counts what it has appended, not what it has synced',
+    name: 'the leader counts its own unsynced entries toward the high watermark',
     file: `${core}/roles/leader.ts`,
     find: 'endOffset: this.#state.durableEnd() }',
     replacement: 'endOffset: this.#state.logEnd() }',
   },
   {
     ...found,
-    name: 'a follower fetches from an end that is not synced',
+    name: 'a follower fetches from a log end offset that is not synced',
     file: `${core}/roles/follower.ts`,
     find: 'if (this.#requestId === undefined && nowMs >= this.#fetchAtMs && this.#state.isSynced()) {',
     replacement: 'if (this.#requestId === undefined && nowMs >= this.#fetchAtMs) {',
   },
   {
     ...found,
-    name: 'the leader does not compare the last fetched epoch',
+    name: 'the leader does not check the last fetched epoch',
     file: `${core}/quorum-state.ts`,
     find: 'if (end.epoch === lastFetchedEpoch && fetchOffset <= end.endOffset) return undefined',
     replacement: 'if (fetchOffset <= this.#logEnd) return undefined',
   },
   {
     ...found,
-    name: 'a follower takes the high watermark of an answer that says that the logs differ',
+    name: 'a follower adopts the high watermark from a response with a diverging epoch',
     file: `${core}/roles/follower.ts`,
     find: 'this.#state.truncateTo(response.diverging)',
     replacement: `this.#state.raiseHighWatermark(response.highWatermark)
@@ -90,42 +89,42 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a voter that lost synced entries votes before it has them again',
+    name: 'a voter that lost synced entries votes before it has recovered them',
     file: `${core}/quorum-state.ts`,
     find: 'return !this.#isHalted && !this.isShortOfMark()',
     replacement: 'return !this.#isHalted',
   },
   {
     ...found,
-    name: 'a late answer counts as a vote for the present epoch',
+    name: 'a candidate becomes leader before it has won a majority',
     file: `${core}/roles/candidate.ts`,
     find: `if (outcome === 'won') return`,
     replacement: `if (outcome !== 'lost') return`,
   },
   {
     ...found,
-    name: 'a follower whose log differs cuts it at its high watermark',
+    name: 'a diverging follower truncates to its high watermark',
     file: `${core}/quorum-state.ts`,
     find: 'const endOffset = offset(agreed)',
     replacement: 'const endOffset = offset(Math.min(agreed, this.#highWatermark))',
   },
   {
     ...found,
-    name: 'a follower waits for ever for a leader that does not answer',
+    name: 'a follower never times out on an unresponsive leader',
     file: `${core}/roles/follower.ts`,
     find: 'if (nowMs >= this.#silentAtMs) {',
     replacement: 'if (nowMs >= this.#silentAtMs && this.#failureCount < 0) {',
   },
   {
     ...found,
-    name: 'a voter that asks for pre-votes goes back to its silent leader because another still follows it',
+    name: 'a prospective voter returns to its unresponsive leader because another voter still follows it',
     file: `${core}/raft.ts`,
     find: 'if (role instanceof Prospective && role.gaveUp(leaderId)) return false',
     replacement: '',
   },
   {
     ...found,
-    name: 'a leader of an older epoch goes on when it hears that a newer one has ended',
+    name: 'a leader of an older epoch keeps its role after EndQuorumEpoch for a newer epoch',
     file: `${core}/requests.ts`,
     find: 'const isConcerned = isNewer || role instanceof Follower || role instanceof Unattached',
     replacement: 'const isConcerned = role instanceof Follower || role instanceof Unattached',
@@ -133,7 +132,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a voter that refused for the sake of its leader is not asked again when it has given that up',
+    name: 'a voter that rejected a pre-vote because it had a leader is not asked again after losing that leader',
     file: `${core}/roles/prospective.ts`,
     find: 'this.#round.reopen(voter)',
     replacement: '',

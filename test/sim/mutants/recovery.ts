@@ -1,11 +1,10 @@
-/** Injected bugs in elections after the loss of disks, and in `sluice quorum recover`. */
+/** Mutants of leader elections after disk loss, and of `sluice quorum recover`. */
 import { type Mutant } from './mutant.ts'
 
 const staged = { scenario: 'recovery', seedCountMax: 1 } as const
 const inOutage = { ...staged, stagedIn: 'test/unit/engine/node/disk-loss.test.ts' }
 const inMove = { ...staged, stagedIn: 'test/unit/engine/broker/unreported-directory.test.ts' }
 
-/** One edit each. */
 export const recoveryMutants: readonly Mutant[] = [
   {
     name: 'recovery: the lost brokers keep their leaderships and ISR memberships',

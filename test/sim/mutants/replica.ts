@@ -1,4 +1,4 @@
-/** Planted bugs of replication: the cluster simulation must find each. */
+/** Mutants of partition replication: acknowledgement, truncation, ISR changes and leadership transfer. */
 import { type Mutant } from './mutant.ts'
 
 const leader = 'src/core/replica/leader.ts'
@@ -8,9 +8,9 @@ const fetchCheck = 'src/core/replica/fetch-check.ts'
 /** Edits of `core/replica` and `engine/broker`. */
 export const replicaMutants: readonly Mutant[] = [
   {
-    // With one fetch in flight a follower's fetch offset is durable when it is sent, so that a leader
-    // which acknowledges by it is right by luck; one that counts what it sends is not.
-    name: 'what was sent to a follower acknowledges, not what is durable there',
+    // With one fetch in flight, a follower's fetch offset is already durable when it is sent, so a leader that trusts
+    // it is correct by accident. This mutant instead counts the records that the leader has sent.
+    name: 'the leader counts records sent to a follower as durable there',
     file: 'src/engine/broker/replica-sessions.ts',
     find: 'told.push(news)',
     replacement: `told.push(news)
@@ -25,7 +25,7 @@ export const replicaMutants: readonly Mutant[] = [
     seedCountMax: 60,
   },
   {
-    name: 'acks=all is answered before the high watermark has passed the append',
+    name: 'acks=all is acknowledged before the high watermark has passed the append',
     file: 'src/core/replica/delayed.ts',
     find: 'const isDone = partition.highWatermark() >= parked.endOffset',
     replacement: 'const isDone = partition.highWatermark() >= 0',
@@ -33,7 +33,7 @@ export const replicaMutants: readonly Mutant[] = [
     seedCountMax: 60,
   },
   {
-    name: 'the high watermark ignores the leader’s own disk',
+    name: "the high watermark ignores the leader's own durable offset",
     file: leader,
     find: 'let durable = this.#log.durableOffset()',
     replacement: 'let durable = this.#log.endOffset()',
@@ -41,7 +41,7 @@ export const replicaMutants: readonly Mutant[] = [
     seedCountMax: 60,
   },
   {
-    name: 'a follower cuts its log at its high watermark instead of by epoch',
+    name: 'a follower truncates to its high watermark instead of the diverging epoch',
     file: 'src/engine/broker/replica-stream.ts',
     find: 'const end = planTruncation(hosted.log, fetched.diverging)',
     replacement: 'const end = hosted.state.highWatermark()',
@@ -49,7 +49,7 @@ export const replicaMutants: readonly Mutant[] = [
     seedCountMax: 60,
   },
   {
-    name: 'a follower’s last epoch is not compared with the leader’s history',
+    name: 'the leader serves a follower whose last epoch diverges from its own history',
     file: fetchCheck,
     find: "return { type: 'diverging', ...agreed }",
     replacement: "return { type: 'serve' }",
@@ -57,7 +57,7 @@ export const replicaMutants: readonly Mutant[] = [
     seedCountMax: 60,
   },
   {
-    name: 'a replica joins the ISR before it has what is committed',
+    name: 'a replica joins the ISR before it has all committed records',
     file: isrChange,
     find: ` || mustLeave(follower, situation)) return false
   return (
@@ -71,7 +71,7 @@ export const replicaMutants: readonly Mutant[] = [
     seedCountMax: 60,
   },
   {
-    name: 'a member of the ISR that has said nothing in this epoch does not hold the high watermark',
+    name: 'the high watermark ignores an ISR member that has not fetched in this epoch',
     file: leader,
     find: 'if (acknowledged === undefined) return false',
     replacement: 'if (acknowledged === undefined) continue',
@@ -79,7 +79,7 @@ export const replicaMutants: readonly Mutant[] = [
     seedCountMax: 60,
   },
   {
-    name: 'clients read up to the leader’s end instead of the high watermark',
+    name: 'clients read up to the log end offset instead of the high watermark',
     inGate: true,
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'return this.producers.lastStableOffset(this.state.highWatermark())',
@@ -88,7 +88,7 @@ export const replicaMutants: readonly Mutant[] = [
     seedCountMax: 60,
   },
   {
-    name: 'a follower keeps uncommitted records below the start of its leader',
+    name: "a follower keeps uncommitted records below the leader's log start offset",
     file: fetchCheck,
     find: 'if (isProven) return undefined',
     replacement: 'if (isProven || start > 0) return undefined',
@@ -97,7 +97,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/idempotence.test.ts',
   },
   {
-    name: 'a high watermark from before an unclean election proves old records',
+    name: 'a high watermark from before an unclean election is trusted to validate old records',
     file: fetchCheck,
     find: ' && uncleanElectionCount === 0',
     replacement: ' && uncleanElectionCount >= 0',
@@ -106,7 +106,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/replica-transactions.test.ts',
   },
   {
-    name: 'a leader that no follower gets records from never hands over',
+    name: 'a leader that no follower can fetch from never transfers leadership',
     file: leader,
     find: '= isLong && ',
     replacement: '= isLong && !isAlone && ',
@@ -115,7 +115,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/hand-over.test.ts',
   },
   {
-    name: 'a leader hands over though it alone has records of acks=1',
+    name: 'a leader transfers leadership although it has the only copy of acks=1 records',
     file: 'src/engine/broker/handlers/produce.ts',
     find: "if (acks !== 'all') leader.promised",
     replacement: 'if (acks === 0) leader.promised',
@@ -124,7 +124,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/hand-over.test.ts',
   },
   {
-    name: 'a replica fetches before it knows whether its log is from an earlier stay',
+    name: 'a replica fetches before it knows whether its log is from an earlier assignment',
     file: 'src/core/replica/partition.ts',
     find: 'news.isPresent ? followingOf(registration, this.#localId) : undefined',
     replacement: 'followingOf(registration, this.#localId)',
@@ -133,7 +133,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/reassignments.test.ts',
   },
   {
-    name: 'a follower does not tell its leader that its log is damaged',
+    name: 'a follower does not report its corrupt log to the leader',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: '...(damagedFrom !== undefined && { isDamaged: true }),',
     replacement: '',
@@ -142,7 +142,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/damage.test.ts',
   },
   {
-    name: 'a damaged replica stays in the ELR while nobody knows what is committed',
+    name: 'a corrupt replica stays in the ELR while the high watermark is unknown',
     file: 'src/core/replica/leader.ts',
     find: 'follower?.isDamaged === true || (follower?.durableOffset',
     replacement: '(follower?.durableOffset',
@@ -151,7 +151,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/core/replica/leader.test.ts',
   },
   {
-    name: 'a damaged member stays in the ISR',
+    name: 'a corrupt replica stays in the ISR',
     file: 'src/core/replica/isr-change.ts',
     find: 'follower.isSuspect || follower.isDamaged',
     replacement: 'follower.isSuspect',
@@ -160,7 +160,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/core/replica/leader.test.ts',
   },
   {
-    name: 'a leader that is damaged itself lets a follower cut its log',
+    name: 'a leader whose own log is corrupt lets a follower truncate',
     file: 'src/engine/broker/replica-sessions.ts',
     find: '    log.damagedFrom() === undefined &&\n',
     replacement: '',
@@ -169,7 +169,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/damage.test.ts',
   },
   {
-    name: 'the late answer to one resignation settles the next one',
+    name: 'a late response to one resignation completes the next one',
     file: 'src/engine/broker/isr-changes.ts',
     find: 'code === undefined && isSame',
     replacement: 'code === undefined',
@@ -178,7 +178,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/isr-changes.test.ts',
   },
   {
-    name: 'the position of an empty log is refused after it was taken',
+    name: 'the fetch offset of an empty log is rejected after it was once accepted',
     file: 'src/core/replica/fetch-check.ts',
     find: 'wasTaken || ',
     replacement: '',
@@ -187,7 +187,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/core/replica/fetch-check.test.ts',
   },
   {
-    name: 'a leader whose disk is full does not say that it has all that is committed',
+    name: 'a leader with a full disk does not report that it has all committed records',
     file: 'src/engine/partitions/storage-failures.ts',
     find: "cause.code === 'no-space' && isWhole(hosted)",
     replacement: 'false',
@@ -196,7 +196,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/failed-directories.test.ts',
   },
   {
-    name: 'a leader that has asked for another one still takes records of acks=1',
+    name: 'a leader accepts acks=1 records during a leadership transfer',
     file: 'src/engine/broker/handlers/produce.ts',
     find: 'if (leader.isHandingOver())',
     replacement: 'if (false)',
@@ -205,7 +205,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/broker/hand-over.test.ts',
   },
   {
-    name: 'a leader hands over while a follower catches up',
+    name: 'a leader transfers leadership while a follower is catching up',
     file: 'src/core/replica/leader.ts',
     find: 'this.#aloneSinceMs = undefined',
     replacement: '',
@@ -214,7 +214,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/core/replica/hand-over.test.ts',
   },
   {
-    name: 'a leader that was handed uncommitted records can never hand the lead back',
+    name: 'a leader that inherited uncommitted records can never transfer leadership back',
     file: 'src/core/replica/leader.ts',
     find: 'start.hasFollowed ? offset(0) : this.epochStartOffset',
     replacement: 'this.epochStartOffset',
@@ -223,7 +223,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/core/replica/hand-over.test.ts',
   },
   {
-    name: 'a leader hands over to a replica whose directory is offline',
+    name: 'a leader transfers leadership to a replica whose directory is offline',
     file: 'src/core/replica/leader.ts',
     find: 'serves(brokers(id), directories[at])',
     replacement: 'brokers(id)?.isActive === true',
@@ -232,7 +232,7 @@ export const replicaMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/core/replica/hand-over.test.ts',
   },
   {
-    name: 'a leader hands over while a controller may be too old to trust it',
+    name: 'a leader transfers leadership although a controller may be too old to support it',
     file: 'src/engine/broker/isr-changes.ts',
     find: ' && this.#parts.mayHandOver()',
     replacement: '',

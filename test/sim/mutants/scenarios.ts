@@ -1,4 +1,4 @@
-/** Planted bugs of the simulator's faults, checkers and waits: each makes a scenario report a violation where there is none. */
+/** Mutants of the simulator's own faults, checkers and waits. Each makes a scenario report a false violation. */
 import { type Mutant } from './mutant.ts'
 
 const ofStreams = {
@@ -19,7 +19,7 @@ const ofRaft = {
   stagedIn: 'test/sim/raft-seeds.test.ts',
 } as const
 
-/** Planted into the scenarios themselves, and one into a wait that outlasts their patience. */
+/** All edit the simulator, except one that prolongs a transaction beyond the scenario's timeout. */
 export const scenarioMutants: readonly Mutant[] = [
   {
     ...ofStreams,
@@ -35,20 +35,20 @@ export const scenarioMutants: readonly Mutant[] = [
   },
   {
     ...ofMoves,
-    name: 'the scenario leaves the throttles on after healing',
+    name: 'the scenario leaves the replication throttles on after healing',
     find: 'async close(): Promise<void> {',
     replacement: 'async close(): Promise<void> { return;',
   },
   {
     ...ofMoves,
-    name: 'the scenario tries only once to lift the throttles',
+    name: 'the scenario tries only once to remove the replication throttles',
     find: 'if (!(cause instanceof SluiceError)) throw cause',
     replacement: 'throw cause',
   },
   {
     scenario: 'streams',
     seedCountMax: 1,
-    name: 'a new coordinator times a transaction by the wall clock of the one before',
+    name: "a new coordinator times out a transaction by its predecessor's wall clock",
     stagedIn: 'test/unit/engine/client/coordinator-clocks.test.ts',
     file: 'src/core/coordinator/transaction/transactions.ts',
     find: 'ageOf(id, known.startedAtMs) >= known.timeoutMs',
@@ -57,7 +57,7 @@ export const scenarioMutants: readonly Mutant[] = [
   {
     scenario: 'cluster',
     seedCountMax: 1,
-    name: 'the scenario counts the time in which a node with rot was down as time to find it',
+    name: "the scenario counts a node's downtime toward the time allowed to detect its bit rot",
     stagedIn: 'test/sim/cluster-seeds.test.ts',
     file: 'src/sim/cluster/fault-schedule.ts',
     find: 'disk.flipBit(path, position, this.#rotRandom.below(8))',
@@ -68,27 +68,27 @@ export const scenarioMutants: readonly Mutant[] = [
   },
   {
     ...ofRaft,
-    name: 'the scenario damages both snapshots that a raft node keeps',
+    name: 'the scenario corrupts both snapshots of a Raft node',
     file: 'src/sim/raft/raft-damage.ts',
     find: ' && disk.snapshots().at(-2)?.isDamaged !== true',
     replacement: '',
   },
   {
     ...ofRaft,
-    name: 'the scenario damages the only snapshot of a raft node that is installing it',
+    name: 'the scenario corrupts the only snapshot of a Raft node that is installing it',
     file: 'src/sim/raft/raft-damage.ts',
     find: 'victim.raft()?.status().logStartOffset ?? 0',
     replacement: '0',
   },
   {
     ...ofRaft,
-    name: 'the checker blames a raft node that no commit counted for obeying a deposed leader',
+    name: 'the checker blames a Raft node for following a deposed leader although no commit counted that node',
     file: 'src/sim/raft/raft-checker.ts',
     find: 'if (epoch < (this.#committedIn.get(lost) ?? 0)) return',
     replacement: '',
   },
   {
-    name: 'the rules of copies read the logs of a node that is stopping',
+    name: 'the mirror checker reads the logs of a node that is stopping',
     file: 'src/sim/mirror/mirror-work.ts',
     find: '!isStopping() && ',
     replacement: '',

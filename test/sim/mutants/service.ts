@@ -1,10 +1,10 @@
-/** Planted bugs that only a whole cluster notices, such as in what a broker counts or a client sends. */
+/** Mutants that only a simulation of a complete cluster can detect. */
 import { type Mutant } from './mutant.ts'
 
 export const serviceMutants: readonly Mutant[] = [
   {
-    // Both are the same unless a leader has lost its role with writes under way and follows the next.
-    name: 'the fetch offset acknowledges instead of the durable offset',
+    // The two offsets differ only when a leader loses its role with writes in flight and then follows the new leader.
+    name: "the leader counts a follower's fetch offset instead of its durable offset",
     file: 'src/engine/broker/replica-sessions.ts',
     find: 'const { durableOffset, logStartOffset } = position',
     replacement: 'const { fetchOffset: durableOffset, logStartOffset } = position',

@@ -1,28 +1,27 @@
-/** Planted bugs of snapshots: a log that is cut, and replicas that begin with a snapshot. */
+/** Mutants of Raft snapshots: deleting the log's prefix, and replicas that start from a snapshot. */
 import { type Mutant } from './mutant.ts'
 
 const core = 'src/core/raft'
 const found = { scenario: 'raft', seedCountMax: 200 } as const
 
-/** Each breaks one rule. */
 export const snapshotMutants: readonly Mutant[] = [
   {
     ...found,
-    name: 'the epoch of the entry before the start of a cut log is forgotten',
+    name: 'the epoch of the entry before the log start offset is forgotten',
     file: `${core}/snapshots.ts`,
     find: 'return new EpochHistory([before, ...rest.entries()])',
     replacement: 'return rest',
   },
   {
     ...found,
-    name: 'the leader sends entries to a follower whose log ends in an older epoch than the cut log begins with',
+    name: 'the leader sends entries instead of a snapshot to a follower whose last epoch predates the log start',
     file: `${core}/quorum-state.ts`,
     find: 'fetchOffset < endOffset || lastFetchedEpoch < epoch',
     replacement: 'fetchOffset < endOffset',
   },
   {
     ...found,
-    name: 'a log is cut before there is a snapshot of what goes',
+    name: 'log entries are deleted before a snapshot covers them',
     file: `${core}/snapshots.ts`,
     find: 'if (mayCut && oldest !== undefined && this.#kept.length >= keptCount) this.#start = oldest',
     replacement: `if (mayCut && oldest !== undefined)
@@ -30,14 +29,14 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'an older snapshot that is ready late moves the start of the log back',
+    name: 'an older snapshot that completes late moves the log start offset back',
     file: `${core}/snapshots.ts`,
     find: 'if (taken.endOffset <= (this.newest()?.endOffset ?? this.#start.endOffset)) return',
     replacement: '',
   },
   {
     ...found,
-    name: 'a replica goes on from a snapshot that its log does not reach',
+    name: 'a replica continues its log from a snapshot that is beyond the log end offset',
     firstSeed: 812,
     seedCountMax: 10,
     file: `${core}/raft-start.ts`,
@@ -46,28 +45,28 @@ export const snapshotMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a replica that lost the state before its log goes on without it',
+    name: 'a replica that lost the snapshot before its log starts without it',
     file: `${core}/raft-start.ts`,
     find: 'return startOffset > 0',
     replacement: 'return startOffset < 0',
   },
   {
     ...found,
-    name: 'after a start everything in the log counts as committed',
+    name: 'the entire log is treated as committed after a restart',
     file: `${core}/quorum-state.ts`,
     find: 'this.#highWatermark = this.#snapshots.newest()?.endOffset ?? offset(0)',
     replacement: 'this.#highWatermark = endOffset',
   },
   {
     ...found,
-    name: 'the voters of a snapshot are not taken over',
+    name: 'the voter set of an installed snapshot is ignored',
     file: `${core}/quorum-state.ts`,
     find: 'this.#voters = new VoterHistory([voterSetAt(snapshot, voters)])',
     replacement: 'voterSetAt(snapshot, voters)',
   },
   {
     ...found,
-    name: 'the state that came last is installed, whichever snapshot is named',
+    name: 'the last snapshot received is installed regardless of the requested snapshot ID',
     file: 'src/engine/quorum/snapshot-receiver.ts',
     find: ' && isSameSnapshot(last.id, id)',
     replacement: '',

@@ -1,14 +1,13 @@
-/** Planted bugs of the storage engine: the ways to lose or invent bytes that its rules close. */
+/** Mutants of the storage engine. Each breaks one rule that prevents lost or spurious bytes. */
 import { type Mutant } from './mutant.ts'
 
 const storage = 'src/engine/storage'
 const found = { scenario: 'storage', seedCountMax: 60 } as const
 
-/** Each breaks one rule. */
 export const storageMutants: readonly Mutant[] = [
   {
     ...found,
-    name: 'a group is answered before it is durable',
+    name: 'a journal group is acknowledged before it is durable',
     inGate: true,
     file: `${storage}/journal/journal-ring.ts`,
     find: "durable: this.mode === 'ack'",
@@ -16,63 +15,63 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'segment files are written without waiting for the disk',
+    name: 'segment files are written without waiting for durability',
     file: `${storage}/files/segment-files.ts`,
     find: "{ mode: 'create', durable: isDurable }",
     replacement: "{ mode: 'create', durable: false }",
   },
   {
     ...found,
-    name: 'settled bytes are named before they are synced',
+    name: 'table rows reference checkpointed bytes before those bytes are synced',
     file: `${storage}/files/shared-writer.ts`,
     find: 'if (isDurable) await handle.file.sync()',
     replacement: '',
   },
   {
     ...found,
-    name: 'a shared file goes while bytes in it wait for their rows',
+    name: 'a shared file is deleted while its bytes are waiting for their table rows',
     file: `${storage}/files/shared-space.ts`,
     find: 'file.live > 0 || file.pending > 0 || file.isOpen',
     replacement: 'file.live > 0 || file.isOpen',
   },
   {
     ...found,
-    name: 'bytes are moved though their log was cut meanwhile',
+    name: 'relocated bytes are recorded although their log was truncated meanwhile',
     file: `${storage}/table/log-table.ts`,
     find: 'const isTaken = mayTake && version === this.version',
     replacement: 'const isTaken = version >= 0',
   },
   {
     ...found,
-    name: 'recovery vouches for what may be in the page cache alone',
+    name: 'recovery treats journal data that may be only in the page cache as durable',
     file: `${storage}/recovery/recovery.ts`,
     find: 'await mapBounded(syncsAtOnce, lives, async ({ file }) => file.file.sync())',
     replacement: '',
   },
   {
     ...found,
-    name: 'a journal file is used again before its entries are in the table',
+    name: 'a journal file is reused before its entries are in the table',
     file: `${storage}/journal/journal-ring.ts`,
     find: 'if (life.heldCount > 0 || index === this.#lives.length - 1) break',
     replacement: 'if (index === this.#lives.length - 1) break',
   },
   {
     ...found,
-    name: 'what one recovery cut off, the next one brings back',
+    name: 'a recovery restores journal groups that the previous recovery discarded',
     file: `${storage}/recovery/read-journal.ts`,
     find: 'if (group.number > limit) continue',
     replacement: 'if (limit < 0) continue',
   },
   {
     ...found,
-    name: 'a settle says that it took a group more than it did',
+    name: 'a checkpoint claims one more journal group than it covered',
     file: `${storage}/upkeep/settler.ts`,
     find: "present(held.at(-1), 'what was settled').group",
     replacement: "present(held.at(-1), 'what was settled').group + 1",
   },
   {
     ...found,
-    name: 'a new segment file’s name is not synced',
+    name: 'the directory entry of a new segment file is not synced',
     file: `${storage}/files/segment-files.ts`,
     find: `      await this.#names.run()
       this.#assertOpen()
@@ -84,28 +83,28 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'replay repeats what the table has already',
+    name: 'journal replay repeats entries that are already in the table',
     file: `${storage}/recovery/replay.ts`,
     find: 'group.number > state.table.settledThrough',
     replacement: 'group.number > 0',
   },
   {
     ...found,
-    name: 'writing goes on after a failed write',
+    name: 'writes continue after a failed write',
     file: `${storage}/directory/guard.ts`,
     find: 'if (this.#failure !== undefined) throw this.#failure',
     replacement: '',
   },
   {
     ...found,
-    name: 'numbers of groups that were cut off are used again',
+    name: 'the numbers of discarded journal groups are reused',
     file: `${storage}/recovery/read-journal.ts`,
     find: 'nextGroup: Math.max(lastGroup, lastFound, judge.lastSettled) + 1',
     replacement: 'nextGroup: lastGroup + 1',
   },
   {
     ...found,
-    name: 'a truncation leaves the rows of the table as they are',
+    name: 'a truncation leaves the table rows unchanged',
     file: `${storage}/table/log-table.ts`,
     find: 'if (extent !== undefined && extent.next <= offset) {',
     replacement: 'if (extent !== undefined) {',
@@ -133,7 +132,7 @@ export const storageMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'rows name copies before these are synced',
+    name: 'table rows reference relocated bytes before those bytes are synced',
     file: 'src/engine/storage/upkeep/mover.ts',
     find: 'for (const { file } of this.#handles) await guard.run(async () => file.sync())',
     replacement: '',
@@ -141,7 +140,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
-    name: 'a read takes damage that was cut off for a loss of what lies before it',
+    name: 'a read reports corruption in a truncated range as a loss of the preceding records',
     file: 'src/engine/storage/log/log-reader.ts',
     find: 'return extents.filter(({ first }) => first < log.tableEnd)',
     replacement: 'return extents',
@@ -149,7 +148,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/partitions/partition-producers.test.ts',
-    name: 'the producers of a log skip all of it after a failed read',
+    name: 'loading producer state skips the entire log after a failed read',
     file: 'src/engine/partitions/partition-producers.ts',
     find: 'if (range === undefined) throw cause',
     replacement: 'if (range === undefined) return (state.skipTo(this.#log.endOffset()), true)',
@@ -157,7 +156,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/storage/reopen.test.ts',
-    name: 'records that were cut off are settled without their cut',
+    name: 'truncated records are checkpointed without their truncation',
     file: 'src/engine/storage/log/log-state.ts',
     find: ' && group > (cut?.group ?? -1)',
     replacement: '',
@@ -165,7 +164,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/storage/shared-files.test.ts',
-    name: 'with a full disk an evacuation that moved nothing begins again at once',
+    name: 'on a full disk, an evacuation that moved nothing restarts immediately',
     file: 'src/engine/storage/files/shared-space.ts',
     find: 'isDiskFull ? !this.#isFullAnswered : this.#mayWaste',
     replacement: 'isDiskFull || this.#mayWaste',
@@ -173,7 +172,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/storage/scrubber.test.ts',
-    name: 'a cut of damage makes a log clean, whatever made it unclean',
+    name: 'truncating a corrupt range marks a log clean even if it was unclean for another reason',
     file: 'src/engine/storage/log/log-state.ts',
     find: ' && this.#isUncleanByDamage) this.change',
     replacement: ') this.change',
@@ -181,7 +180,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
-    name: 'a broken log is cut in the table before it is marked',
+    name: 'a broken log is truncated in the table before it is marked unclean',
     file: 'src/engine/storage/recovery/replay.ts',
     find: '  if (broken.size > 0) await parts',
     replacement:
@@ -190,7 +189,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
-    name: 'a recovery in place takes only a new mark for a loss',
+    name: 'an in-place recovery detects a loss only if the log was not already unclean',
     file: 'src/engine/storage/log-directory.ts',
     find: 'losses.logIds.has(before.state.logId)',
     replacement: '(now?.state.row.unclean !== undefined && before.state.row.unclean === undefined)',
@@ -198,7 +197,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
-    name: 'a replayed cut makes a log longer',
+    name: 'a replayed truncation extends a log',
     file: 'src/engine/storage/recovery/replay.ts',
     find: "entry.kind === 'truncate' && entry.offset > state.end",
     replacement: 'false',
@@ -206,7 +205,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
-    name: 'a shortened append is settled without its cuts',
+    name: 'a partly truncated append is checkpointed without its truncations',
     file: 'src/engine/storage/log/log-state.ts',
     find: 'entry?.isGone !== false)',
     replacement: 'entry?.isGone === true)',
@@ -214,7 +213,7 @@ export const storageMutants: readonly Mutant[] = [
   {
     ...found,
     stagedIn: 'test/unit/engine/storage/losses.test.ts',
-    name: 'a hole in the journal stays after the open that told it',
+    name: 'a gap in the journal remains after the recovery that reported it',
     file: 'src/engine/storage/recovery/recovery.ts',
     find: 'await settler.settle(holding)',
     replacement: 'await settler.settle([])',

@@ -1,16 +1,16 @@
-/** Planted bugs of stream processing: the results must be those of a batch over the same input. */
+/** Mutants of stream processing. The results must equal those of a batch computation over the same input. */
 import { type Mutant } from './mutant.ts'
 
 const worker = 'src/engine/streams/streams-worker.ts'
 const found = { scenario: 'streams', seedCountMax: 20 } as const
 
-/** Planted where tasks commit, begin anew and get their stores back, and into the stores themselves. */
+/** Edits of task commits, task restarts, state restoration and the state stores. */
 export const streamsMutants: readonly Mutant[] = [
   {
     ...found,
     firstSeed: 9,
     seedCountMax: 2,
-    name: 'stores are read back with what aborted transactions wrote',
+    name: 'stores are restored with the writes of aborted transactions',
     inGate: true,
     file: worker,
     find: `const isolation = isExact ? 'committed' : 'uncommitted'`,
@@ -18,21 +18,21 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a task begins before its stores are read back',
+    name: 'a task starts before its stores are restored',
     file: 'src/engine/streams/store-copy.ts',
     find: 'return (reader.position ?? -1) < (ends.get(store) ?? 0)',
     replacement: 'return (reader.position ?? 0) < (ends.get(store) ?? 0) * 0',
   },
   {
     ...found,
-    name: 'a transaction leaves out the offsets of the records that it deals with',
+    name: 'a transaction omits the offsets of the records that it processed',
     file: 'src/engine/streams/transactional-writer.ts',
     find: 'open.transaction.commitOffsets(offsets)',
     replacement: '',
   },
   {
     ...found,
-    name: 'a task that ended is never let go of',
+    name: 'the partitions of a closed task are never released',
     file: worker,
     find: `this.#positions.forget(index)
     this.#group.letGo(index)`,
@@ -40,7 +40,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'sessions that are later than the stream time take no records',
+    name: 'sessions that end after the stream time accept no records',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/sessions.ts',
     find: 'const { lastMs } = store.rows',
@@ -48,7 +48,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'suppress keeps a session that grew just before a crash',
+    name: 'suppress keeps a session that was extended just before a crash',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',
     find: 'deleteParts?.(record, streamTimeMs - options.waitMs)',
@@ -56,7 +56,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'suppress closes windows by the time of a row that outlived a crash',
+    name: 'suppress closes windows by the timestamp of a row that survived a crash',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',
     find: 'Math.min(record.timestampMs, newestMs())',
@@ -64,7 +64,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a split page is written before the page that got its entries',
+    name: 'a split page is written before the page that received its entries',
     stagedIn: 'test/property/topology.test.ts',
     file: 'src/core/topology/stores/ordered-rows.ts',
     find: 'this.#dirty.pop(); page !== undefined; page = this.#dirty.pop()',
@@ -72,7 +72,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'entries that a crash left in two rows count in both',
+    name: 'entries that a crash left in two rows are counted twice',
     stagedIn: 'test/property/topology.test.ts',
     file: 'src/core/topology/stores/ordered-rows.ts',
     find: 'end: lows[at + 1]',
@@ -80,7 +80,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'entries that a crash left in two rows come back when their page is deleted',
+    name: 'entries that a crash left in two rows reappear when their page is deleted',
     stagedIn: 'test/property/topology.test.ts',
     file: 'src/core/topology/stores/ordered-rows.ts',
     find: 'this.#read(pageAt - 1)',
@@ -88,7 +88,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'the rows of emptied pages are deleted from the last to the first',
+    name: 'the rows of emptied pages are deleted in reverse order',
     stagedIn: 'test/property/topology.test.ts',
     file: 'src/core/topology/stores/ordered-rows.ts',
     find: 'this.#emptied.sort()',
@@ -96,7 +96,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a page that was split off loses its entries when one is refused',
+    name: 'a page that was split off loses its entries when one entry is rejected',
     stagedIn: 'test/property/topology.test.ts',
     file: 'src/core/topology/stores/ordered-rows.ts',
     find: 'this.#revert(pageAt)',
@@ -104,7 +104,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'rows reach their changelog before their results are acknowledged',
+    name: 'rows reach the changelog before their output records are acknowledged',
     stagedIn: 'test/unit/engine/streams/kept-state.test.ts',
     file: 'src/engine/streams/logged-rows.ts',
     find: 'outputs.addRow(row, stage)',
@@ -112,7 +112,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'an idle process that was given up puts the rows of the new owner behind its checkpoint',
+    name: "an idle fenced instance checkpoints past the new owner's changelog records",
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: worker,
     find: 'isOwn ? known[at] : undefined',
@@ -120,7 +120,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a process that was given up leaves its transaction open when no task is left',
+    name: 'a fenced instance without remaining tasks leaves its transaction open',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: worker,
     find: 'if (isLost) await this.#transactions?.abort()',
@@ -128,7 +128,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a transaction that has read nothing commits without the group',
+    name: 'a transaction that consumed nothing commits without being fenced by the group',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: 'src/engine/streams/task-group.ts',
     find: 'known.committed = undefined',
@@ -136,7 +136,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a standby goes on where it stood a day ago',
+    name: 'a standby resumes from a position that is a day old',
     stagedIn: 'test/unit/engine/streams/kept-state.test.ts',
     file: 'src/core/client/catch-up.ts',
     find: 'wallMs - this.#completeAtMs >= incompleteMsMax',
@@ -144,7 +144,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'suppress counts a change twice that a crash kept without its place',
+    name: 'suppress counts a change twice if a crash lost its index entry',
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/operators/suppress.ts',
     find: 'if (this.#rows.get(text) === undefined) ',
@@ -152,7 +152,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a commit forgets a transaction that could not begin',
+    name: 'a commit forgets a transaction that failed to begin',
     stagedIn: 'test/unit/engine/streams/transactional-writer.test.ts',
     file: 'src/engine/streams/transactional-writer.ts',
     find: '(this.#open ??= await this.#begin())',
@@ -160,7 +160,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a process sends again what got no answer before it has asked its group',
+    name: 'an instance retries a produce with unknown outcome before confirming its membership',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: 'src/engine/client/produce-sender.ts',
     find: "if (outcome.outcome === 'unknown') this.#holdUntilConfirmed()",
@@ -168,7 +168,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a producer that is closed without any time left sends what waits',
+    name: 'a producer closed with an expired deadline still sends its pending records',
     stagedIn: 'test/unit/engine/client/producer.test.ts',
     file: 'src/engine/client/producer.ts',
     find: 'const hasTime = deadline.atMs > clock.nowMs()',
@@ -176,7 +176,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a commit of a process that was given up goes on through the next producer',
+    name: 'the commit of a fenced instance continues with the next producer',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: 'src/engine/streams/plain-writer.ts',
     find: 'if (this.#isDropping) return',
@@ -184,7 +184,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'records that waited are sent while the group may have given their process up',
+    name: 'pending records are sent while the instance may have been fenced',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: 'src/engine/client/produce-sender.ts',
     find: 'if (this.#right?.isSure() === false) this.#holdUntilConfirmed()',
@@ -192,7 +192,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a process that ends stops its heartbeats before its last records are sent',
+    name: 'a closing instance stops its heartbeats before its last records are sent',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: worker,
     find: 'await this.#plain?.close()',
@@ -200,7 +200,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a commit writes the row of a window before the entry that says it is open',
+    name: "a commit writes a window's row before its open-window entry",
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/stores/window-store.ts',
     find: `this.#open?.flush()
@@ -210,7 +210,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'the row of a window leaves the cache before the entry that says it is open',
+    name: "a window's row is evicted from the cache before its open-window entry is written",
     stagedIn: 'test/unit/core/topology/task.test.ts',
     file: 'src/core/topology/stores/window-store.ts',
     find: 'beforeEviction: () => this.#open?.flush(),',
@@ -218,7 +218,7 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a clock that is set back has the results of a task refused as too far ahead',
+    name: "a backward clock jump gets a task's output rejected as too far in the future",
     stagedIn: 'test/unit/engine/streams/streams-app.test.ts',
     file: 'src/engine/streams/running-task.ts',
     find: 'Math.max(this.#latestMs, nowMs)',
@@ -226,14 +226,14 @@ export const streamsMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a process that ends sends its last records though the group has given it up',
+    name: 'a closing instance sends its last records although it has been fenced',
     stagedIn: 'test/unit/engine/streams/several-processes.test.ts',
     file: 'src/engine/streams/plain-writer.ts',
     find: 'this.#producer.close({ signal: this.#dropping.signal })',
     replacement: 'this.#producer.close()',
   },
   {
-    name: 'the entry of an open window is deleted before its final result is safe',
+    name: "an open-window entry is deleted before the window's final result is durable",
     file: 'src/core/topology/stores/window-store.ts',
     find: 'this.#closed.add(text)',
     replacement: 'this.#open.delete(text)',

@@ -1,10 +1,13 @@
-/** Planted bugs of the loop on which every coordinator runs: counters on a compacted partition show them. */
+/**
+ * Mutants of the replicated state machine loop that every coordinator runs on. The `counters` scenario, which keeps
+ * counters in a compacted partition, detects most of them.
+ */
 import { type Mutant } from './mutant.ts'
 
-/** Edits of `engine/term`, of its users, and of what it needs of a partition and of `engine/runtime`. */
+/** Edits of `engine/term`, its users, and the parts of partitions and `engine/runtime` that it depends on. */
 export const termMutants: readonly Mutant[] = [
   {
-    name: 'a read is answered before the commit of what it was decided from',
+    name: 'a read returns before the state that it saw is committed',
     inGate: true,
     firstSeed: 17,
     file: 'src/engine/term/term.ts',
@@ -14,7 +17,7 @@ export const termMutants: readonly Mutant[] = [
     seedCountMax: 5,
   },
   {
-    name: 'a change is answered before it is on the other replicas',
+    name: 'a write is acknowledged before it is replicated',
     file: 'src/engine/term/term.ts',
     find: 'committed.then(settle, () => {',
     replacement: 'Promise.resolve(true).then(settle); committed.catch(() => {',
@@ -23,7 +26,7 @@ export const termMutants: readonly Mutant[] = [
     seedCountMax: 10,
   },
   {
-    name: 'a machine goes on after a cut below what it replayed',
+    name: 'a state machine keeps its state after a truncation below its replayed offset',
     file: 'src/engine/term/machine-replica.ts',
     find: 'if (!log.goesOnFrom(this.#end, this.#epoch)) this.#forget()',
     replacement: 'if (!log.goesOnFrom(this.#end, this.#epoch)) this.#end = log.endOffset()',
@@ -31,7 +34,7 @@ export const termMutants: readonly Mutant[] = [
     seedCountMax: 20,
   },
   {
-    name: 'a leader answers reads that its followers have not confirmed',
+    name: 'a leader serves reads without confirmation from its followers',
     file: 'src/engine/term/term.ts',
     find: 'if (!made.isRead || mayBeOld || confirm === undefined) return outcome',
     replacement: 'if (!made.isRead || !mayBeOld || confirm === undefined) return outcome',
@@ -40,7 +43,7 @@ export const termMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/term/newest-reads.test.ts',
   },
   {
-    name: 'a leader answers reads though it may have been replaced unheard of',
+    name: 'a leader serves reads after its broker session may have expired',
     file: 'src/engine/broker/standing.ts',
     find: "return this.#state === 'running' && nowMs < this.#sessionEndsAtMs",
     replacement: 'return this.isServing() && nowMs > 0',
@@ -49,7 +52,7 @@ export const termMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/term/newest-reads.test.ts',
   },
   {
-    name: 'a coordinator takes its seat over records that came back and are not committed',
+    name: 'a coordinator loads its shard over recovered records that are not committed',
     file: 'src/engine/term/machine-replica.ts',
     find: ' && log.highWatermark() >= upTo',
     replacement: '',
@@ -58,7 +61,7 @@ export const termMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/term/records-back.test.ts',
   },
   {
-    name: 'a follower with a full disk confirms no reads',
+    name: 'a follower with a full disk does not confirm reads',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: "this.log.home().state() === 'full' && isCompacted(this.config()) && !this.#isDropped",
     replacement: 'false',
@@ -67,7 +70,7 @@ export const termMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/term/newest-reads.test.ts',
   },
   {
-    name: 'a list of groups waits for a follower that hangs',
+    name: 'listing groups waits for an unresponsive follower',
     file: 'src/engine/coordinator/group-coordinator.ts',
     find: 'const listed = await desk.value.askUnconfirmed(',
     replacement: 'const listed = await desk.value.ask(',
@@ -76,7 +79,7 @@ export const termMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/term/lists.test.ts',
   },
   {
-    name: 'a list of transactions waits for a follower that hangs',
+    name: 'listing transactions waits for an unresponsive follower',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: '        mayBeOld: true,\n',
     replacement: '',
@@ -85,7 +88,7 @@ export const termMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/term/lists.test.ts',
   },
   {
-    name: 'a work that comes late to a gate begins before one that waited',
+    name: 'a task that arrives late at a semaphore overtakes a waiting one',
     file: 'src/engine/runtime/gate.ts',
     find: 'this.#work(work).then(',
     replacement: 'Promise.resolve().then(() => this.#work(work)).then(',
@@ -94,7 +97,7 @@ export const termMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/runtime/mailbox.test.ts',
   },
   {
-    name: 'records that a reopening brings back are not committed before the next append',
+    name: 'records recovered by reopening a log are not committed until the next append',
     file: 'src/engine/broker/replicas.ts',
     find: `leader.advance()
       this.#parts.announcer.moved(hosted)`,

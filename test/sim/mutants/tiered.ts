@@ -1,13 +1,13 @@
-/** Planted bugs around the object store. */
+/** Mutants of tiered storage, and of restoring from a backup. */
 import { type Mutant } from './mutant.ts'
 
 const found = { scenario: 'tiered', seedCountMax: 20 } as const
 
-/** Edits of `engine/tiered`, and of the handlers that know of two starts. */
+/** Edits of `engine/tiered`, `engine/backup` and the handlers that distinguish the local from the remote log start. */
 export const tieredMutants: readonly Mutant[] = [
   {
     ...found,
-    name: 'brokers delete records that the store does not have yet',
+    name: 'brokers delete local records that are not uploaded yet',
     inGate: true,
     file: 'src/engine/tiered/tier-upkeep.ts',
     find: 'const highWatermark = lesser(leader.highWatermark(), endOf(manifest))',
@@ -15,7 +15,7 @@ export const tieredMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'the manifest names an object whose upload failed',
+    name: 'the manifest references an object whose upload failed',
     file: 'src/engine/tiered/uploader.ts',
     find: '[...runs, index])',
     replacement: '[...runs, index]).catch(() => undefined)',
@@ -29,14 +29,14 @@ export const tieredMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'old records are shown by the aborted ranges that the log still knows',
+    name: 'remote reads use the aborted transactions of the local log',
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'aborted && isOld ? read.aborted : aborted',
     replacement: 'aborted',
   },
   {
     ...found,
-    name: 'a manifest is written whatever its version',
+    name: 'a manifest is overwritten without checking its version',
     file: 'src/engine/tiered/stored-partition.ts',
     find: 'const next = await bucket.swap(prefix + manifestName, encodeManifest(manifest), version)',
     replacement:
@@ -44,42 +44,42 @@ export const tieredMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a leader trusts its manifest after a write without an answer',
+    name: 'a leader trusts its cached manifest after a write with unknown outcome',
     file: 'src/engine/tiered/manifest-keeper.ts',
     find: 'this.#written = undefined // the outcome of the write may remain unknown',
     replacement: '',
   },
   {
     ...found,
-    name: 'a leader that has not seen the manifest takes the local start for the first offset',
+    name: 'a leader that has not read the manifest reports the local start as the log start offset',
     file: 'src/engine/tiered/partition-tier.ts',
     find: 'return lesser(this.#keeper.copy()?.start ?? offset(0), this.#hosted.log.startOffset())',
     replacement: 'return this.#hosted.log.startOffset()',
   },
   {
     ...found,
-    name: 'nobody looks for the objects of failed uploads',
+    name: 'the objects of failed uploads are never swept',
     file: 'src/engine/tiered/sweeper.ts',
     find: 'if (this.#turnsLeft-- <= 0) {',
     replacement: 'if (false) {',
   },
   {
     ...found,
-    name: 'a block is not checked',
+    name: 'the CRC of a remote block is not checked',
     file: 'src/core/tiered/object-index.ts',
     find: ' && crc32c(bytes) === block.crc',
     replacement: '',
   },
   {
     ...found,
-    name: 'a deletion of records leaves the manifest as it is',
+    name: 'DeleteRecords does not update the manifest',
     file: 'src/engine/broker/handlers/delete-records.ts',
     find: 'const why = await old.deleteBefore(start, until.deadlineAtMs)',
     replacement: 'const why = undefined as string | undefined',
   },
   {
     ...found,
-    name: 'a deletion in a lost history takes records of the next',
+    name: 'a deletion from a lost log history also deletes records of later epochs',
     file: 'src/core/tiered/manifest.ts',
     find: 'later?.startOffset ?? epochStart',
     replacement: 'epochStart',
@@ -87,7 +87,7 @@ export const tieredMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a follower learns producers from a manifest that it read before its log was cut',
+    name: 'a follower loads producer state from a manifest that it read before a truncation',
     file: 'src/engine/tiered/tier-upkeep.ts',
     find: 'const cutCount = partition.producers.cutCount()',
     replacement: 'const cutCount = this.#lookedCutCount = partition.producers.cutCount()',
@@ -95,7 +95,7 @@ export const tieredMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'records that were deleted while the store was turned off come back with it',
+    name: 'records deleted while tiered storage was disabled reappear when it is enabled',
     file: 'src/engine/tiered/manifest-keeper.ts',
     find: 'plan(this.#inGeneration(manifest))',
     replacement: 'plan(manifest)',
@@ -103,7 +103,7 @@ export const tieredMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a restore looks for an abort only in the object before the gap',
+    name: 'a restore looks for an abort marker only in the object before the gap',
     file: 'src/engine/backup/backups.ts',
     find: '{ ...known, open, aborted }',
     replacement: '{ ...known, open }',
@@ -111,7 +111,7 @@ export const tieredMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a restore drops the metadata of commits',
+    name: 'a restore drops the metadata of committed offsets',
     file: 'src/engine/backup/restore.ts',
     find: 'offset: at, metadata }',
     replacement: "offset: at, metadata: '' }",
@@ -132,7 +132,7 @@ export const tieredMutants: readonly Mutant[] = [
     stagedIn: 'test/unit/engine/tiered/unavailable.test.ts',
   },
   {
-    name: 'a restore is told that the log has kept batches that it refused',
+    name: 'a restore gets an acknowledgement for batches that the log rejected',
     file: 'src/engine/broker/handlers/restore-records.ts',
     find: 'appender.committed(hosted, landed, ',
     replacement: 'appender.committed(hosted, { ...landed, endOffset: log.endOffset() }, ',

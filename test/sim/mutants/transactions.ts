@@ -1,4 +1,6 @@
-/** Planted bugs of transactions: readers of committed records must see each whole, once, or not at all. */
+/**
+ * Mutants of transactions. A `read_committed` consumer must see each transaction completely and once, or not at all.
+ */
 import { type Mutant } from './mutant.ts'
 
 const machine = 'src/core/coordinator/transaction/transactions.ts'
@@ -6,12 +8,12 @@ const ofPartition = 'src/core/replica/transactions.ts'
 const offsets = 'src/core/coordinator/group/offsets.ts'
 const found = { scenario: 'transactions', seedCountMax: 20 } as const
 
-/** In the coordinator, in the partitions, and where offsets of groups wait for the end. */
+/** Edits of the transaction coordinator, partitions, transactional offset commits and the SDK. */
 export const transactionMutants: readonly Mutant[] = [
   {
     ...found,
     seedCountMax: 3,
-    name: 'readers of committed records get those of aborted transactions',
+    name: 'read_committed consumers receive records of aborted transactions',
     inGate: true,
     file: 'src/core/replica/hide-aborted.ts',
     find: 'return aborted.length === 0 ? slices',
@@ -19,42 +21,42 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'the last stable offset is the high watermark',
+    name: 'the last stable offset equals the high watermark',
     file: ofPartition,
     find: 'return offset(stable)',
     replacement: 'return offset(Math.max(stable, highWatermark))',
   },
   {
     ...found,
-    name: 'aborted transactions are forgotten at a restart',
+    name: 'aborted transactions are forgotten on restart',
     file: ofPartition,
     find: 'transactions.#aborted = [...aborted]',
     replacement: 'transactions.#aborted = aborted.slice(0, 0)',
   },
   {
     ...found,
-    name: 'a partition takes records of a transaction that its coordinator knows nothing of',
+    name: 'a partition accepts records of a transaction that the coordinator has not verified',
     file: 'src/engine/partitions/transaction-entrance.ts',
     find: 'return outcome.ok ? undefined : outcome',
     replacement: 'return outcome === undefined ? outcome : undefined',
   },
   {
     ...found,
-    name: 'a new coordinator does not see to the ends that were decided before it',
+    name: 'a new coordinator does not complete the commits and aborts that its predecessor prepared',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'for (const each of ending.ok ? ending.value : []) this.#end(seat, each)',
     replacement: '',
   },
   {
     ...found,
-    name: 'a producer whose transaction timed out goes on in its epoch',
+    name: 'a transaction timeout does not bump the producer epoch',
     file: machine,
     find: `(epoch === 'same' ? 0 : 1)`,
     replacement: `(epoch === 'next' ? 1 : 0)`,
   },
   {
     ...found,
-    name: 'a producer that begins under an id gets the epoch of the one before',
+    name: "a new producer for a transactional ID gets its predecessor's epoch",
     file: machine,
     find: 'producerEpoch: known.producerEpoch + 1 })',
     replacement: 'producerEpoch: known.producerEpoch })',
@@ -68,7 +70,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'an open transaction is never aborted for taking too long',
+    name: 'an open transaction never times out',
     file: machine,
     find: 'ageOf(id, known.startedAtMs) >= known.timeoutMs',
     replacement: 'ageOf(id, known.startedAtMs) >= known.timeoutMs * 1000',
@@ -76,21 +78,21 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'the offsets that a transaction brings count at once',
+    name: 'transactional offsets take effect before the transaction commits',
     file: offsets,
     find: `if (transaction === undefined) records.push({ type: 'offset', ...placed })`,
     replacement: `if (transaction !== null) records.push({ type: 'offset', ...placed })`,
   },
   {
     ...found,
-    name: 'the offsets of an aborted transaction count',
+    name: 'the offsets of an aborted transaction take effect',
     file: offsets,
     find: 'if (!isCommit || value === undefined) return [forgotten]',
     replacement: 'if (value === undefined) return [forgotten]',
   },
   {
     ...found,
-    name: 'a marker is answered before it is on the other replicas',
+    name: 'a marker is acknowledged before it is replicated',
     file: 'src/engine/broker/handlers/write-transaction-markers.ts',
     find: `until: 'committed'`,
     replacement: `until: 'durable'`,
@@ -99,7 +101,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a marker that the log refused is answered as written',
+    name: 'a marker that the log rejected is acknowledged as written',
     file: 'src/engine/broker/handlers/write-transaction-markers.ts',
     find: 'endOffset = appender.append(hosted, leader, bytes).endOffset',
     replacement: 'appender.append(hosted, leader, bytes)\n    endOffset = hosted.log.endOffset()',
@@ -107,7 +109,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'whoever takes a partition over does not wait for a transaction that has its offset',
+    name: 'the new owner of a partition does not wait for pending transactional offsets',
     file: 'src/engine/client/group/stable-offsets.ts',
     find: 'if (outcome.ok && refusals.length === 0) return',
     replacement: 'if (outcome.ok) return',
@@ -117,14 +119,14 @@ export const transactionMutants: readonly Mutant[] = [
     ...found,
     firstSeed: 22,
     seedCountMax: 5,
-    name: 'a consumer goes on behind the records of a transaction that failed',
+    name: 'a consumer does not rewind to the records of a failed transaction',
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'this.#parts.startAgain(this.#work.map(({ partition }) => partition))',
     replacement: '',
   },
   {
     ...found,
-    name: 'the reply to any change sends the markers of an end that is not committed',
+    name: 'any state change sends the markers of a decision that is not committed',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'value !== undefined && isEnding(value)',
     replacement: 'value !== undefined',
@@ -132,7 +134,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a coordinator that was replaced long ago lets the next transaction begin',
+    name: 'a coordinator whose lease has expired lets the next transaction begin',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'ports.clock.nowMs() < atMs + leaseMs',
     replacement: 'ports.clock.nowMs() >= atMs',
@@ -140,7 +142,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a transaction commits though `sendMany` has refused a record',
+    name: 'a transaction commits although `sendMany` rejected a record',
     file: 'src/engine/client/transaction.ts',
     find: 'this.#sent.push(sent)\n    await sent',
     replacement: 'await sent',
@@ -148,7 +150,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a transaction that brought nothing asks for its commit',
+    name: 'an empty transaction sends a commit request',
     file: 'src/engine/client/transaction.ts',
     find: 'isCommitAsked = hasSent() ||',
     replacement: 'isCommitAsked = transaction.isUsed || hasSent() ||',
@@ -156,7 +158,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a new coordinator sends a marker again to a producer that keeps its epoch',
+    name: 'a new coordinator resends a marker for a producer that keeps its epoch',
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'if (ending.hasNewEpoch !== true) return',
     replacement: '',
@@ -164,7 +166,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'the marker of a coordinator that was replaced is written',
+    name: 'a marker from a stale coordinator epoch is written',
     file: 'src/core/api/stale-marker.ts',
     find: 'coordinatorEpoch >= seen.coordinatorEpoch',
     replacement: 'coordinatorEpoch >= 0',
@@ -172,7 +174,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a late try of a plain commit undoes a transaction',
+    name: 'a late retry of a plain offset commit overwrites a transactional one',
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'partitions, ...numbered }',
     replacement: 'partitions }',
@@ -180,7 +182,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a transaction brings the offset of a partition that was given away',
+    name: 'a transaction includes the offset of a revoked partition',
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'new Set(this.#parts.partitions())',
     replacement: 'new Set(this.#work.map(({ partition }) => partition))',
@@ -188,7 +190,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a transaction commits records of a partition that was given away',
+    name: 'a transaction commits records of a revoked partition',
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: '|| !leftClean(each)',
     replacement: '',
@@ -196,7 +198,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a transaction stays open when all its partitions were given away',
+    name: 'a transaction stays open when all its partitions were revoked',
     file: 'src/engine/client/group/transactional-offsets.ts',
     find: 'this.#isTried = true',
     replacement: '',
@@ -204,7 +206,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a transaction passes a plain commit that is tried again',
+    name: 'a transaction overtakes a plain offset commit that is being retried',
     file: 'src/engine/client/group/commits.ts',
     find: 'if (this.#due().some(isInTheWay)) await this.flush()',
     replacement: '',
@@ -212,7 +214,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a plain commit of a seek takes other partitions back',
+    name: 'the plain offset commit of a seek also rewinds other partitions',
     file: 'src/engine/client/group/commits.ts',
     find: 'goesBack ? all.filter(isBack) : all',
     replacement: 'all',
@@ -220,7 +222,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'the producers of a log believe a rotten marker',
+    name: 'producer state is loaded from a corrupt marker',
     file: 'src/engine/partitions/partition-producers.ts',
     find: 'if (!slices.some(hasRottenMarker)) return slices',
     replacement: 'if (slices.length > 0) return slices',
@@ -228,7 +230,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a damaged leader serves committed records whose marker it has skipped',
+    name: 'a corrupt leader serves committed records whose marker it skipped',
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'parts.storage.considerDamage(hosted)',
     replacement: 'void parts',
@@ -236,7 +238,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a skipped marker: the leader that has the lead back serves its records',
+    name: 'skipped marker: a re-elected leader serves the records of its transaction',
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'hosted.producers.unsureFrom(entry.fetchOffset)',
     replacement: 'undefined',
@@ -244,7 +246,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a skipped marker: the snapshot forgets the range',
+    name: 'skipped marker: the producer snapshot forgets the skipped range',
     file: 'src/core/replica/producer-state.ts',
     find: 'state.#skipped = at.skipped ?? []',
     replacement: '',
@@ -252,7 +254,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a skipped marker: the state stays when the damage is forgotten',
+    name: 'skipped marker: producer state is kept after the corrupt range is cleared',
     file: 'src/engine/partitions/partition-producers.ts',
     find: 'first < skip.next && skip.next <= next)',
     replacement: 'first < skip.next && skip.next <= next) && false',
@@ -260,7 +262,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a skipped marker: its transaction stays open',
+    name: 'skipped marker: its transaction stays open',
     file: 'src/core/replica/transactions.ts',
     find: 'this.#open.clear()',
     replacement: '',
@@ -268,7 +270,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a transaction stays open for as long as the clocks were ahead when it began',
+    name: 'a transaction timeout is delayed by a clock that was ahead when the transaction began',
     file: 'src/core/coordinator/transaction/transactions.ts',
     find: 'ageOf(id, known.startedAtMs) >=',
     replacement: 'nowMs - known.startedAtMs >=',
@@ -276,7 +278,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a skipped marker: compaction and uploads go beyond its transaction',
+    name: 'skipped marker: compaction and uploads proceed past its transaction',
     file: 'src/engine/partitions/hosted-partition.ts',
     find: 'return unsure !== undefined && unsure < stable ? unsure : stable',
     replacement: 'return stable',
@@ -284,7 +286,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a reader is told of an aborted range whose marker compaction has removed',
+    name: 'a fetch lists an aborted transaction whose marker was removed by compaction',
     file: 'src/engine/broker/handlers/fetch.ts',
     find: 'aborted: withMarkers(records, aborted)',
     replacement: 'aborted',
@@ -292,7 +294,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a retry of InitProducerId raises the epoch again',
+    name: 'a retried InitProducerId bumps the epoch again',
     file: 'src/core/coordinator/transaction/transactions.ts',
     find: 'if (isRetry) return decided([], identityOf(known))',
     replacement: 'void isRetry',
@@ -300,7 +302,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a producer without a transactional id gets the id that it claims',
+    name: 'a producer without a transactional ID gets whichever producer ID it claims',
     file: 'src/engine/broker/handlers/answer.ts',
     find: '? initProducerId(parts, context)',
     replacement:
@@ -309,7 +311,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a follower remembers every transaction that has ended',
+    name: 'a follower never forgets completed transactions',
     file: 'src/engine/partitions/producer-upkeep.ts',
     find: 'hosted.lastStableOffset()',
     replacement: '',
@@ -317,14 +319,14 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a skipped marker: the records of its transaction are uploaded',
+    name: 'skipped marker: the records of its transaction are uploaded',
     file: 'src/engine/tiered/uploader.ts',
     find: 'hosted.lastSureOffset()',
     replacement: 'hosted.lastStableOffset()',
     stagedIn: 'test/unit/engine/broker/damaged-markers.test.ts',
   },
   {
-    name: 'a new coordinator asks the partitions while the one before may still let a transaction begin',
+    name: "a new coordinator probes the partitions before its predecessor's lease has expired",
     file: 'src/engine/coordinator/transaction-coordinator.ts',
     find: 'await sleep(ports.clock, leaseMs, seat.signal)',
     replacement: '',

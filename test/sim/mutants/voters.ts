@@ -1,21 +1,20 @@
-/** Planted bugs of voters that change: the known traps of changing one at a time. */
+/** Mutants of Raft membership changes: the known pitfalls of adding or removing one voter at a time (KIP-853). */
 import { type Mutant } from './mutant.ts'
 
 const core = 'src/core/raft'
 const found = { scenario: 'raft', seedCountMax: 200 } as const
 
-/** Each breaks one rule. */
 export const voterMutants: readonly Mutant[] = [
   {
     ...found,
-    name: 'a leader changes voters again before the last change is committed',
+    name: 'a leader starts a voter change before the previous one is committed',
     file: `${core}/roles/leader.ts`,
     find: 'if (!isActive || !this.#state.isVoterSetCommitted()) {',
     replacement: 'if (!isActive) {',
   },
   {
     ...found,
-    name: 'a leader that takes itself out of the quorum still counts itself',
+    name: 'a leader that is removing itself still counts itself toward the majority',
     file: `${core}/roles/leader.ts`,
     find: 'syncedEnds: this.#voterProgress().map((one) => one.endOffset),',
     replacement: `syncedEnds: this.#voterProgress()
@@ -24,35 +23,35 @@ export const voterMutants: readonly Mutant[] = [
   },
   {
     ...found,
-    name: 'a leader that took itself out of the quorum leads on',
+    name: 'a leader that has removed itself does not resign',
     file: `${core}/roles/leader.ts`,
     find: 'if (isOutside) return this.resign()',
     replacement: '',
   },
   {
     ...found,
-    name: 'a change of the voters is answered before it is committed',
+    name: 'a voter change is acknowledged before it is committed',
     file: `${core}/roles/leader.ts`,
     find: 'if (change === undefined || change.endOffset > this.#state.highWatermark()) return',
     replacement: 'if (change === undefined) return',
   },
   {
     ...found,
-    name: 'a removed voter does not stand though its log alone has the removal',
+    name: 'a removed voter does not run for election although only its log has the removal',
     file: `${core}/quorum-state.ts`,
     find: 'return !this.isVoterSetCommitted() && this.#voters.previous().has(this.local)',
     replacement: 'return false',
   },
   {
     ...found,
-    name: 'a new voter refuses its vote until its own log names it',
+    name: 'a new voter does not vote until its own log lists it as a voter',
     file: `${core}/quorum-state.ts`,
     find: 'return !this.#isHalted && !this.isShortOfMark()',
     replacement: 'return !this.#isHalted && !this.isShortOfMark() && this.isNeeded()',
   },
   {
     ...found,
-    name: 'a voter set stays in force though its entry is truncated',
+    name: 'a voter set stays in effect after its entry is truncated',
     file: `${core}/quorum-state.ts`,
     find: 'this.#voters.truncateTo(endOffset)',
     replacement: '',
