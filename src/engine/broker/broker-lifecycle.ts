@@ -16,7 +16,7 @@ import { type Settings } from '../../core/config/settings.ts'
 import { supportedFeatures } from '../../core/metadata/features.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
@@ -36,7 +36,7 @@ export interface BrokerLifecycleParts {
   /** Dedicated to registration and heartbeats, so that large requests cannot delay them. */
   readonly link: ControllerLink
   /** Notified when the active controller may have changed. */
-  readonly controllerMoved: Bell
+  readonly controllerMoved: Notifier
 }
 
 /** A permanent rejection of this broker's registration. */
@@ -59,7 +59,7 @@ const tellAgainMs = 30_000
 
 export class BrokerLifecycle {
   readonly #parts: BrokerLifecycleParts
-  readonly #hurry = new Bell()
+  readonly #hurry = new Notifier()
   #wantsShutdown = false
   #mayShutdown = false
   /** No controller has responded for so long during shutdown that the whole cluster must be stopping. */
@@ -98,7 +98,7 @@ export class BrokerLifecycle {
   async shutdown(timeoutMs: number): Promise<boolean> {
     this.#wantsShutdown = true
     if (this.#parts.standing.state() === 'running') this.#parts.standing.become('stopping')
-    this.#hurry.ring()
+    this.#hurry.notify()
     if (this.#parts.standing.brokerEpoch() === undefined) return false
     const { clock } = this.#parts.ports
     const timeout = { clock, ms: timeoutMs }
@@ -204,7 +204,7 @@ export class BrokerLifecycle {
         this.#heard(answer)
       } else if (this.#wantsShutdown && nowMs - heardAtMs > forsakenMs) {
         this.#isForsaken = true
-        standing.changed.ring()
+        standing.changed.notify()
       } else if (nowMs - heardAtMs > settings['broker.session.timeout.ms']) {
         // The session has expired, so the controller has fenced this broker.
         standing.become('fenced')
@@ -269,8 +269,10 @@ export class BrokerLifecycle {
     }
     signal.addEventListener('abort', stop, { once: true })
     // A new applied offset is also an update, because the controller waits for it before allowing a shutdown.
-    const bells = [this.#hurry, controllerMoved, directories.stateChanged, replicas.applied]
-    const news = isOverdue ? undefined : Bell.any(bells, { signal: answered.signal }).then(stop)
+    const notifiers = [this.#hurry, controllerMoved, directories.stateChanged, replicas.applied]
+    const news = isOverdue
+      ? undefined
+      : Notifier.any(notifiers, { signal: answered.signal }).then(stop)
     try {
       const options = { timeoutMs: request.waitMsMax + this.#answerMsMax(), signal: over.signal }
       return await link.request('broker-heartbeat', request, options)
@@ -288,7 +290,7 @@ export class BrokerLifecycle {
     const { standing } = this.#parts
     if (answer.mayShutdown && this.#wantsShutdown && !this.#mayShutdown) {
       this.#mayShutdown = true
-      standing.changed.ring()
+      standing.changed.notify()
     }
     if (this.#wantsShutdown) standing.become('stopping')
     else standing.become(answer.isFenced ? 'fenced' : 'running')
@@ -311,10 +313,10 @@ export class BrokerLifecycle {
   ): Promise<void> {
     const { ports, controllerMoved, directories, replicas, standing } = this.#parts
     const timeout = { clock: ports.clock, ms }
-    const bells = [this.#hurry, controllerMoved, directories.stateChanged]
+    const notifiers = [this.#hurry, controllerMoved, directories.stateChanged]
     // A lagging or fenced broker reports new metadata immediately, because it or the controller is waiting for that.
-    if (isBehind || standing.state() === 'fenced') bells.push(replicas.applied)
-    await Bell.any(bells, { signal, timeout })
+    if (isBehind || standing.state() === 'fenced') notifiers.push(replicas.applied)
+    await Notifier.any(notifiers, { signal, timeout })
   }
 }
 

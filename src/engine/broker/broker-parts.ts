@@ -21,7 +21,7 @@ import { TimeLookup } from '../partitions/time-lookup.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Leadership, type Quorum } from '../quorum/raft-driver.ts'
-import { type Bell } from '../runtime/bell.ts'
+import { type Notifier } from '../runtime/bell.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { SteadyTime } from '../runtime/steady-time.ts'
 import { TimerWheel } from '../runtime/timer-wheel.ts'
@@ -76,7 +76,7 @@ export interface BrokerParts extends Ground, Leading, FollowingParts {
   /** The leader of the metadata quorum, as known to this node. */
   readonly leadership: () => Leadership
   /** Notified when `leadership` changes. */
-  readonly controllerMoved: Bell
+  readonly controllerMoved: Notifier
   /** Reads a chunk of committed batches from the metadata log. Waits if `from` is the end of the log. */
   readonly readMetadataLog: (from: Offset) => Promise<readonly Uint8Array[]>
 }
@@ -317,7 +317,7 @@ function makeFollowing(
     placed: async (hosted, signal) => replicas.placed(hosted, signal),
     moved: (hosted) => {
       links.refresh(hosted)
-      directories.stateChanged.ring()
+      directories.stateChanged.notify()
     },
   })
   return { links, moves, tiers, replicas }

@@ -16,7 +16,7 @@ import { TransportFault } from '../ports/fault.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Entropy } from '../ports/entropy.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Backoff } from '../runtime/retry.ts'
@@ -60,7 +60,7 @@ export class IsrChanges {
     string,
     { readonly hosted: HostedPartition; readonly alteration: PartitionAlteration }
   >()
-  readonly #added = new Bell()
+  readonly #added = new Notifier()
   readonly #refusals: RefusalWatch
 
   constructor(parts: IsrChangesParts) {
@@ -84,7 +84,7 @@ export class IsrChanges {
     }
     if (proposal === undefined) return
     this.#asking.set(hosted.key, hosted)
-    this.#added.ring()
+    this.#added.notify()
   }
 
   /**
@@ -101,7 +101,7 @@ export class IsrChanges {
     const state = { topicId, partition, leaderEpoch, partitionEpoch, newIsr }
     const alteration = { ...state, resigns: true, ...(hasAll && { hasAll }) }
     this.#resigning.set(hosted.key, { hosted, alteration })
-    this.#added.ring()
+    this.#added.notify()
   }
 
   /** Sends proposals until `signal` aborts. */

@@ -11,7 +11,7 @@ import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { type Bell } from '../runtime/bell.ts'
+import { type Notifier } from '../runtime/bell.ts'
 import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { type ControllerLink } from './controller-link.ts'
 import { type Standing } from './standing.ts'
@@ -22,7 +22,7 @@ export interface ProducerIdsParts {
   readonly link: ControllerLink
   readonly standing: Standing
   readonly brokerId: AllocateProducerIdsRequest['brokerId']
-  readonly controllerMoved: Bell
+  readonly controllerMoved: Notifier
 }
 
 const retryMs = 100

@@ -16,7 +16,7 @@ import { FollowerSession, partitionKey } from '../../core/replica/fetch-plan.ts'
 import { StorageFault, TransportFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Channel } from '../ports/transport.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { Backoff } from '../runtime/retry.ts'
@@ -70,7 +70,7 @@ export class ReplicaStream {
   readonly #session = new FollowerSession()
   readonly #members = new Map<string, HostedPartition>()
   readonly #sent = new Map<string, ReplicaPosition>()
-  readonly #changed = new Bell()
+  readonly #changed = new Notifier()
   readonly #refusals: RefusalWatch
   readonly #moveOver: (hosted: HostedPartition) => void
   #waiting: AbortController | undefined
@@ -109,7 +109,7 @@ export class ReplicaStream {
     this.#sent.delete(hosted.key)
     this.#session.add(hosted)
     this.#hurry?.()
-    this.#changed.ring()
+    this.#changed.notify()
   }
 
   /** Sends the leader a new position immediately, after an outside change to the log or its directory. */
@@ -130,7 +130,7 @@ export class ReplicaStream {
 
   /** Skips the reconnect backoff, because the leader's endpoint or broker epoch may have changed. */
   leaderMoved(): void {
-    this.#changed.ring()
+    this.#changed.notify()
   }
 
   /** Fetches until `signal` aborts. */
@@ -170,7 +170,7 @@ export class ReplicaStream {
   #interrupt(): void {
     // Pass a reason, because the default one allocates an exception with a stack trace on each call.
     this.#waiting?.abort('interrupted')
-    this.#changed.ring()
+    this.#changed.notify()
   }
 
   async #exchange(signal: AbortSignal): Promise<'well' | 'badly' | 'interrupted'> {

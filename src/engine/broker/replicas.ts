@@ -44,7 +44,7 @@ import { partitionKey, type PartitionId } from '../../core/replica/fetch-plan.ts
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Turns } from '../runtime/turns.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
@@ -89,9 +89,9 @@ export class Replicas {
   readonly #opening = new Set<string>()
   readonly #dropping = new Set<string>()
   /** Notified after each applied image. */
-  readonly applied = new Bell()
+  readonly applied = new Notifier()
   /** Notified after each applied image, and when a log has been created. */
-  readonly #grown = new Bell()
+  readonly #grown = new Notifier()
   /** The image that was applied last or is being applied. Logs that open later start from it. */
   #image: MetadataImage = emptyImage
   #appliedOffset = emptyImage.offset
@@ -129,8 +129,8 @@ export class Replicas {
       }
       this.#appliedOffset = publication.image.offset
       this.#parts.announcer.flush()
-      this.applied.ring()
-      this.#grown.ring()
+      this.applied.notify()
+      this.#grown.notify()
     }
   }
 
@@ -365,7 +365,7 @@ export class Replicas {
       if (log === undefined) return
       if (this.#isReplica(this.#image, log)) this.#host(topicName, log)
       else await this.#dropLog(log, signal)
-      this.#grown.ring()
+      this.#grown.notify()
     })
   }
 

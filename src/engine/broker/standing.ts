@@ -3,14 +3,14 @@
  * read it to send the broker epoch, or to stop serving when the broker is fenced.
  */
 import { type BrokerEpoch } from '../../base/id.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 
 /** `starting` means not registered yet, and `stopped` means no longer serving. */
 export type BrokerState = 'starting' | 'fenced' | 'running' | 'stopping' | 'stopped'
 
 export class Standing {
   /** Notified after each state change. */
-  readonly changed = new Bell()
+  readonly changed = new Notifier()
   #state: BrokerState = 'starting'
   #epoch: BrokerEpoch | undefined
   #sessionEndsAtMs = -Infinity
@@ -54,6 +54,6 @@ export class Standing {
   become(state: BrokerState): void {
     if (this.#state === state) return
     this.#state = state
-    this.changed.ring()
+    this.changed.notify()
   }
 }

@@ -19,7 +19,7 @@ import { TransportFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Channel, type RequestOptions } from '../ports/transport.ts'
 import { backgroundOf } from '../runtime/background.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { Backoff } from '../runtime/retry.ts'
@@ -69,7 +69,7 @@ export class ClusterView {
   readonly ports: ClientPorts
   readonly cache = new MetadataCache()
   /** Notified after each metadata update. */
-  readonly learned = new Bell()
+  readonly learned = new Notifier()
   /** Reports why this client's operations are waiting. */
   readonly waits: LongWaits
   readonly passedOver: PassedOver
@@ -271,7 +271,7 @@ export class ClusterView {
     this.#channels.clear()
     await Promise.all(channels.map(async (channel) => channel.close()))
     await work
-    this.learned.ring()
+    this.learned.notify()
   }
 
   /** Refreshes periodically, because added partitions show up only in the metadata. */
@@ -380,7 +380,7 @@ export class ClusterView {
     if (!this.cache.learn(answer)) return false
     this.#unreachableSinceMs = undefined
     this.#foreignSinceMs = undefined
-    this.learned.ring()
+    this.learned.notify()
     return true
   }
 
@@ -398,7 +398,7 @@ export class ClusterView {
     this.#foreignSinceMs ??= nowMs
     if (nowMs - this.#foreignSinceMs >= foreignMsMax) {
       this.#lost = foreign
-      this.learned.ring()
+      this.learned.notify()
     } else this.#lookAgainLater()
     return foreign
   }

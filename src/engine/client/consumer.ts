@@ -199,7 +199,7 @@ export class Consumer {
   resume(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, false)
     this.#reading.fetcher.reconsider()
-    this.#reading.fetcher.arrived.ring()
+    this.#reading.fetcher.arrived.notify()
   }
 
   #setPaused(partitions: readonly NamedPlace[] | undefined, isPaused: boolean): void {

@@ -19,7 +19,7 @@ import { type PartitionReader } from '../../core/client/partition-reader.ts'
 import { retryPauseMs, wantsMetadata } from '../../core/client/retry-policy.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { backgroundOf } from '../runtime/background.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
@@ -70,11 +70,11 @@ interface ReaderFailure {
 
 export class Fetcher {
   /** Notified when there are new records to deliver, or a failure. */
-  readonly arrived = new Bell()
+  readonly arrived = new Notifier()
   readonly #cluster: ClusterView
   readonly #options: FetcherOptions
   readonly #lifecycle: Lifecycle
-  readonly #changed = new Bell()
+  readonly #changed = new Notifier()
   readonly #readers = new Set<PartitionReader>()
   /** Readers whose start offset is not yet resolved. */
   readonly #starting = new Map<PartitionReader, OffsetQuestion>()
@@ -115,12 +115,12 @@ export class Fetcher {
       reader.seek(undefined)
       this.#starting.set(reader, start)
     }
-    this.#changed.ring()
+    this.#changed.notify()
   }
 
   /** Replans the fetches. Call this after records are delivered or a partition is paused or resumed. */
   reconsider(): void {
-    this.#changed.ring()
+    this.#changed.notify()
   }
 
   /** Returns and clears the error that stopped a partition, if any. */
@@ -141,7 +141,7 @@ export class Fetcher {
   async close(): Promise<void> {
     for (const { abort } of [...this.#inFlight, ...this.#asking]) abort.abort()
     await this.#lifecycle.close()
-    this.arrived.ring()
+    this.arrived.notify()
   }
 
   async #run(signal: AbortSignal): Promise<void> {
@@ -159,7 +159,7 @@ export class Fetcher {
   async #followMetadata(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#cluster.learned.wait({ signal })
-      this.#changed.ring()
+      this.#changed.notify()
     }
   }
 
@@ -254,7 +254,7 @@ export class Fetcher {
     } finally {
       for (const reader of readers) reader.isInFlight = false
       this.#inFlight.delete(request)
-      this.#changed.ring()
+      this.#changed.notify()
     }
   }
 
@@ -290,7 +290,7 @@ export class Fetcher {
       else if (answer.error !== undefined) this.#refused(reader, answer.error)
       else this.#take(reader, answer)
     }
-    this.arrived.ring()
+    this.arrived.notify()
   }
 
   #take(reader: PartitionReader, answer: PartitionFetched): void {
@@ -363,7 +363,7 @@ export class Fetcher {
     const error = new SluiceError(code, `reading ${place}: ${message}`)
     if (isStale(this.#failure)) this.#failure = undefined
     this.#failure ??= { reader, generation: reader.generation, error }
-    this.arrived.ring()
+    this.arrived.notify()
   }
 
   /** Handles an offset outside the leader's log: either retention has deleted it, or it does not exist yet. */
@@ -447,7 +447,7 @@ export class Fetcher {
     } finally {
       for (const reader of readers) reader.isInFlight = false
       this.#asking.delete(request)
-      this.#changed.ring()
+      this.#changed.notify()
     }
   }
 

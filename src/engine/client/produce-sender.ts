@@ -23,7 +23,7 @@ import {
 import { retryPauseMs } from '../../core/client/retry-policy.ts'
 import { type Timer } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
@@ -78,7 +78,7 @@ export interface RightToWrite {
 export class ProduceSender {
   readonly accumulator: Accumulator<Delivery>
   /** Notified when records complete, which may free buffer space or finish a flush. */
-  readonly progressed = new Bell()
+  readonly progressed = new Notifier()
   readonly #cluster: ClusterView
   readonly #options: FullProducerOptions
   readonly #lifecycle: Lifecycle
@@ -242,7 +242,7 @@ export class ProduceSender {
   #failAll(error: SluiceError): void {
     for (const { queue, batch } of this.accumulator.removeOlder(Infinity))
       this.#fail(queue, batch, error)
-    this.progressed.ring()
+    this.progressed.notify()
   }
 
   #pumpBroker(broker: NodeId, nowMs: number): void {
@@ -278,7 +278,7 @@ export class ProduceSender {
     for (const { queue, batch } of this.accumulator.takeLost())
       this.#fail(queue, batch, errorOf(queue, batch, gap))
     this.pump()
-    this.progressed.ring()
+    this.progressed.notify()
   }
 
   #holdUntilConfirmed(): void {
@@ -404,7 +404,7 @@ export class ProduceSender {
     for (const { queue, batch } of this.accumulator.removeOlder(Infinity, name)) {
       this.#fail(queue, batch, errorOf(queue, batch, failureOfCode(why.code, why.message)))
     }
-    this.progressed.ring()
+    this.progressed.notify()
   }
 
   /** Arms the only timer, which covers lingering, retry backoff, leaderless partitions and the timeout sweep. */
@@ -434,7 +434,7 @@ export class ProduceSender {
     this.#failLost()
     const late = this.accumulator.removeOlder(nowMs - this.#options.deliveryTimeoutMs)
     for (const { queue, batch } of late) this.#fail(queue, batch, this.#lateError(queue, batch))
-    if (late.length > 0) this.progressed.ring()
+    if (late.length > 0) this.progressed.notify()
     for (const { frame, abort, sentAtMs } of this.#requests) {
       if (nowMs - sentAtMs < suspectAfterMs) continue
       this.#cluster.refreshSoon()
@@ -465,7 +465,7 @@ export class ProduceSender {
     const failure = failureOfCode('INCONSISTENT_CLUSTER_ID', lost.message)
     for (const { queue, batch } of this.accumulator.removeOlder(Infinity))
       this.#fail(queue, batch, errorOf(queue, batch, failure))
-    this.progressed.ring()
+    this.progressed.notify()
   }
 
   #hasMoved(queue: PartitionQueue<Delivery>, from: NodeId): boolean {

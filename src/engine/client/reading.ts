@@ -9,7 +9,7 @@ import { batchHeaderBytes } from '../../core/record/batch-header.ts'
 import { inflatedBytesMax } from '../../core/record/compression.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { keepAlive } from '../runtime/background.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { Turns } from '../runtime/turns.ts'
 import { type ClientPorts, type ClusterView } from './cluster-view.ts'
 import {
@@ -92,7 +92,7 @@ export class Reading {
   /** Makes the pending read, or else the next one, reject with `error`. */
   fail(error: SluiceError): void {
     this.#failure = error
-    this.fetcher.arrived.ring()
+    this.fetcher.arrived.notify()
   }
 
   /** Returns and clears the error that stopped consumption, if any. */
@@ -132,9 +132,9 @@ export class Reading {
    * Waits until records may be available or one of `others` is notified. Unlike background fetching, this keeps the
    * process alive.
    */
-  async news(signal: AbortSignal | undefined, others: readonly Bell[] = []): Promise<void> {
+  async news(signal: AbortSignal | undefined, others: readonly Notifier[] = []): Promise<void> {
     const staying = keepAlive(this.#cluster.ports.clock)
-    await Bell.any([this.fetcher.arrived, ...others], signal === undefined ? {} : { signal })
+    await Notifier.any([this.fetcher.arrived, ...others], signal === undefined ? {} : { signal })
     staying?.cancel()
     this.turns.restart()
   }
@@ -168,7 +168,7 @@ export class Reading {
     reader.isHeld = true
     this.#cluster.ports.clock.after(ms, () => {
       reader.isHeld = false
-      this.fetcher.arrived.ring()
+      this.fetcher.arrived.notify()
     })
   }
 

@@ -70,7 +70,7 @@ export class TopicLines {
   leave(line: TopicLine, call: WaitingCall): void {
     const { waiting, sender } = this.#parts
     // A flush may be waiting for this call.
-    if (waiting.remove(line.waiting, call)) sender.progressed.ring()
+    if (waiting.remove(line.waiting, call)) sender.progressed.notify()
   }
 
   /** Lets a waiting call append as much as it can. A call that finishes or fails is removed from the queue. */

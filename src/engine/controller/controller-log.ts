@@ -6,14 +6,14 @@ import { present } from '../../base/assert.ts'
 import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { refuse, type Refusal } from '../../core/api/error-code.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
-import { type Bell } from '../runtime/bell.ts'
+import { type Notifier } from '../runtime/bell.ts'
 import { type LedLog } from '../term/led-log.ts'
 import { notController } from './not-controller.ts'
 
 /** The metadata log, as the controller sees it. */
 export interface ControllerLog {
   /** Notified after each change of `leadership()` or `activeSince()`. */
-  readonly leadershipChanged: Bell
+  readonly leadershipChanged: Notifier
   readonly leadership: () => {
     readonly epoch: Epoch
     readonly leaderId?: NodeId

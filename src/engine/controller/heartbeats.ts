@@ -7,7 +7,7 @@ import { type BrokerEpoch, type IncarnationId, type NodeId, type Offset } from '
 import { type BrokerHeartbeatRequest, type LeaderlessLog } from '../../core/api/broker-heartbeat.ts'
 import { type LogReports } from '../../core/controller/election/log-reports.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../core/metadata/image/image.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 
 /** The session of one broker registration. */
 export interface BrokerSession {
@@ -29,7 +29,7 @@ const processCountMax = 8
 
 export class Heartbeats {
   /** Notified when a session ends, so that its held heartbeats complete. */
-  readonly ended = new Bell()
+  readonly ended = new Notifier()
   readonly #sessionMs: number
   readonly #sessions = new Map<NodeId, BrokerSession>()
   /** The most recent registered incarnations of each broker, oldest first. */
@@ -101,7 +101,7 @@ export class Heartbeats {
   /** Ends the session of a broker that was fenced as unresponsive or has shut down. */
   end(id: NodeId): void {
     this.#sessions.delete(id)
-    this.ended.ring()
+    this.ended.notify()
   }
 
   /** Syncs with the image: each unfenced broker gets a session, and each fenced broker's active time is reset. */

@@ -24,7 +24,7 @@ import { planTopology } from '../../core/coordinator/streams/plan-topology.ts'
 import { StoreReports } from '../../core/coordinator/streams/store-reports.ts'
 import { decideStreamsGroupHeartbeat } from '../../core/coordinator/streams/streams-decisions.ts'
 import { streamsGoal } from '../../core/coordinator/streams/streams-group.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { type DeskParts } from './desk-parts.ts'
 import { type Sessions } from './sessions.ts'
 import { decideShareGroupHeartbeat } from '../../core/coordinator/share/share-decisions.ts'
@@ -83,7 +83,7 @@ export class Heartbeats {
   readonly storeReports = new StoreReports()
   readonly #parts: HeartbeatParts
   /** One notifier per group that has long-polling heartbeats. It fires after each change to the group. */
-  readonly #changed = new Map<string, Bell>()
+  readonly #changed = new Map<string, Notifier>()
   /** Streams groups whose internal topics are being created. */
   readonly #makingTopics = new Set<string>()
 
@@ -93,12 +93,12 @@ export class Heartbeats {
 
   /** Wakes the long-polling heartbeats of a group. */
   changed(groupId: string): void {
-    this.#changed.get(groupId)?.ring()
+    this.#changed.get(groupId)?.notify()
   }
 
   /** Wakes all long-polling heartbeats. Must be called after `signal` has aborted. */
   close(): void {
-    for (const changed of this.#changed.values()) changed.ring()
+    for (const changed of this.#changed.values()) changed.notify()
   }
 
   /** Handles ConsumerGroupHeartbeat. */
@@ -224,7 +224,7 @@ export class Heartbeats {
   ): Promise<boolean> {
     const { clock } = this.#parts.ports
     const ms = Math.min(waitMsMax, deadlineAtMs - clock.nowMs() - answerMs)
-    const changed = this.#changed.get(groupId) ?? new Bell()
+    const changed = this.#changed.get(groupId) ?? new Notifier()
     this.#changed.set(groupId, changed)
     const isNews = (): boolean => {
       const group = this.#parts.groups.group(groupId)

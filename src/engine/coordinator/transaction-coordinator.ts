@@ -34,7 +34,7 @@ import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { parseTopicPattern } from '../../base/topic-pattern.ts'
 import { decided, type Decision } from '../../core/term/machine.ts'
 import { type Ports } from '../ports/ports.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
@@ -120,7 +120,7 @@ export class TransactionCoordinator {
   /**
    * By transactional ID. Notified when all markers are written, for requests that wait to begin the next transaction.
    */
-  readonly #ends = new Map<string, Bell>()
+  readonly #ends = new Map<string, Notifier>()
   readonly #ages = new WeakMap<TransactionSeat, SeatAges>()
   /** Recent aborts and their reasons, which the log does not store. */
   readonly #aborts = new PastEvents()
@@ -213,10 +213,10 @@ export class TransactionCoordinator {
   /** Resolves when this ID's prepared transaction has all its markers, or after `ms`. */
   async #endOf(transactionalId: string, ms: number): Promise<void> {
     if (this.#unnoted.has(transactionalId)) return // The last marker was just written.
-    const bell = this.#ends.get(transactionalId) ?? new Bell()
-    this.#ends.set(transactionalId, bell)
-    await bell.wait({ timeout: { clock: this.#options.ports.clock, ms } })
-    if (bell.waiterCount === 0 && this.#ends.get(transactionalId) === bell)
+    const notifier = this.#ends.get(transactionalId) ?? new Notifier()
+    this.#ends.set(transactionalId, notifier)
+    await notifier.wait({ timeout: { clock: this.#options.ports.clock, ms } })
+    if (notifier.waiterCount === 0 && this.#ends.get(transactionalId) === notifier)
       this.#ends.delete(transactionalId)
   }
 
@@ -354,7 +354,7 @@ export class TransactionCoordinator {
       (machine) => machine.decideComplete(ending, nowMs, 'unknown'),
       this.#soon(),
     )
-    this.#ends.get(ending.transactionalId)?.ring()
+    this.#ends.get(ending.transactionalId)?.notify()
     // A producer that keeps its epoch never begins a transaction without a log write, and a resent marker would end its
     // next one.
     if (ending.hasNewEpoch !== true) return
@@ -407,7 +407,7 @@ export class TransactionCoordinator {
       const unnoted = { note, begin }
       const timer = ports.clock.after(noteAfterMs, note)
       this.#unnoted.set(transactionalId, unnoted)
-      this.#ends.get(transactionalId)?.ring()
+      this.#ends.get(transactionalId)?.notify()
     })
   }
 

@@ -20,7 +20,7 @@ import { noTopicId } from '../../core/wire/apis/step.ts'
 import { type Read } from '../../core/wire/schema.ts'
 import { fetchApi } from '../../core/wire/schemas/log.ts'
 import { StorageFault, TransportFault } from '../ports/fault.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { compareCopies, type PlacedCopy, refusedSentence } from './compare.ts'
 import { haltNote, type LedCopy, type Note, progressTime, storeNotes } from './led-copy.ts'
@@ -74,7 +74,7 @@ const nothing = new Uint8Array(0)
 export class Fetcher {
   readonly #parts: FetcherParts
   readonly #link: SourceLink
-  readonly #changed = new Bell()
+  readonly #changed = new Notifier()
   #copies: readonly LedCopy[] = []
   #waitingBytes = 0
   #roundCount = 0
@@ -87,7 +87,7 @@ export class Fetcher {
   /** Sets the partitions whose source leader is this fetcher's broker. */
   assign(copies: readonly LedCopy[]): void {
     this.#copies = copies
-    this.#changed.ring()
+    this.#changed.notify()
   }
 
   /** Fetches until `signal` aborts. The owner of the link then closes it. */
@@ -320,7 +320,7 @@ export class Fetcher {
       await appender.committed(led.hosted, landed, ports.clock.nowMs() + commitMsMax)
       this.#waitingBytes -= bytes
       assert(this.#waitingBytes >= 0, 'each append is counted as uncommitted once')
-      this.#changed.ring()
+      this.#changed.notify()
     })
     return true
   }

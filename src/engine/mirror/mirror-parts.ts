@@ -9,7 +9,7 @@ import { type Appender, type BrokerStanding } from '../partitions/appender.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
-import { type Bell } from '../runtime/bell.ts'
+import { type Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 
@@ -20,7 +20,7 @@ export interface MirrorParts {
   readonly viewer: ConfigViewer
   readonly metadata: Pick<MetadataPublisher, 'current' | 'published'>
   /** Notified when the local partitions have applied their roles from a metadata image. */
-  readonly applied: Bell
+  readonly applied: Notifier
   readonly background: Lifecycle
   readonly standing: BrokerStanding
   readonly partitions: Partitions

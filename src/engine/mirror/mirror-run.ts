@@ -10,7 +10,7 @@ import { type Address, addressText } from '../../core/client/address.ts'
 import { topicsOfMirror } from '../../core/metadata/image/mirrors.ts'
 import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
 import { TransportFault } from '../ports/fault.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Fetcher, type FetcherParts } from './fetcher.ts'
 import { haltNote, LedCopy, type Note, storeNotes } from './led-copy.ts'
@@ -35,7 +35,7 @@ export class MirrorRun {
   readonly #fetchers = new Map<string, Fetcher>()
   readonly #abort = new AbortController()
   /** Notified after each `reconcile`, and when a fetcher requests a metadata refresh. */
-  readonly #changed = new Bell()
+  readonly #changed = new Notifier()
   #copies = new Map<string, LedCopy>()
   #isInDoubt = false
   #bytesPerSecond = Infinity
@@ -53,7 +53,7 @@ export class MirrorRun {
       bytesPerSecond: () => this.#bytesPerSecond,
       doubt: () => {
         this.#isInDoubt = true
-        this.#changed.ring()
+        this.#changed.notify()
       },
     }
   }
@@ -100,7 +100,7 @@ export class MirrorRun {
       const led = known?.leader === leader ? known : new LedCopy(this.#parts, hosted, leader)
       this.#copies.set(hosted.key, led)
     }
-    this.#changed.ring()
+    this.#changed.notify()
     if (settings.bytesPerSecondMax === undefined) return
     const leaders = new Set<NodeId>()
     for (const { topicId, phase } of topicsOfMirror(mirrors, sourceId))

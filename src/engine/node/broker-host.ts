@@ -11,7 +11,7 @@ import { type OpenBroker } from '../broker/broker-parts.ts'
 import { type RegistrationRefused } from '../broker/broker-lifecycle.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { Lifecycle, type FailureHandler } from '../runtime/lifecycle.ts'
 import { awaitRoom, LogDirectories, type UnopenedDirectory } from '../storage/log-directories.ts'
 import { type DirectoryState } from '../storage/partition-log.ts'
@@ -46,7 +46,7 @@ export class BrokerHost {
   readonly #options: OpenBrokerHost
   readonly #background: Lifecycle
   /** Notified when a broker starts. */
-  readonly #started = new Bell()
+  readonly #started = new Notifier()
   #surroundings: Surroundings | undefined
   #directories: LogDirectories | undefined
   #unopened: readonly UnopenedDirectory[] = []
@@ -175,7 +175,7 @@ export class BrokerHost {
       identity: { ...identity, incarnationId: incarnationId(ports.entropy.uuid()) },
     })
     this.#broker.start()
-    this.#started.ring()
+    this.#started.notify()
   }
 
   /** Restarts the broker to include the directories that were full, once they have free space. */
@@ -185,7 +185,7 @@ export class BrokerHost {
       if (!(await awaitRoom(this.#storageOf(full), signal)) || this.#isStopping) return
       this.#options.ports.telemetry.log('info', 'broker-starts-again', { withRoomAgain: full })
       const broker = this.#broker
-      const aborted = new Bell().wait({ signal })
+      const aborted = new Notifier().wait({ signal })
       await Promise.race([this.#moveLeadership(), aborted])
       this.#broker = undefined
       await broker?.close()

@@ -7,7 +7,7 @@ import { type DirectoryId } from '../../base/id.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { partitionKey } from '../../core/replica/fetch-plan.ts'
 import { type HostedPartition } from './hosted-partition.ts'
@@ -34,7 +34,7 @@ const retryMs = 1000
 export class LogMoves {
   readonly #parts: LogMovesParts
   readonly #wanted = new Map<string, DirectoryId>()
-  readonly #changed = new Bell()
+  readonly #changed = new Notifier()
   /** Partitions that have been hosted here. If one of them disappears, its move is cancelled. */
   readonly #met = new Set<string>()
 
@@ -51,7 +51,7 @@ export class LogMoves {
     if (isThere) this.#wanted.delete(hosted.key)
     else this.#wanted.set(hosted.key, to)
     this.#met.add(hosted.key)
-    this.#changed.ring()
+    this.#changed.notify()
   }
 
   isWanted(key: string): boolean {

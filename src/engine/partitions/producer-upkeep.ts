@@ -4,7 +4,7 @@
  */
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
-import { type Bell } from '../runtime/bell.ts'
+import { type Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sweep } from '../runtime/sweep.ts'
 import { type HostedPartition } from './hosted-partition.ts'
@@ -15,7 +15,7 @@ export interface ProducerUpkeepParts {
   readonly hosted: () => Iterable<HostedPartition>
   readonly expirationMs: () => number
   /** Notified when the state of a log directory changes. */
-  readonly directoryChanged: Bell
+  readonly directoryChanged: Notifier
 }
 
 const snapshotEveryMs = 1000

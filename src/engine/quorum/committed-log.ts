@@ -4,7 +4,7 @@
  */
 import { offset, type Offset } from '../../base/id.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 
 /** The read-only part of `CommittedLog`. */
@@ -14,7 +14,7 @@ const bytesMax = 1024 * 1024
 
 export class CommittedLog {
   readonly #log: PartitionLog
-  readonly #changed = new Bell()
+  readonly #changed = new Notifier()
   #highWatermark = offset(0)
   #snapshot: MetadataImage | undefined
 
@@ -32,7 +32,7 @@ export class CommittedLog {
     if (highWatermark !== undefined && highWatermark > this.#highWatermark) {
       this.#highWatermark = highWatermark
     }
-    this.#changed.ring()
+    this.#changed.notify()
   }
 
   /** Makes readers continue from a snapshot's image. */

@@ -6,7 +6,7 @@ import { type Offset } from '../../base/id.ts'
 import { mergeDeltas, type MetadataDelta } from '../../core/metadata/delta/delta.ts'
 import { emptyImage } from '../../core/metadata/image/empty.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 
 /** An image, and what has changed since the reader's previous one. */
 export interface Publication {
@@ -26,7 +26,7 @@ const stepCountMax = 256
 
 export class MetadataPublisher {
   /** Notified after each new image. */
-  readonly published = new Bell()
+  readonly published = new Notifier()
   #image: MetadataImage = emptyImage
   readonly #steps: ImageStep[] = []
   #logBytes = 0
@@ -52,14 +52,14 @@ export class MetadataPublisher {
     this.#steps.push({ from: this.#image.offset, to: image.offset, delta })
     if (this.#steps.length > stepCountMax) this.#steps.shift()
     this.#image = image
-    this.published.ring()
+    this.published.notify()
   }
 
   /** Publishes an image that does not derive from the current one, so every reader reloads. Called by the loader. */
   publishAnew(image: MetadataImage): void {
     this.#steps.length = 0
     this.#image = image
-    this.published.ring()
+    this.published.notify()
   }
 
   #deltaSince(after: Offset): MetadataDelta | 'reload' {

@@ -28,7 +28,7 @@ import { mergeReady, nothingReady, type Ready } from '../../core/raft/ready.ts'
 import { type VoterSet } from '../../core/raft/voter-set.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { Mailbox } from '../runtime/mailbox.ts'
 import { type LogDirectory } from '../storage/log-directory.ts'
@@ -92,7 +92,7 @@ const fullNoticeMs = 200
  */
 export class Quorum {
   /** Notified after each change of `leadership()` or `activeSince()`. */
-  readonly leadershipChanged = new Bell()
+  readonly leadershipChanged = new Notifier()
   readonly #options: OpenQuorum
   readonly #lifecycle: Lifecycle
   readonly #channels: QuorumChannels
@@ -103,7 +103,7 @@ export class Quorum {
   readonly committed: CommittedReader
   readonly #committed: CommittedLog
   readonly #receiver: SnapshotReceiver
-  readonly #stepped = new Bell()
+  readonly #stepped = new Notifier()
   readonly #incoming: IncomingRequests
   readonly #handlers: Handlers
   #life: CoreLife
@@ -136,7 +136,7 @@ export class Quorum {
       voterEndpoints: () => this.#life.raft.voterEndpoints(),
       onRefused: (refusal) => {
         this.#refusal = refusal
-        this.leadershipChanged.ring()
+        this.leadershipChanged.notify()
       },
     })
     this.#mailbox = new Mailbox({
@@ -316,7 +316,7 @@ export class Quorum {
     this.#incoming.close()
     await Promise.all([this.#lifecycle.close(), this.#channels.close(), this.#settled()])
     await this.#receiver.close()
-    this.leadershipChanged.ring()
+    this.leadershipChanged.notify()
   }
 
   /** Waits until no effect is in progress, after which the log's owner may close it. */
@@ -377,7 +377,7 @@ export class Quorum {
     }
     this.#settle()
     this.#wakeup.at(life.raft.nextDeadlineMs())
-    this.#stepped.ring()
+    this.#stepped.notify()
   }
 
   /** Steps the state machine. If it throws, the node stops participating. */
@@ -434,7 +434,7 @@ export class Quorum {
     const { identity, ports } = this.#options
     const told = { nodeId: identity.nodeId, epoch, leaderId, role, isActive: active !== undefined }
     ports.telemetry.log('info', 'quorum-leadership', told)
-    this.leadershipChanged.ring()
+    this.leadershipChanged.notify()
   }
 
   /** Halts this incarnation. Storage cannot be trusted any more, because the outcome of the last write is unknown. */

@@ -23,7 +23,7 @@ import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type File, type FileStore } from '../ports/file-store.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { Turns } from '../runtime/turns.ts'
 
 /** The size of one read, and of one FetchSnapshot response. */
@@ -102,7 +102,7 @@ export class SnapshotWriter {
 
 export class SnapshotFiles {
   /** Notified when a corrupt snapshot is found, so that the node writes a new one from its image. */
-  readonly damaged = new Bell()
+  readonly damaged = new Notifier()
   readonly #parts: SnapshotFilesParts
   readonly #files: FileStore
   readonly #directory: string
@@ -219,7 +219,7 @@ export class SnapshotFiles {
   #damaged(id: SnapshotId, cause: unknown): unknown {
     if (!(cause instanceof MalformedBytesError)) return cause
     this.#damagedCount += 1
-    this.damaged.ring()
+    this.damaged.notify()
     return new StorageFault('corrupt', `${this.pathOf(id)} is corrupt: ${cause.message}`, { cause })
   }
 }

@@ -20,7 +20,7 @@ import { type Settings } from '../../core/config/settings.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { SteadyTime } from '../runtime/steady-time.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
@@ -92,7 +92,7 @@ export class SnapshotKeeper {
     const { clock, metadata, files } = this.#parts
     const ms = since.bytes > 0 ? msToSnapshot(since, this.#limits) : Infinity
     const timeout = { clock, ms: Math.min(ms, waitMsMax) }
-    await Bell.any([metadata.published, files.damaged], { signal, timeout })
+    await Notifier.any([metadata.published, files.damaged], { signal, timeout })
   }
 
   /** Returns false if the write failed. The quorum continues without the snapshot. */

@@ -6,12 +6,12 @@ import { type Clock } from '../ports/clock.ts'
 import { offAbort, onAbort } from './on-abort.ts'
 
 /** Ways to end a wait without a notification. */
-export interface BellWait {
+export interface WaitOptions {
   readonly signal?: AbortSignal
   readonly timeout?: { readonly clock: Clock; readonly ms: number }
 }
 
-export class Bell {
+export class Notifier {
   #waiters = new Set<() => void>()
 
   get waiterCount(): number {
@@ -19,7 +19,7 @@ export class Bell {
   }
 
   /** Wakes all current waiters. */
-  ring(): void {
+  notify(): void {
     if (this.#waiters.size === 0) return
     const woken = this.#waiters
     this.#waiters = new Set()
@@ -30,24 +30,24 @@ export class Bell {
    * Resolves at the next notification, when `signal` aborts, or after the timeout. The caller must check its condition
    * again.
    */
-  async wait(options: BellWait = {}): Promise<void> {
-    await Bell.any([this], options)
+  async wait(options: WaitOptions = {}): Promise<void> {
+    await Notifier.any([this], options)
   }
 
   /** Like `wait`, but for any of several notifiers, with a single timer and abort listener. */
-  static async any(bells: readonly Bell[], options: BellWait = {}): Promise<void> {
+  static async any(notifiers: readonly Notifier[], options: WaitOptions = {}): Promise<void> {
     const { signal, timeout } = options
     if (signal?.aborted === true) return
     await new Promise<void>((resolve) => {
       const wake = (): void => {
-        for (const bell of bells) bell.#waiters.delete(wake)
+        for (const notifier of notifiers) notifier.#waiters.delete(wake)
         timer?.cancel()
         offAbort(signal, wake)
         resolve()
       }
       const timer = timeout?.clock.after(timeout.ms, wake)
       onAbort(signal, wake)
-      for (const bell of bells) bell.#waiters.add(wake)
+      for (const notifier of notifiers) notifier.#waiters.add(wake)
     })
   }
 

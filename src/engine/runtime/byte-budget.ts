@@ -1,5 +1,5 @@
 /** Limits the memory that concurrent tasks hold when each learns its size only after it has started. */
-import { Bell } from './bell.ts'
+import { Notifier } from './bell.ts'
 import { Gate } from './gate.ts'
 
 /** The result of a task. It counts against the budget until it is released. */
@@ -16,7 +16,7 @@ export class ByteBudget {
   readonly #bytesMax: number
   /** The queue needs no limit: each caller waits for one task at a time, and the number of callers is limited. */
   readonly #gate = new Gate({ widthMax: 1, queueCountMax: Infinity })
-  readonly #released = new Bell()
+  readonly #released = new Notifier()
   #bytes = 0
 
   constructor(bytesMax: number) {
@@ -33,7 +33,7 @@ export class ByteBudget {
       this.#bytes += length
       const release = (): void => {
         this.#bytes -= length
-        this.#released.ring()
+        this.#released.notify()
       }
       return { bytes, release }
     })

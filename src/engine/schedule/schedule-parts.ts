@@ -5,7 +5,7 @@ import { type ConfigViewer } from '../../core/config/effective-config.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { Judge } from '../../core/schedule/judge.ts'
 import { type Ports } from '../ports/ports.ts'
-import { type Bell } from '../runtime/bell.ts'
+import { type Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type LeaderCalls } from '../term/leader-calls.ts'
 import { type ReplicaLog } from '../term/replica-log.ts'
@@ -16,7 +16,7 @@ export interface ScheduleParts {
   readonly viewer: ConfigViewer
   /** Undefined if authorization is disabled. */
   readonly authorizer: Authorizer | undefined
-  readonly metadata: { readonly current: () => MetadataImage; readonly published: Bell }
+  readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }
   readonly newProducerId: (signal: AbortSignal) => Promise<Outcome<number>>
   readonly leaderCalls: LeaderCalls
 }

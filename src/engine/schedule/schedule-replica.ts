@@ -11,7 +11,7 @@ import { refuse, type Outcome } from '../../core/api/error-code.ts'
 import { type Stamp } from '../../core/schedule/records.ts'
 import { ScheduleClock } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Dispatcher, notLed } from './dispatcher.ts'
@@ -31,9 +31,9 @@ export class ScheduleReplica {
   readonly log: ScheduleLog
   readonly #parts: ScheduleParts
   readonly #clock: ScheduleClock
-  readonly #woken = new Bell()
+  readonly #woken = new Notifier()
   /** Notified after each iteration of the loop. */
-  readonly #progressed = new Bell()
+  readonly #progressed = new Notifier()
   #isWoken = false
   #index: ScheduleIndex | undefined
   #dispatcher: Dispatcher | undefined
@@ -94,7 +94,7 @@ export class ScheduleReplica {
       this.#isWoken = false
       try {
         const ms = await this.#turn()
-        this.#progressed.ring()
+        this.#progressed.notify()
         if (ms === followerRestMs || this.#dispatcher !== undefined) backoff.reset()
         if (ms <= 0) await sleep(clock, 0)
         else await this.#woken.until(() => this.#isWoken, { signal, timeout: { clock, ms } })
@@ -106,7 +106,7 @@ export class ScheduleReplica {
       }
     }
     await this.#close({ condemns: this.log.isDropped() })
-    this.#progressed.ring()
+    this.#progressed.notify()
     await this.#deleteCondemned().catch(ignoreFault)
   }
 
@@ -202,7 +202,7 @@ export class ScheduleReplica {
 
   #wake(): void {
     this.#isWoken = true
-    this.#woken.ring()
+    this.#woken.notify()
   }
 
   #moment(): Moment {

@@ -23,7 +23,7 @@ import { registryCodec, type RegistryRecord } from '../../core/schema/registry/r
 import { Registry } from '../../core/schema/registry/registry.ts'
 import { decided } from '../../core/term/machine.ts'
 import { type Ports } from '../ports/ports.ts'
-import { type Bell } from '../runtime/bell.ts'
+import { type Notifier } from '../runtime/bell.ts'
 import { type Coordinator } from '../term/coordinator.ts'
 import { type LeaderCalls } from '../term/leader-calls.ts'
 import { type MachinePlan } from '../term/seat.ts'
@@ -38,7 +38,7 @@ export interface SchemaRegistryParts {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'schemaJudge'>
   readonly clusterId: string
   readonly localId: NodeId
-  readonly metadata: { readonly current: () => MetadataImage; readonly published: Bell }
+  readonly metadata: { readonly current: () => MetadataImage; readonly published: Notifier }
   /** Starts the state machine on this broker's replica. */
   readonly coordinate: (
     plan: MachinePlan<Registry, RegistryRecord>,

@@ -7,7 +7,7 @@ import {
   type TopicId,
 } from '../../base/id.ts'
 import { type Ports } from '../ports/ports.ts'
-import { type Bell } from '../runtime/bell.ts'
+import { type Notifier } from '../runtime/bell.ts'
 import { type LogPolicy } from './log-policy.ts'
 import { type StorageSettings } from './storage-settings.ts'
 import { type LogRole } from './table/rows.ts'
@@ -31,7 +31,7 @@ export interface OpenLogDirectory {
   readonly nodeId: NodeId
   readonly settings: StorageSettings
   /** Notified after each change of the directory's state. Default: a new notifier. */
-  readonly stateChanged?: Bell
+  readonly stateChanged?: Notifier
   /**
    * True for the metadata log: each journal group is recorded in the commit mark before it is acknowledged. Default:
    * false.

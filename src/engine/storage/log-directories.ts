@@ -31,7 +31,7 @@ import { present } from '../../base/assert.ts'
 import { type DirectoryId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { type DirectoryReport } from '../../core/api/register-broker.ts'
 import { StorageFault } from '../ports/fault.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type CreateLog, type OpenLogDirectory } from './directory-options.ts'
 import { LogDirectory } from './log-directory.ts'
@@ -87,7 +87,7 @@ export async function awaitRoom(
       // If `space` fails too, try to open the directory, which reports the cause.
       const { freeBytes } = await files.space(path).catch(() => ({ freeBytes: Infinity }))
       if (freeBytes <= options.settings.journalFirstBytes) continue
-      const opened = await openOne({ ...options, path, stateChanged: new Bell() })
+      const opened = await openOne({ ...options, path, stateChanged: new Notifier() })
       const fault = opened instanceof LogDirectory ? await opened.close() : opened.fault
       if (fault === undefined) return true
       if (fault.code === 'no-space') pauseMs = Math.min(pauseMs * 2, roomPauseMaxMs)
@@ -99,14 +99,14 @@ export async function awaitRoom(
 
 export class LogDirectories {
   /** Notified after the state of any directory changes. */
-  readonly stateChanged: Bell
+  readonly stateChanged: Notifier
   readonly unopened: readonly UnopenedDirectory[]
   readonly #opened: readonly LogDirectory[]
 
   private constructor(
     opened: readonly LogDirectory[],
     unopened: readonly UnopenedDirectory[],
-    stateChanged: Bell,
+    stateChanged: Notifier,
   ) {
     this.#opened = opened
     this.unopened = unopened
@@ -119,7 +119,7 @@ export class LogDirectories {
    */
   static async open(options: OpenLogDirectories): Promise<LogDirectories | UnopenedDirectory> {
     const { paths, ports } = options
-    const stateChanged = new Bell()
+    const stateChanged = new Notifier()
     const tries = await Promise.all(
       paths.map(async (path) => openOne({ ...options, path, stateChanged })),
     )
@@ -391,7 +391,7 @@ async function isWritten(write: () => Promise<void>): Promise<boolean> {
 }
 
 async function openOne(
-  options: OpenLogDirectories & { readonly path: string; readonly stateChanged: Bell },
+  options: OpenLogDirectories & { readonly path: string; readonly stateChanged: Notifier },
 ): Promise<LogDirectory | UnopenedDirectory> {
   try {
     return await LogDirectory.open(options)

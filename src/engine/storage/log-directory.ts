@@ -9,7 +9,7 @@ import { type ScrubProgress } from '../../core/api/log-directories.ts'
 import { type DirectoryReport, type UncleanLog } from '../../core/api/register-broker.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type DirectoryLock, type FileStore } from '../ports/file-store.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { CommitMark } from './directory/commit-mark.ts'
@@ -38,7 +38,7 @@ export class LogDirectory {
   /** The recovery report from when the directory was opened. */
   report: DirectoryReport
   /** Notified after each change of `state()`. */
-  readonly stateChanged: Bell
+  readonly stateChanged: Notifier
   /** Resolves when reads may resume. Undefined unless the directory is being reopened. */
   reopening: Promise<void> | undefined
   readonly #options: OpenLogDirectory
@@ -116,7 +116,7 @@ export class LogDirectory {
     const { files } = options.ports
     if (!(await files.exists(`${options.path}/${markerName}`)))
       throw new StorageFault('not-found', `${options.path} is not formatted`)
-    const { ports, path, settings, stateChanged: changed = new Bell() } = options
+    const { ports, path, settings, stateChanged: changed = new Notifier() } = options
     const disk = new DirectorySpace({ ...ports, path, settings, changed })
     await disk.makeRoomToOpen()
     const lock = await files.lock(path)
@@ -390,7 +390,7 @@ export class LogDirectory {
         telemetry.log('error', 'directory-failure-not-marked', { path, cause: fault })
       })
     }
-    this.stateChanged.ring()
+    this.stateChanged.notify()
   }
 
   /**
@@ -399,7 +399,7 @@ export class LogDirectory {
    */
   async #reopenWhenRoomy(signal: AbortSignal): Promise<void> {
     const { clock } = this.#options.ports
-    const over = new Bell()
+    const over = new Notifier()
     const losses: Losses = { logIds: new Set(), isTableHoled: false } // Accumulated over all attempts.
     let mayTryAtOnce = await this.#disk.releaseBallast()
     for (let isOver = false; !isOver; mayTryAtOnce = false) {
@@ -410,7 +410,7 @@ export class LogDirectory {
       isOver = await this.#reopen(losses)
     }
     this.reopening = undefined
-    over.ring()
+    over.notify()
   }
 
   async #reopen(losses: Losses): Promise<boolean> {
@@ -423,14 +423,14 @@ export class LogDirectory {
       this.#adopt(recovered)
       telemetry.log('info', 'directory-reopened', { path })
       await this.#disk.look()
-      this.stateChanged.ring()
+      this.stateChanged.notify()
       return true
     } catch (cause) {
       const isNoSpace = cause instanceof StorageFault && cause.code === 'no-space'
       telemetry.log('error', 'directory-not-reopened', { path, cause })
       if (isNoSpace) return false
       this.#isLost = true
-      this.stateChanged.ring()
+      this.stateChanged.notify()
       return true
     }
   }

@@ -68,7 +68,7 @@ export class AppTasks implements AppRunner {
 
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused
-    this.#worker?.changed.ring()
+    this.#worker?.changed.notify()
   }
 
   store(name: string | undefined): StoreView<unknown, unknown> {
@@ -121,7 +121,7 @@ export class AppTasks implements AppRunner {
       .catch((cause: unknown) => {
         ending = { cause }
         failed(cause)
-        worker.changed.ring()
+        worker.changed.notify()
       })
       .finally(async () => {
         this.#plan?.schemas?.release()

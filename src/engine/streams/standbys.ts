@@ -2,7 +2,7 @@
  * Manages this process's standby tasks. A standby keeps a replica of the stores of a task that runs elsewhere, so that
  * failover needs almost no restoration.
  */
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type StoreCopy, type StoreProgress } from './store-copy.ts'
 
@@ -21,7 +21,7 @@ export class Standbys {
   readonly #lifecycle: Lifecycle
   readonly #open: (task: number, signal: AbortSignal) => Promise<StoreCopy>
   readonly #kept = new Map<number, Standby>()
-  readonly #changed = new Bell()
+  readonly #changed = new Notifier()
 
   constructor(
     lifecycle: Lifecycle,
@@ -89,7 +89,7 @@ export class Standbys {
         throw cause
       } finally {
         standby.phase = 'over'
-        this.#changed.ring()
+        this.#changed.notify()
       }
     })
   }
@@ -103,6 +103,6 @@ export class Standbys {
 
   #forget(task: number): void {
     this.#kept.delete(task)
-    this.#changed.ring()
+    this.#changed.notify()
   }
 }

@@ -16,7 +16,7 @@ import { type ClusterView } from '../client/cluster-view.ts'
 import { sluiceErrorOf } from '../client/errors.ts'
 import { Producer } from '../client/producer.ts'
 import { Reading } from '../client/reading.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Turns } from '../runtime/turns.ts'
@@ -69,7 +69,7 @@ export interface WorkerParts {
 /** Runs the tasks of one group member. */
 export class StreamsWorker {
   /** Notified when a task starts or closes here, and when the group has no task for this member. */
-  readonly changed = new Bell()
+  readonly changed = new Notifier()
   readonly #parts: WorkerParts
   readonly #cluster: ClusterView
   readonly #lifecycle: Lifecycle
@@ -125,7 +125,7 @@ export class StreamsWorker {
     this.#group = new TaskGroup(cluster, own, {
       partitions: () => [...this.#tasks.values()].flatMap((task) => task.partitions()),
       moved: this.#tellMove.bind(this),
-      spare: this.changed.ring.bind(this.changed),
+      spare: this.changed.notify.bind(this.changed),
       lost: () => {
         this.#lifecycle.spawn('drop-records', async () => this.#plain?.drop())
       },
@@ -243,7 +243,7 @@ export class StreamsWorker {
     await this.#lifecycle.close()
     for (const producer of [this.#transactions, this.#mailProducer])
       await producer?.close().catch(() => undefined)
-    this.changed.ring()
+    this.changed.notify()
   }
 
   async #work(signal: AbortSignal): Promise<void> {
@@ -270,8 +270,8 @@ export class StreamsWorker {
         continue
       }
       const ms = Math.min(idleMsMax, Math.max(0, commitAtMs - clock.nowMs()))
-      const bells = [this.#reading.fetcher.arrived, this.#group.changed, this.changed]
-      await Bell.any(bells, { signal, timeout: { clock, ms } })
+      const notifiers = [this.#reading.fetcher.arrived, this.#group.changed, this.changed]
+      await Notifier.any(notifiers, { signal, timeout: { clock, ms } })
     }
   }
 
@@ -375,7 +375,7 @@ export class StreamsWorker {
     await task?.close()
     if (this.#stores === undefined) this.#positions.forget(index)
     this.#group.letGo(index)
-    this.changed.ring()
+    this.changed.notify()
   }
 
   /** Restores and starts a task in the background, while the other tasks keep running. */
@@ -404,7 +404,7 @@ export class StreamsWorker {
       } finally {
         this.#starting.delete(index)
         if (!this.#tasks.has(index)) this.#group.letGo(index)
-        this.changed.ring()
+        this.changed.notify()
       }
     })
   }
@@ -501,7 +501,7 @@ export class StreamsWorker {
 
   #fail(cause: unknown): void {
     this.#failure ??= { cause }
-    this.changed.ring()
+    this.changed.notify()
   }
 
   #throwFailure(): void {

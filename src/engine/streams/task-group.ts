@@ -22,7 +22,7 @@ import { Membership } from '../client/group/membership.ts'
 import { readStableOffsets } from '../client/group/stable-offsets.ts'
 import { TransactionalOffsets } from '../client/group/transactional-offsets.ts'
 import { type RightToWrite } from '../client/produce-sender.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { inputOffsetsOf } from './changelog-checks.ts'
 import {
   type ProcessOptions,
@@ -73,7 +73,7 @@ export interface TaskMove {
 /** One member of the application's group. Tasks are identified by their index in the plan. */
 export class TaskGroup implements TaskHolder {
   /** Notified after each change of the assignment. */
-  readonly changed = new Bell()
+  readonly changed = new Notifier()
   readonly #cluster: ClusterView
   readonly #topic: TaskTopic
   readonly #calls: CoordinatorCalls
@@ -177,7 +177,7 @@ export class TaskGroup implements TaskHolder {
       const left = before.filter(({ memberId }) => !has(members, memberId))
       if (left.length > 0) this.#told.left(left.map(({ memberId }) => memberId))
       if (!this.#isTold) this.#standbys = this.#inheritance(members, standbyCount)
-      this.changed.ring()
+      this.changed.notify()
       const wanted = this.#wanted
       const taken = [...(wanted ?? [])].filter((task) => seen?.wanted?.has(task) !== true)
       const given = [...(seen?.wanted ?? [])].filter((task) => wanted?.has(task) !== true)
@@ -317,7 +317,7 @@ export class TaskGroup implements TaskHolder {
     this.#standbys = copied
     this.#warming = warming
     this.#recoveryLagMax = recoveryLagMax
-    this.changed.ring()
+    this.changed.notify()
   }
 
   heard(statuses: readonly StreamsStatus[]): void {
@@ -340,7 +340,7 @@ export class TaskGroup implements TaskHolder {
         this.#isTold = false
         this.#wanted = new Set(own.flatMap(({ partitions }) => partitions))
         this.#warming = new Set()
-        this.changed.ring()
+        this.changed.notify()
       },
       lost: () => {
         this.lost()
@@ -354,7 +354,7 @@ export class TaskGroup implements TaskHolder {
     this.#lossCount += 1
     for (const partition of this.#parts.partitions()) partition.lose()
     this.#told.lost()
-    this.changed.ring()
+    this.changed.notify()
   }
 }
 

@@ -12,7 +12,7 @@ import { SluiceError } from '../client/errors.ts'
 import { type Producer } from '../client/producer.ts'
 import { type Reading } from '../client/reading.ts'
 import { topic } from '../client/topic-handle.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { PartitionInput } from './partition-input.ts'
 import { type TaskTopic } from './planned-tasks.ts'
@@ -57,7 +57,7 @@ export class TaskMail {
   readonly #parts: MailParts
   readonly #inputs = new Map<number, PartitionInput>()
   readonly #waiting = new Map<string, CollectedAnswer>()
-  readonly #answered = new Bell()
+  readonly #answered = new Notifier()
   /** The randomly chosen partition on which this member receives responses. */
   readonly #own: number
 
@@ -146,7 +146,7 @@ export class TaskMail {
     if (waiting === undefined) return
     waiting.text += message.text
     waiting.isWhole = message.isLast
-    if (message.isLast) this.#answered.ring()
+    if (message.isLast) this.#answered.notify()
   }
 
   async #answer({ ask, task, answerTo, query }: AskedQuery): Promise<void> {

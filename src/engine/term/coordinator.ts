@@ -8,7 +8,7 @@ import { type Outcome, type Refusal } from '../../core/api/error-code.ts'
 import { type Machine } from '../../core/term/machine.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { MachineReplica, notCoordinator } from './machine-replica.ts'
 import { type ReplicaLog } from './replica-log.ts'
@@ -23,7 +23,7 @@ export interface CoordinatorOptions<M extends Machine<R>, R> {
 
 export class Coordinator<M extends Machine<R>, R> {
   /** Notified when a shard is loaded or unloaded. */
-  readonly changed = new Bell()
+  readonly changed = new Notifier()
   readonly #options: CoordinatorOptions<M, R>
   readonly #replicas = new Map<PartitionIndex, MachineReplica<M, R>>()
 
@@ -40,7 +40,7 @@ export class Coordinator<M extends Machine<R>, R> {
       clock,
       telemetry,
       changed: () => {
-        this.changed.ring()
+        this.changed.notify()
       },
     })
     this.#replicas.set(log.partition, replica)

@@ -8,7 +8,7 @@ import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { isRetriable, type Outcome } from '../../core/api/error-code.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type RequestOptions } from '../ports/transport.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { offAbort, onAbort } from '../runtime/on-abort.ts'
 import { Backoff } from '../runtime/retry.ts'
 
@@ -26,7 +26,7 @@ export type LeaderLookup = () => NodeId | undefined
 export interface LeaderCallsParts {
   readonly ports: Pick<Ports, 'clock' | 'entropy'>
   /** Notified after each new metadata image. */
-  readonly published: Bell
+  readonly published: Notifier
   /** Aborted when the broker stops. This ends all requests and retries. */
   readonly closing: AbortSignal
   /** Sends a request to a broker, which may be this one. */
@@ -130,16 +130,16 @@ export class LeaderCalls {
     signal: AbortSignal | undefined,
   ): { readonly ended: Promise<void>; readonly stop: () => void } {
     const { published, closing } = this.#parts
-    const stopped = new Bell()
+    const stopped = new Notifier()
     let isStopped = this.#isAborted(signal)
     const stop = (): void => {
       isStopped = true
-      stopped.ring()
+      stopped.notify()
     }
     const wait = async (): Promise<void> => {
       onAbort(signal, stop)
       while (!isStopped && !closing.aborted && !hasChanged())
-        await Bell.any([published, stopped], { signal: closing })
+        await Notifier.any([published, stopped], { signal: closing })
       offAbort(signal, stop)
     }
     return { ended: wait(), stop }

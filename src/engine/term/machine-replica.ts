@@ -17,7 +17,7 @@ import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type LedLog } from './led-log.ts'
 import { type ReplicaLog } from './replica-log.ts'
-import { Bell } from '../runtime/bell.ts'
+import { Notifier } from '../runtime/bell.ts'
 import { type MachinePlan, type Seat } from './seat.ts'
 import { Term } from './term.ts'
 
@@ -47,7 +47,7 @@ export class MachineReplica<M extends Machine<R>, R> {
   #end: Offset
   #epoch: Epoch | undefined
   #taken: TakenSeat<M, R> | undefined
-  readonly #moved = new Bell()
+  readonly #moved = new Notifier()
   /** Whether the log has changed since the replay loop last checked it. */
   #hasMoved = false
 
@@ -87,7 +87,7 @@ export class MachineReplica<M extends Machine<R>, R> {
 
   #look(): void {
     this.#hasMoved = true
-    this.#moved.ring()
+    this.#moved.notify()
   }
 
   /**

@@ -49,10 +49,10 @@ test('copyWith copies a class instance through its serde', () => {
 })
 
 test('the copy of a cyclic object is cyclic', () => {
-  const ring: { next?: unknown; name: string } = { name: 'a' }
-  ring.next = { children: [ring, ring] }
-  const copy = copyOf(ring) as { next: { children: unknown[] } }
-  expect(copy).not.toBe(ring)
+  const cyclic: { next?: unknown; name: string } = { name: 'a' }
+  cyclic.next = { children: [cyclic, cyclic] }
+  const copy = copyOf(cyclic) as { next: { children: unknown[] } }
+  expect(copy).not.toBe(cyclic)
   expect(copy.next.children[1]).toBe(copy)
 })
 

@@ -22,7 +22,7 @@ import {
   type ShareRules,
 } from '../../../core/replica/share/share-partition.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { Gate } from '../../runtime/gate.ts'
 import { type WheelEntry } from '../../runtime/timer-wheel.ts'
 import { type BrokerParts } from '../broker-parts.ts'
@@ -57,7 +57,7 @@ const memberCountMax = 10_000
 
 export class LedShare {
   /** Notified when more records may be available, and when the claim ends. */
-  readonly changed = new Bell()
+  readonly changed = new Notifier()
   readonly state: SharePartition
   readonly hosted: HostedPartition
   readonly groupId: string
@@ -98,7 +98,7 @@ export class LedShare {
     let seenEnds = -1
     this.#unwatch = parts.purgatory.watch(hosted, () => {
       const ends = hosted.state.highWatermark() + hosted.lastStableOffset()
-      if (this.isLed() && ends !== seenEnds) this.#ring()
+      if (this.isLed() && ends !== seenEnds) this.#notify()
       seenEnds = ends
     })
     this.#arm()
@@ -116,7 +116,7 @@ export class LedShare {
     this.#unwatch()
     this.#wake?.entry.cancel()
     this.#claimed.ended(this)
-    this.#ring()
+    this.#notify()
   }
 
   /** The group's current settings. */
@@ -149,7 +149,7 @@ export class LedShare {
   touched(): void {
     if (!this.isLed()) return
     for (const exhausted of this.state.takeExhausted()) this.tellGivenUp(exhausted)
-    if (this.hasRecords('uncommitted')) this.#ring()
+    if (this.hasRecords('uncommitted')) this.#notify()
     this.#arm()
     this.#claimed.tend(this)
   }
@@ -259,9 +259,9 @@ export class LedShare {
     this.#recordBytes = (this.#recordBytes + bytes / offsetCount) / 2
   }
 
-  #ring(): void {
+  #notify(): void {
     this.ringCount += 1
-    this.changed.ring()
+    this.changed.notify()
   }
 
   /** Sets the timer, unless it is already set to fire earlier. */

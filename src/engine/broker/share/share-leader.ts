@@ -22,7 +22,7 @@ import { type GroupConfig } from '../../../core/config/group-settings.ts'
 import { partitionKey } from '../../../core/replica/fetch-plan.ts'
 import { type HandOut, type HandOutRoom, hasRoom } from '../../../core/replica/share/hand-out.ts'
 import { type Holder } from '../../../core/replica/share/share-partition.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { type BrokerParts } from '../broker-parts.ts'
 import { LedGroup } from './led-group.ts'
 import { LedShare } from './led-share.ts'
@@ -150,7 +150,7 @@ export class ShareLeader {
       const isStuck = hasRecords()
       const ms = !isStuck ? leftMs : ringCount() === seenCount ? Math.min(leftMs, readAgainMs) : 0
       const wait = { ...(context.signal && { signal: context.signal }), timeout: { clock, ms } }
-      await Bell.any(
+      await Notifier.any(
         shares.map(({ changed }) => changed),
         wait,
       )

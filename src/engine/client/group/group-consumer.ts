@@ -301,7 +301,7 @@ export class GroupConsumer {
   resume(partitions?: readonly NamedPlace[]): void {
     this.#setPaused(partitions, false)
     this.#session.reading.fetcher.reconsider()
-    this.#session.reading.fetcher.arrived.ring()
+    this.#session.reading.fetcher.arrived.notify()
   }
 
   #setPaused(partitions: readonly NamedPlace[] | undefined, isPaused: boolean): void {

@@ -4,7 +4,7 @@
 import { offset, type Offset, type TopicId } from '../../../base/id.ts'
 import { CommitTracker } from '../../../core/client/commit-tracker.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
-import { Bell, type BellWait } from '../../runtime/bell.ts'
+import { Notifier, type WaitOptions } from '../../runtime/bell.ts'
 import { type RecordOwner } from '../consumed-record.ts'
 import { type StartQuestion } from '../fetcher.ts'
 
@@ -60,7 +60,7 @@ export class GroupPartition {
   /** The record whose handler failed last, if any. */
   failed: FailedRecord | undefined
   /** Notified when no record is in progress any more. */
-  readonly #settled = new Bell()
+  readonly #settled = new Notifier()
   readonly #abort = new AbortController()
   readonly #leaving = new AbortController()
   readonly #holder: PartitionHolder
@@ -111,7 +111,7 @@ export class GroupPartition {
       const mark = (): void => {
         work.done(from, to)
         this.#holder.marked()
-        if (work.unfinishedCount === 0) this.#settled.ring()
+        if (work.unfinishedCount === 0) this.#settled.notify()
       }
       if (this.#holder.defer?.(mark) !== true) mark()
     }
@@ -137,14 +137,14 @@ export class GroupPartition {
   /** Marks all delivered records below `to` as done. */
   finishedBefore(to: Offset): void {
     this.#work.done(0, to)
-    if (this.isSettled()) this.#settled.ring()
+    if (this.isSettled()) this.#settled.notify()
   }
 
   /** Forgets all delivered records, because the position is changing. */
   forgetWork(): void {
     this.#work = new CommitTracker()
     this.#leftAt = undefined
-    this.#settled.ring()
+    this.#settled.notify()
   }
 
   /** Redelivers the records from this offset on. None of them may have been started. */
@@ -152,7 +152,7 @@ export class GroupPartition {
     this.#work.takeBack(from)
     this.#leftAt = undefined
     this.reader.seek(from)
-    if (this.isSettled()) this.#settled.ring()
+    if (this.isSettled()) this.#settled.notify()
   }
 
   /** Seeks back to the first unfinished record, so that it and all later records are redelivered. */
@@ -168,7 +168,7 @@ export class GroupPartition {
   }
 
   /** Waits until no record is in progress. Resolves with false if the wait times out or is aborted first. */
-  async settled(wait: BellWait): Promise<boolean> {
+  async settled(wait: WaitOptions): Promise<boolean> {
     return this.#settled.until(() => this.isSettled(), wait)
   }
 
@@ -179,11 +179,11 @@ export class GroupPartition {
   loopLeft(): void {
     if (this.#work.unfinishedCount !== 1) return
     this.#leftAt = this.#work.firstUnfinished
-    this.#settled.ring()
+    this.#settled.notify()
   }
 
   /** Like `waitIdle`, but does not wait for the record at which the loop exited. */
-  async settledOrLeft(wait: BellWait): Promise<boolean> {
+  async settledOrLeft(wait: WaitOptions): Promise<boolean> {
     const isLeft = (): boolean =>
       this.#work.unfinishedCount === 1 && this.#work.firstUnfinished === this.#leftAt
     return this.#settled.until(() => this.isSettled() || isLeft(), wait)

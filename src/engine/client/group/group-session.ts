@@ -12,7 +12,7 @@ import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
 import { type Timer } from '../../ports/clock.ts'
 import { backgroundOf, keepAlive } from '../../runtime/background.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type ClusterView } from '../cluster-view.ts'
@@ -48,7 +48,7 @@ export class GroupSession implements MemberHost {
   readonly reading: Reading
   readonly commits: Commits
   /** Notified when partitions are added or start being released. */
-  readonly changed = new Bell()
+  readonly changed = new Notifier()
   /** True once the application marks records as done. Only then does a revocation wait for unfinished records. */
   marksWork = false
   /** If true, newly assigned partitions start paused. */
@@ -223,7 +223,7 @@ export class GroupSession implements MemberHost {
 
   async #close(): Promise<void> {
     await Promise.resolve() // `isClosed` is true from here on
-    this.reading.fetcher.arrived.ring()
+    this.reading.fetcher.arrived.notify()
     this.#assigned = []
     const all = [...this.#partitions.values()]
     await Promise.all(all.map(async (partition) => this.#release(partition)))
@@ -472,8 +472,8 @@ export class GroupSession implements MemberHost {
 
   #arrange(): void {
     this.reading.arrange(this.reads().map(({ reader }) => reader))
-    this.changed.ring()
-    this.reading.fetcher.arrived.ring()
+    this.changed.notify()
+    this.reading.fetcher.arrived.notify()
   }
 
   /** Reports, once, that this member is waiting because another member has its instance ID. */

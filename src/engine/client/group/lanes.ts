@@ -2,7 +2,7 @@
  * Orders the processing of one partition's records in `run`. Tasks in the same lane run sequentially, and lanes run
  * concurrently. A task that waits in its lane does not block other lanes.
  */
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 
 interface WaitingRecord {
   readonly work: () => Promise<void>
@@ -16,7 +16,7 @@ export class Lanes {
   readonly #queues = new Map<string, WaitingRecord[]>()
   /** Number of waiting tasks that retain each buffer. */
   readonly #held = new Map<Uint8Array, number>()
-  readonly #ended = new Bell()
+  readonly #ended = new Notifier()
   #heldBytes = 0
   #busyCount = 0
 
@@ -65,7 +65,7 @@ export class Lanes {
     }
     this.#busyCount -= 1
     if (lane !== undefined) this.#queues.delete(lane)
-    this.#ended.ring()
+    this.#ended.notify()
   }
 
   #letGo(memory: Uint8Array): void {
@@ -76,6 +76,6 @@ export class Lanes {
     }
     this.#held.delete(memory)
     this.#heldBytes -= memory.length
-    this.#ended.ring()
+    this.#ended.notify()
   }
 }

@@ -14,7 +14,7 @@ import {
 import { isRetriable, type Outcome, type Refusal } from '../../../core/api/error-code.ts'
 import { type GroupMemberClaim } from '../../../core/api/group-offsets.ts'
 import { backgroundOf, keepAlive } from '../../runtime/background.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { type ClientPorts, type ClusterView } from '../cluster-view.ts'
 import { type Asking } from '../coordinator-calls.ts'
 import { SluiceError } from '../errors.ts'
@@ -76,7 +76,7 @@ const refusedJoinMs = 100
 /** One group member. */
 export class Membership {
   /** Notified after each response, and when a heartbeat is needed ahead of schedule. */
-  readonly changed = new Bell()
+  readonly changed = new Notifier()
   readonly #ports: ClientPorts
   readonly #waits: ClusterView['waits']
   readonly #talks: readonly MemberTalk[]
@@ -153,7 +153,7 @@ export class Membership {
   reportSoon(): void {
     this.#isReportDue = true
     this.#waiting?.abort()
-    this.changed.ring()
+    this.changed.notify()
   }
 
   /**
@@ -259,7 +259,7 @@ export class Membership {
       this.#epoch = memberEpoch
       // The response to a full heartbeat is complete too.
       this.#answered = take() ? ownedText : undefined
-      this.changed.ring()
+      this.changed.notify()
       return heartbeatIntervalMs
     } catch (cause) {
       const isPassing =

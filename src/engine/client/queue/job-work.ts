@@ -3,7 +3,7 @@
  * make the next attempt. `handler/` decides what follows a failure.
  */
 import { type Acknowledgement, releaseWaitMsMax } from '../../../core/api/share-groups.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type ConsumedRecord } from '../consumed-record.ts'
 import { SluiceError } from '../errors.ts'
@@ -62,14 +62,14 @@ export class JobWork<K, V> {
   readonly #loneAttempt: number
   readonly #failures: FailureHandler<K, V>
   /** Notified when `ending` aborts. With one abort listener per waiting record, Node.js 20 would warn of a leak. */
-  readonly #ended = new Bell()
+  readonly #ended = new Notifier()
 
   constructor(parts: JobWorkParts<K, V>) {
     const { cluster, group, options } = parts
     const policy = queuePolicy(options)
     this.#parts = parts
     parts.ending.addEventListener('abort', () => {
-      this.#ended.ring()
+      this.#ended.notify()
     })
     this.#loneAttempt = Math.max(policy.attempts, deathCountMin) + 1
     this.#failures = new FailureHandler({ cluster, group, options, policy })

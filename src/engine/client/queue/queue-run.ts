@@ -9,7 +9,7 @@
  */
 import { assert, present } from '../../../base/assert.ts'
 import { type Clock } from '../../ports/clock.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { Turns } from '../../runtime/turns.ts'
@@ -61,7 +61,7 @@ export class QueueRun<K, V> {
   readonly #background: Lifecycle
   readonly #running = new Set<Job<K, V>>()
   /** Notified when a lane runs out of records. */
-  readonly #idle = new Bell()
+  readonly #idle = new Notifier()
   /** Records that wait for a handler, from index `#head` on. */
   #waiting: Job<K, V>[] = []
   #head = 0
@@ -106,7 +106,7 @@ export class QueueRun<K, V> {
     this.#background.spawn('heartbeats', async (signal) => member.stay(signal))
     this.#background.spawn('ticks', async (signal) => this.#tick(signal))
     fetcher.lookSoon()
-    await new Bell().wait({ signal: ending.signal })
+    await new Notifier().wait({ signal: ending.signal })
     this.#handBackUntil(Infinity)
     const isIdle = (): boolean => this.#laneCount === 0
     await this.#idle.until(isIdle, { timeout: { clock, ms: options.stopTimeoutMs } })
@@ -214,7 +214,7 @@ export class QueueRun<K, V> {
       }
       this.#age()
       this.#laneCount -= 1
-      this.#idle.ring()
+      this.#idle.notify()
       this.#fetcher.lookSoon()
       // Records that arrived while this lane was finishing did not get a new lane.
       if (this.#usefulLaneCount() > 0) this.#take([])

@@ -14,7 +14,7 @@ import {
 } from '../../../core/api/share-groups.ts'
 import { type Timer } from '../../ports/clock.ts'
 import { TransportFault } from '../../ports/fault.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
@@ -65,7 +65,7 @@ const headStartMs = 100
 
 export class ShareFetcher<K, V> {
   /** Notified when a request has ended. */
-  readonly changed = new Bell()
+  readonly changed = new Notifier()
   readonly #parts: ShareFetcherParts<K, V>
   readonly #fetches: Lifecycle
   readonly #tellings: Lifecycle
@@ -152,7 +152,7 @@ export class ShareFetcher<K, V> {
       if (ready.length > 0 && !this.#fetching.has(leader)) unasked.set(leader, ready)
     }
     if (recordCountMax > 0) this.#fetchFrom(unasked, { recordCountMax, nowMs })
-    this.changed.ring()
+    this.changed.notify()
   }
 
   /** Fetches records from the leaders. Skipped partitions are fetched first, without waiting. */

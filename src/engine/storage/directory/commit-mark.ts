@@ -13,7 +13,7 @@ import { epoch, offset } from '../../../base/id.ts'
 import { type Clock } from '../../ports/clock.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type FileStore } from '../../ports/file-store.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type Guard } from './guard.ts'
@@ -95,7 +95,7 @@ async function openMark(
 export class CommitMark {
   readonly #file: TwoSlotFile
   readonly #clock: Clock
-  readonly #noted = new Bell()
+  readonly #noted = new Notifier()
   readonly #writes: Coalescer
   readonly #next: { file: number; log: number; life: number }
   #state: MarkState
@@ -132,13 +132,13 @@ export class CommitMark {
     const { rings } = this.#state
     const ring = { ...rings[mode], ...reached }
     this.#state = { ...this.#state, rings: { ...rings, [mode]: ring } }
-    this.#noted.ring()
+    this.#noted.notify()
   }
 
   /** Records that a table batch is synced. */
   noteTable(tableNumber: number): void {
     this.#state = { ...this.#state, tableNumber }
-    this.#noted.ring()
+    this.#noted.notify()
   }
 
   /** Records the end of the metadata log. The caller makes it durable with `write`. */

@@ -235,7 +235,7 @@ export class DirectoryLife {
     for (const commit of this.#commits.values()) commit.fail(failure)
     for (const state of this.#states) {
       if (state.durable < state.end) state.cutTo(state.durable)
-      state.changed.ring()
+      state.changed.notify()
     }
   }
 

@@ -11,7 +11,7 @@ import { type Clock } from '../../ports/clock.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type FileStore } from '../../ports/file-store.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { type StorageSettings } from '../storage-settings.ts'
 
 /** `roomy`: above the reserve. `low`: below the reserve. `full`: nothing may be appended. */
@@ -30,7 +30,7 @@ export interface DirectorySpaceParts {
   readonly telemetry: Telemetry
   readonly path: string
   readonly settings: StorageSettings
-  readonly changed: Bell
+  readonly changed: Notifier
 }
 
 const lookMs = 1000
@@ -76,9 +76,9 @@ function bytesToOpen(settings: StorageSettings): number {
 
 export class DirectorySpace {
   /** Notified when the level changes. */
-  readonly changed: Bell
+  readonly changed: Notifier
   readonly #parts: DirectorySpaceParts
-  readonly #due = new Bell()
+  readonly #due = new Notifier()
   #unseenBytes = 0
   #level: SpaceLevel = 'roomy'
   #hasBallast = false
@@ -113,7 +113,7 @@ export class DirectorySpace {
     this.#unseenBytes += bytes
     if (this.#unseenBytes < lookBytes) return
     this.#unseenBytes = 0
-    this.#due.ring()
+    this.#due.notify()
   }
 
   /** Reads the free space and updates the level. Creates the ballast file once there is ample space. */
@@ -130,7 +130,7 @@ export class DirectorySpace {
         level,
         ...space,
       })
-      this.changed.ring()
+      this.changed.notify()
     }
     const isAmple = space.freeBytes > space.reserveBytes + 4 * settings.ballastBytes
     if (level === 'roomy' && isAmple) await this.#takeBallast()

@@ -2,7 +2,7 @@
 import { type Clock } from '../../ports/clock.ts'
 import { type FileStore } from '../../ports/file-store.ts'
 import { type Telemetry } from '../../ports/telemetry.ts'
-import { type Bell } from '../../runtime/bell.ts'
+import { type Notifier } from '../../runtime/bell.ts'
 import { type Lifecycle } from '../../runtime/lifecycle.ts'
 import { type SegmentFiles } from '../files/segment-files.ts'
 import { type StorageSettings } from '../storage-settings.ts'
@@ -25,5 +25,5 @@ export interface LifeParts {
   readonly files: SegmentFiles
   readonly disk: DirectorySpace
   /** Notified when appends that wait for space in the journal or in a segment file should retry. */
-  readonly room: Bell
+  readonly room: Notifier
 }

@@ -134,7 +134,7 @@ export class SegmentWriter {
     lifecycle.spawn('prepare-segment', async () => {
       await guard.run(async () => (wanted === undefined ? this.#begin() : this.#prepare(wanted)))
       this.#isPreparing = false
-      room.ring()
+      room.notify()
     })
   }
 

@@ -112,7 +112,7 @@ export class GroupCommit {
       item.reject(cause)
       item.log.finish()
     }
-    this.#parts.room.ring()
+    this.#parts.room.notify()
   }
 
   /** Throws if the directory does not accept writes, which rejects the promise that the caller is constructing. */
@@ -122,7 +122,7 @@ export class GroupCommit {
     item.log.begin()
     this.#waiting.push(item)
     if (this.#isRunning) {
-      room.ring()
+      room.notify()
       return
     }
     this.#isRunning = true

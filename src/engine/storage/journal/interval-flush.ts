@@ -4,7 +4,7 @@
  * all dirty files are synced every `log.flush.interval.ms`.
  */
 import { type File } from '../../ports/file-store.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { mapBounded } from '../../runtime/gate.ts'
 import { type SegmentHandle } from '../files/segment-files.ts'
@@ -51,8 +51,8 @@ export class IntervalFlush {
   readonly #dirty = new Map<File, Dirty>()
   readonly #waiting = new Map<LogState, UnsyncedWrite[]>()
   readonly #flushing = new Coalescer(async () => this.#flush())
-  readonly #arrival = new Bell()
-  readonly #hurried = new Bell()
+  readonly #arrival = new Notifier()
+  readonly #hurried = new Notifier()
   #isDue = false
   #lastGroup = 0
 
@@ -129,7 +129,7 @@ export class IntervalFlush {
   /** Starts a background flush now. */
   hurry(): void {
     this.#isDue = true
-    this.#hurried.ring()
+    this.#hurried.notify()
   }
 
   /** Syncs all dirty files, and records in the commit mark that all earlier groups survive a power loss. */
@@ -159,7 +159,7 @@ export class IntervalFlush {
       }
       dirty = fresh
       this.#dirty.set(file, fresh)
-      this.#arrival.ring()
+      this.#arrival.notify()
     }
     return dirty
   }

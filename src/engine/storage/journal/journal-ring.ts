@@ -274,7 +274,7 @@ export class JournalRing {
   }
 
   async #retire(): Promise<void> {
-    while (await this.#retireOldest()) this.#parts.room.ring()
+    while (await this.#retireOldest()) this.#parts.room.notify()
   }
 
   /** Retires the oldest generations that hold no entries. Returns false if the oldest is still needed. */
@@ -322,7 +322,7 @@ export class JournalRing {
       await this.#addFree({ path, file, capacity })
     })
     this.#isPreparing = false
-    this.#parts.room.ring()
+    this.#parts.room.notify()
   }
 
   async #addFree(file: RingFile): Promise<void> {

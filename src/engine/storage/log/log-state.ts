@@ -18,7 +18,7 @@
 import { assert } from '../../../base/assert.ts'
 import { offset, type Offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { EpochHistory } from '../../../core/record/epoch-history.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { type LifeParts } from '../directory/life-parts.ts'
 import { SegmentWriter, type SegmentFill, type SharedRoom } from '../files/segment-writer.ts'
 import { type JournalLife } from '../journal/journal-ring.ts'
@@ -101,7 +101,7 @@ class OwnState {
   readonly writer: SegmentWriter
   readonly sharedRoom: SharedRoom
   /** Notified when an operation in flight completes, and when appends may resume. */
-  readonly changed = new Bell()
+  readonly changed = new Notifier()
   phase: LogPhase = 'replaying'
   /** The log's table row, including changes that are not yet written. */
   row: LogRow
@@ -196,7 +196,7 @@ class OwnState {
   goOn(): void {
     this.#restCount -= 1
     if (this.phase !== 'dropped') this.phase = this.#restCount === 0 ? 'open' : 'resting'
-    this.changed.ring()
+    this.changed.notify()
   }
 
   /** Discards all records. `group` is the journal group that recorded the drop. */
@@ -214,7 +214,7 @@ class OwnState {
   /** Completes an operation that `beginOperation` counted. */
   finish(): void {
     this.inFlightCount -= 1
-    this.changed.ring()
+    this.changed.notify()
   }
 
   /** Updates fields of the log's row in memory. The caller writes the row. */
@@ -373,7 +373,7 @@ class OwnState {
       this.#placed = this.#placed.slice(placed?.length)
       this.tableEnd = last.next
     }
-    this.changed.ring()
+    this.changed.notify()
   }
 
   /** Records a quarantined range, unless it is already known. */

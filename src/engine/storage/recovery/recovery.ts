@@ -7,7 +7,7 @@ import { type DirectoryId } from '../../../base/id.ts'
 import { type DirectoryReport, type UncleanLog } from '../../../core/api/register-broker.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { mapBounded } from '../../runtime/gate.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { CommitMark } from '../directory/commit-mark.ts'
 import { DirectoryLife } from '../directory/directory-life.ts'
@@ -101,7 +101,7 @@ export async function recover(
       fileStore,
       files,
       disk,
-      room: new Bell(),
+      room: new Notifier(),
     }
     const image = await readTable(store, { path, lastNumberMin: mark.state().tableNumber })
     const foundFiles = await files.list()

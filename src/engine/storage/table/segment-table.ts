@@ -16,7 +16,7 @@ import {
   type KeyValueOperation,
   type KeyValueStore,
 } from '../../ports/key-value-store.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { Turns } from '../../runtime/turns.ts'
 import { type LifeParts } from '../directory/life-parts.ts'
@@ -102,7 +102,7 @@ const pauseRowCount = 256
 export class SegmentTable {
   readonly store: KeyValueStore
   /** Notified after each batch, which may have made files obsolete or bytes dead. */
-  readonly written = new Bell()
+  readonly written = new Notifier()
   readonly #parts: SegmentTableParts
   readonly #writing: Coalescer
   readonly #queue: QueuedWork[] = []
@@ -111,8 +111,8 @@ export class SegmentTable {
   readonly #dropped: Map<number, LogRow>
   #number: number
   #denseFrom: number
-  readonly #arrival = new Bell()
-  readonly #hurried = new Bell()
+  readonly #arrival = new Notifier()
+  readonly #hurried = new Notifier()
   /** True once the queued changes have lingered long enough. */
   #isGathered = false
 
@@ -130,7 +130,7 @@ export class SegmentTable {
   enqueue(work: QueuedWork): void {
     this.#queue.push(work)
     if ('log' in work) work.log.rowsFollow()
-    if (this.#queue.length === 1) this.#arrival.ring()
+    if (this.#queue.length === 1) this.#arrival.notify()
     if (this.#queue.length === gatherCountMax) this.hurry()
   }
 
@@ -162,7 +162,7 @@ export class SegmentTable {
   /** Writes the queued changes without lingering. */
   hurry(): void {
     this.#isGathered = this.#queue.length > 0
-    this.#hurried.ring()
+    this.#hurried.notify()
   }
 
   /** Returns up to `countMax` extents of a log that end after `from`, stopping at the first corrupt row. */
@@ -342,7 +342,7 @@ export class SegmentTable {
       log.rowsAreWritten(act.type === 'extents' ? act.extents : undefined)
     }
     this.#doomed.push(...doomed)
-    this.written.ring()
+    this.written.notify()
   }
 }
 

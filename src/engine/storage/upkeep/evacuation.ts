@@ -4,7 +4,7 @@
  * worth of space, so waste stays bounded and each copied byte frees at least one dead byte.
  */
 import { StorageFault } from '../../ports/fault.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { GateFullError } from '../../runtime/gate.ts'
 import { Throttle } from '../../runtime/throttle.ts'
 import { Turns } from '../../runtime/turns.ts'
@@ -53,7 +53,7 @@ export class Evacuation {
       writers.leaveWaste()
       const fileIds = shared.wasteful(disk.level() === 'full')
       if (fileIds.size > 0) await this.#evacuate({ fileIds, unreadable: new Map(), signal })
-      else await Bell.any([table.written, disk.changed], { signal })
+      else await Notifier.any([table.written, disk.changed], { signal })
     }
   }
 

@@ -40,7 +40,7 @@ export class Mover {
       return await work()
     } finally {
       this.#busy.delete(log)
-      log.changed.ring()
+      log.changed.notify()
     }
   }
 

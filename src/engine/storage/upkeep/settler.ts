@@ -4,7 +4,7 @@
  * per log would cost more than the data itself. A log is queued at most once.
  */
 import { present } from '../../../base/assert.ts'
-import { Bell } from '../../runtime/bell.ts'
+import { Notifier } from '../../runtime/bell.ts'
 import { type SharedWriter } from '../files/shared-writer.ts'
 import { type IntervalFlush, type PlacedExtents } from '../journal/interval-flush.ts'
 import { type JournalLife } from '../journal/journal-ring.ts'
@@ -49,9 +49,9 @@ export class Settler {
   readonly #parts: SettlerParts
   readonly #queue = new Set<LogState>()
   readonly #settling = new Set<LogState>()
-  readonly #arrival = new Bell()
+  readonly #arrival = new Notifier()
   /** Notified when there is enough data for a round. */
-  readonly #due = new Bell()
+  readonly #due = new Notifier()
   /** True if the queued logs must be checkpointed immediately, however little data they have. */
   #isUrgent = false
   #unsettledBytes = 0
@@ -130,8 +130,8 @@ export class Settler {
   }
 
   #wake(): void {
-    this.#arrival.ring()
-    if (this.#hasRound()) this.#due.ring()
+    this.#arrival.notify()
+    if (this.#hasRound()) this.#due.notify()
   }
 
   /** True if a checkpoint is urgent, there is enough data for a round, or one log holds a quarter of a segment. */
@@ -170,7 +170,7 @@ export class Settler {
 
   #holdsLess(bytes: number): void {
     this.#unsettledBytes -= bytes
-    this.#parts.room.ring()
+    this.#parts.room.notify()
   }
 
   async #settleNext(): Promise<void> {

@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { type AlterPartitionRequest } from '../../../../src/core/api/alter-partition.ts'
 import { type PartitionId, partitionKey } from '../../../../src/core/replica/fetch-plan.ts'
 import { IsrChanges } from '../../../../src/engine/broker/isr-changes.ts'
-import { Bell } from '../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 
 test.each([
   { corruptAt: undefined, isSupported: true, resignCount: 1 },
@@ -30,7 +30,7 @@ test.each([
 // Simulator seed 179826479372010, scenario `queues`.
 test('a late response to one resignation does not complete the partition’s next resignation', async () => {
   const askedEpochs: number[] = []
-  const answering = new Bell()
+  const answering = new Notifier()
   const request = async (_api: string, { partitions }: AlterPartitionRequest): Promise<unknown> => {
     askedEpochs.push(...partitions.map(({ leaderEpoch }) => leaderEpoch))
     await answering.wait()
@@ -51,10 +51,10 @@ test('a late response to one resignation does not complete the partition’s nex
     changes.resign(hosted as never, leader as never, false)
     await nextTurn()
   }
-  answering.ring()
+  answering.notify()
   await nextTurn()
   expect(askedEpochs).toEqual([1, 2])
   stop.abort()
-  answering.ring()
+  answering.notify()
   await running
 })

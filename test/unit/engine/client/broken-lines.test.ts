@@ -10,7 +10,7 @@ import { type GroupEvent } from '../../../../src/engine/client/group/group-optio
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
-import { Bell } from '../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 import { type Between, clientBehind, startCluster, transportBehind } from './start-cluster.ts'
 
 /** Returns a client on a separate host. `disconnect` closes its connections and blocks new ones until `heal`. */
@@ -163,7 +163,7 @@ test('a record that arrives while others wait for a heartbeat response waits too
   await cluster.client().admin.createTopic('t', { partitions: 2 })
   const producer = cluster.client().producer()
   for (const value of ['x', 'y']) await producer.send('t', { partition: 0, value })
-  const line = { stoodStillMs: 0, isHeld: false, isBack: new Bell() }
+  const line = { stoodStillMs: 0, isHeld: false, isBack: new Notifier() }
   await using client = standingStill(
     cluster,
     () => line.stoodStillMs,
@@ -185,7 +185,7 @@ test('a record that arrives while others wait for a heartbeat response waits too
   await cluster.advance(1000)
   const seenUnasked = [...seen]
   line.isHeld = false
-  line.isBack.ring()
+  line.isBack.notify()
   await cluster.waitUntil(() => seen.length === 3)
   expect(seenUnasked).toEqual(['0:0'])
   expect(seen).toEqual(['0:0', '0:1', '1:0'])
@@ -226,7 +226,7 @@ async function goOnToOtherTopic(
 ): Promise<void> {
   await using cluster = await startCluster(1)
   let isOut = false
-  const heard = new Bell()
+  const heard = new Notifier()
   const client = clientBehind(cluster, async (api, ask) => {
     if (!isOut || (api !== 'commit-offsets' && api !== 'consumer-group-heartbeat')) return ask()
     if (api === 'consumer-group-heartbeat') await heard.wait()
@@ -248,7 +248,7 @@ async function goOnToOtherTopic(
   // The loop must wait without blocking other work.
   for (let count = 0; count < 5; count++) await client.admin.listOffsets('b', { type: 'latest' })
   isOut = false
-  heard.ring()
+  heard.notify()
   await committing
   expect(await next).toMatchObject({ topic: 'b', offset: 0 })
 }

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { type ConsumerGroupHeartbeatResponse } from '../../../../src/core/api/consumer-groups.ts'
 import { type GroupEvent } from '../../../../src/engine/client/group/group-options.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
-import { Bell } from '../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 import { type Between, clientBehind, startCluster } from './start-cluster.ts'
 
 /** Drops the first response that carries an assignment for a member that has already joined. */
@@ -47,7 +47,7 @@ test('a heartbeat that was overtaken by a newer one releases no partition', asyn
   await using admin = cluster.client()
   await admin.admin.createTopic('shared', { partitions: 4 })
   const heartbeats: Parameters<Between>[1][] = []
-  const line = { isDeaf: false, hasNews: false, isBack: new Bell() }
+  const line = { isDeaf: false, hasNews: false, isBack: new Notifier() }
   const first = clientBehind(cluster, async (api, ask) => {
     if (api !== 'consumer-group-heartbeat') return ask()
     heartbeats.push(ask)
@@ -69,7 +69,7 @@ test('a heartbeat that was overtaken by a newer one releases no partition', asyn
   expect(members.flatMap(({ assignment }) => assignment).length).toBe(2)
   expect(join).toMatchObject({ ok: false, code: 'STALE_MEMBER_EPOCH' })
   line.isDeaf = false
-  line.isBack.ring()
+  line.isBack.notify()
   await cluster.waitUntil(() => second.assignment().length === 2)
   for (const member of [first, second]) await member.close()
   await Promise.all(reading)
@@ -83,7 +83,7 @@ test('a late heartbeat that is the first to reach a new coordinator releases no 
   await admin.admin.createTopic('shared', { partitions: 4 })
   const heartbeats: Parameters<Between>[1][] = []
   const events: GroupEvent[] = []
-  const line = { isHeld: false, isBack: new Bell() }
+  const line = { isHeld: false, isBack: new Notifier() }
   const first = clientBehind(cluster, async (api, ask) => {
     if (api !== 'consumer-group-heartbeat') return ask()
     heartbeats.push(ask)
@@ -103,7 +103,7 @@ test('a late heartbeat that is the first to reach a new coordinator releases no 
   const holder = (await members()).find(({ instanceId }) => instanceId === 'one')
   expect(holder?.assignment).toHaveLength(4)
   line.isHeld = false
-  line.isBack.ring()
+  line.isBack.notify()
   await cluster.waitUntil(() => second.assignment().length === 2)
   expect(events.filter(({ type }) => type === 'lost')).toEqual([])
   for (const member of [first, second]) await member.close()

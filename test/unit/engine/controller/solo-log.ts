@@ -9,7 +9,7 @@ import { type MetadataRecord } from '../../../../src/core/metadata/records/recor
 import { type ControllerLog } from '../../../../src/engine/controller/controller-log.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { type MetadataPublisher } from '../../../../src/engine/quorum/metadata-publisher.ts'
-import { Bell } from '../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 
 interface Pending {
   readonly baseOffset: Offset
@@ -18,7 +18,7 @@ interface Pending {
 }
 
 export class SoloLog implements ControllerLog {
-  readonly leadershipChanged = new Bell()
+  readonly leadershipChanged = new Notifier()
   /** While set, batches are appended but not committed. */
   isHeld = false
   /** While set, appends are rejected as if the real queue were full. */
@@ -84,7 +84,7 @@ export class SoloLog implements ControllerLog {
     this.#end = offset(this.#end + 1)
     this.#since = this.#end
     this.#publish([], this.#end, this.#epoch)
-    this.leadershipChanged.ring()
+    this.leadershipChanged.notify()
   }
 
   /** Simulates a voter change, which takes one offset without a metadata record. */
@@ -99,7 +99,7 @@ export class SoloLog implements ControllerLog {
     this.#pending = []
     this.#end = this.#publisher.current().offset
     for (const { settle } of lost) settle(false)
-    this.leadershipChanged.ring()
+    this.leadershipChanged.notify()
   }
 
   /** Simulates a storage failure: pending batches fail, but this node still leads. */

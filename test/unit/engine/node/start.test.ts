@@ -13,7 +13,7 @@ import { Node } from '../../../../src/engine/node/node.ts'
 import { StartFailure } from '../../../../src/engine/node/start-failure.ts'
 import { StorageFault } from '../../../../src/engine/ports/fault.ts'
 import { type Ports } from '../../../../src/engine/ports/ports.ts'
-import { Bell } from '../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 import { readMarker } from '../../../../src/engine/storage/directory/marker.ts'
 import { simCompressor } from '../../../../src/sim/sim-compressor.ts'
 import { SimMachine } from '../../../../src/sim/sim-machine.ts'
@@ -415,14 +415,14 @@ test('a failed metadata write marks the directory as failed before the node exit
   await onYard(async (yard) => {
     const settings = settingsOf('one', 1)
     await format(yard, 'one', settings)
-    const failed = new Bell()
+    const failed = new Notifier()
     const node = await Node.start({
       ports: yard.ports('one'),
       settings,
       nodeId: nodeId(1),
       onFailure: () => {
         yard.machine('one').kill()
-        failed.ring()
+        failed.notify()
       },
     })
     await node.ready()

@@ -1,6 +1,6 @@
 /** Tests the runtime's concurrency primitives: mailbox, semaphore, notifier, lifecycle and backoff. */
 import { expect, test } from 'vitest'
-import { Bell } from '../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 import { Gate, GateFullError, mapBounded } from '../../../../src/engine/runtime/gate.ts'
 import { Lifecycle } from '../../../../src/engine/runtime/lifecycle.ts'
 import { Mailbox } from '../../../../src/engine/runtime/mailbox.ts'
@@ -43,7 +43,7 @@ test('a failed mailbox accepts no more messages and reports the cause', async ()
 
 test('a semaphore limits concurrency, queues up to its limit and rejects the rest', async () => {
   const gate = new Gate({ widthMax: 1, queueCountMax: 1 })
-  const opened = new Bell()
+  const opened = new Notifier()
   let active = 0
   let activeMax = 0
   const work = async (): Promise<void> => {
@@ -55,10 +55,10 @@ test('a semaphore limits concurrency, queues up to its limit and rejects the res
   const first = gate.run(work)
   const second = gate.run(work)
   await expect(gate.run(work)).rejects.toThrow(GateFullError)
-  opened.ring()
+  opened.notify()
   await first
   await Promise.resolve()
-  opened.ring()
+  opened.notify()
   await second
   expect(activeMax).toBe(1)
 })
@@ -71,37 +71,37 @@ test('mapBounded returns results in the order of the items', async () => {
 })
 
 test('a notifier wakes its waiters, and does not wait for a condition that is already true', async () => {
-  const bell = new Bell()
+  const notifier = new Notifier()
   let isOpen = false
-  const waiting = bell.until(() => isOpen)
-  bell.ring()
+  const waiting = notifier.until(() => isOpen)
+  notifier.notify()
   isOpen = true
-  bell.ring()
+  notifier.notify()
   expect(await waiting).toBe(true)
-  expect(await bell.until(() => isOpen)).toBe(true)
-  expect(bell.waiterCount).toBe(0)
+  expect(await notifier.until(() => isOpen)).toBe(true)
+  expect(notifier.waiterCount).toBe(0)
 })
 
 test('a wait ends when its signal aborts', async () => {
-  const bell = new Bell()
+  const notifier = new Notifier()
   const abort = new AbortController()
-  const waiting = bell.until(() => false, { signal: abort.signal })
+  const waiting = notifier.until(() => false, { signal: abort.signal })
   abort.abort()
   expect(await waiting).toBe(false)
-  expect(bell.waiterCount).toBe(0)
+  expect(notifier.waiterCount).toBe(0)
 })
 
 test('a lifecycle reports failed tasks and waits for running tasks on close', async () => {
   const failed: string[] = []
-  const reported = new Bell()
+  const reported = new Notifier()
   const lifecycle = new Lifecycle(silent, (name) => {
     failed.push(name)
-    reported.ring()
+    reported.notify()
   })
   let done = false
   lifecycle.spawn('breaks', async () => Promise.reject(new Error('broken')))
   lifecycle.spawn('waits', async (signal) => {
-    await new Bell().wait({ signal })
+    await new Notifier().wait({ signal })
     done = true
   })
   await reported.until(() => failed.length > 0)

@@ -4,7 +4,7 @@ import { concatBytes } from '../../../../src/base/bytes.ts'
 import { offset } from '../../../../src/base/id.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { type FileStore } from '../../../../src/engine/ports/file-store.ts'
-import { Bell } from '../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 import { makeBatch, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
 
 const host = openSimHost()
@@ -13,11 +13,11 @@ const host = openSimHost()
 class HeldReads {
   isHolding = false
   count = 0
-  readonly #bell = new Bell()
+  readonly #notifier = new Notifier()
 
   letGo(): void {
     this.isHolding = false
-    this.#bell.ring()
+    this.#notifier.notify()
   }
 
   over(files: FileStore): FileStore {
@@ -29,7 +29,7 @@ class HeldReads {
           read: async (position, length) => {
             if (this.isHolding) {
               this.count += 1
-              await this.#bell.wait()
+              await this.#notifier.wait()
             }
             return file.read(position, length)
           },

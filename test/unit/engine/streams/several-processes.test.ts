@@ -6,7 +6,7 @@ import { refuse } from '../../../../src/core/api/error-code.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
-import { Bell } from '../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import { type Between, clientBehind, startCluster } from '../client/start-cluster.ts'
 import { counts, follow, newTopics, wordCount, write } from './word-count.ts'
@@ -113,10 +113,10 @@ test('a process that is fenced while writing changelog records writes no more of
   await client.admin.createTopic('sales', { partitions: 1 })
   const { topology, byMinute } = countedByMinute()
   let phase: 'before' | 'writing' | 'given up' | 'without tasks' | 'back' = 'before'
-  const changed = new Bell()
+  const changed = new Notifier()
   const enter = (next: typeof phase): void => {
     phase = next
-    changed.ring()
+    changed.notify()
   }
   let lateCount = 0
   const line = clientBehind(cluster, async (api, ask) => {
@@ -158,7 +158,7 @@ test('a partitioned process retries no write until the coordinator confirms its 
   await using client = cluster.client()
   await client.admin.createTopic('sales', { partitions: 1 })
   let phase: 'before' | 'cut off' | 'back' = 'before'
-  const changed = new Bell()
+  const changed = new Notifier()
   const sent = { before: 0, 'cut off': 0, back: 0 }
   const line = clientBehind(cluster, async (api, ask) => {
     if (api === 'produce') {
@@ -176,7 +176,7 @@ test('a partitioned process retries no write until the coordinator confirms its 
   await cluster.advance(5000)
   expect(sent).toEqual({ before: 1, 'cut off': 0, back: 0 })
   phase = 'back'
-  changed.ring()
+  changed.notify()
   await cluster.waitUntil(() => sent.back > 0)
   await app.close()
   await line.close()
@@ -191,7 +191,7 @@ test.each(['breaks', 'is silent for a session'] as const)(
     await client.admin.createTopic('sales', { partitions: 1 })
     let phase: 'before' | 'cut off' | 'half back' | 'back' = 'before'
     let isBroken = false
-    const changed = new Bell()
+    const changed = new Notifier()
     const sentIn = new Set<string>()
     const line = clientBehind(cluster, async (api, ask) => {
       if (api === 'produce') sentIn.add(phase)
@@ -213,10 +213,10 @@ test.each(['breaks', 'is silent for a session'] as const)(
     await cluster.waitUntil(() => phase === 'cut off')
     await cluster.advance(how === 'breaks' ? 10_000 : 50_000)
     phase = 'half back'
-    changed.ring()
+    changed.notify()
     await cluster.advance(1000)
     phase = 'back'
-    changed.ring()
+    changed.notify()
     await cluster.waitUntil(() => sentIn.size > 0)
     expect([...sentIn]).toEqual(['back'])
     await app.close()
@@ -229,7 +229,7 @@ test('a process that is stopping after an error sends nothing once it is fenced'
   await using client = cluster.client()
   for (const name of ['sales', 'copies']) await client.admin.createTopic(name, { partitions: 1 })
   let phase: 'before' | 'waiting' | 'failed' | 'given up' | 'back' = 'before'
-  const changed = new Bell()
+  const changed = new Notifier()
   let sentCount = 0
   const line = clientBehind(cluster, async (api, ask) => {
     if (api === 'produce') sentCount += 1
@@ -260,7 +260,7 @@ test('a process that is stopping after an error sends nothing once it is fenced'
   await cluster.advance(6000)
   expect(phase, 'heartbeats continue while records are buffered').toBe('given up')
   phase = 'back'
-  changed.ring()
+  changed.notify()
   expect(await ending).toContain('two')
   expect(sentCount).toBe(0)
   await line.close()
@@ -273,7 +273,7 @@ test.each(['at-least-once', 'exactly-once'] as const)(
     await using client = cluster.client()
     await client.admin.createTopic('sales', { partitions: 1 })
     let phase: 'before' | 'standing still' | 'half back' | 'back' = 'before'
-    const changed = new Bell()
+    const changed = new Notifier()
     const line = clientBehind(cluster, async (api, ask) => {
       if (api === 'streams-group-heartbeat')
         await changed.until(() => phase === 'before' || phase === 'back')
@@ -293,7 +293,7 @@ test.each(['at-least-once', 'exactly-once'] as const)(
     await cluster.waitUntil(() => other.metrics().some(({ recordCount }) => recordCount === 1))
     await other.close()
     for (phase of ['half back', 'back'] as const) {
-      changed.ring()
+      changed.notify()
       await cluster.advance(2000)
     }
     expect(await app.store(byMinute).get('oslo', 60_000)).toBe(1)
@@ -308,7 +308,7 @@ test('a process that is fenced while releasing its last task never commits the o
   await client.admin.createTopic('sales', { partitions: 1 })
   await client.admin.createTopic('counts', { partitions: 1 })
   let phase: 'before' | 'told to go' | 'handing over' | 'given up' | 'back' = 'before'
-  const changed = new Bell()
+  const changed = new Notifier()
   const line = clientBehind(cluster, async (api, ask) => {
     if (api === 'list-offsets' && phase === 'told to go') {
       phase = 'handing over'
@@ -320,7 +320,7 @@ test('a process that is fenced while releasing its last task never commits the o
       return refuse('UNKNOWN_MEMBER_ID', 'the session has ended')
     }
     if (phase === 'given up') phase = 'back'
-    changed.ring()
+    changed.notify()
     const answer = await ask()
     if (phase !== 'told to go' || !answer.ok) return answer
     const assignment = { active: [], standby: [], warmup: [] }
@@ -365,7 +365,7 @@ test('a fenced process commits nothing that its wall-clock punctuations wrote', 
     return builder.build()
   }
   let isCutOff = false
-  const changed = new Bell()
+  const changed = new Notifier()
   const line = clientBehind(cluster, async (api, ask) => {
     if (api === 'streams-group-heartbeat') await changed.until(() => !isCutOff)
     return ask()
@@ -384,7 +384,7 @@ test('a fenced process commits nothing that its wall-clock punctuations wrote', 
   await cluster.advance(3000)
   expect([...newest.keys()]).toEqual(['new'])
   isCutOff = false
-  changed.ring()
+  changed.notify()
   for (const each of [app, other, line]) await each.close()
 })
 
@@ -402,7 +402,7 @@ test('a delayed heartbeat that reaches a new coordinator first does not release 
   for (const name of ['sales', 'counts']) await client.admin.createTopic(name, { partitions: 4 })
   const heartbeats: Parameters<Between>[1][] = []
   let isHeld = false
-  const changed = new Bell()
+  const changed = new Notifier()
   await using line = clientBehind(cluster, async (api, ask) => {
     if (api !== 'streams-group-heartbeat') return ask()
     heartbeats.push(ask)
@@ -425,7 +425,7 @@ test('a delayed heartbeat that reaches a new coordinator first does not release 
   await cluster.advance(5000)
   expect([first.taskIds().length, second.taskIds().length]).toEqual([4, 0])
   isHeld = false
-  changed.ring()
+  changed.notify()
   await started
   await cluster.waitUntil(() => first.taskIds().length === 2 && second.taskIds().length === 2)
   for (const app of [first, second]) await app.close()

@@ -8,7 +8,7 @@ import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-bu
 import { windows } from '../../../../src/core/topology/builder/windows.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
-import { Bell } from '../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
 import {
   type Between,
@@ -46,7 +46,7 @@ test.each(['a punctuator', 'the start of a processor'])(
       return builder.build()
     }
     let isCutOff = false
-    const changed = new Bell()
+    const changed = new Notifier()
     const zombie = clientBehind(cluster, async (api, ask) => {
       if (api === 'streams-group-heartbeat') await changed.until(() => !isCutOff)
       return api === 'list-offsets' ? refuse('LEADER_NOT_AVAILABLE', 'no leader') : ask()
@@ -61,7 +61,7 @@ test.each(['a punctuator', 'the start of a processor'])(
     await cluster.advance(35_000)
     expect([...newest.keys()]).toEqual(['new'])
     isCutOff = false
-    changed.ring()
+    changed.notify()
     await old.close()
   },
 )

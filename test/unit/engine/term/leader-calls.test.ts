@@ -4,7 +4,7 @@ import { type NodeId, nodeId } from '../../../../src/base/id.ts'
 import { type ErrorCode, refuse } from '../../../../src/core/api/error-code.ts'
 import { systemEntropy } from '../../../../src/edge/system/system-entropy.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
-import { Bell } from '../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../src/engine/runtime/bell.ts'
 import { LeaderCalls } from '../../../../src/engine/term/leader-calls.ts'
 
 const call = { api: 'write-transaction-markers', request: { markers: [] } } as const
@@ -23,7 +23,7 @@ function setUp(respond: (to: NodeId) => ErrorCode | undefined) {
       return { cancel: () => void timers.delete(timer) }
     },
   }
-  const published = new Bell()
+  const published = new Notifier()
   const closing = new AbortController()
   const sent: { to: NodeId; atMs: number; signal: AbortSignal | undefined }[] = []
   const calls = new LeaderCalls({
@@ -49,7 +49,7 @@ function setUp(respond: (to: NodeId) => ErrorCode | undefined) {
   }
   const elect = (id: number) => {
     leader = nodeId(id)
-    published.ring()
+    published.notify()
   }
   const result = calls.call(
     () => leader,

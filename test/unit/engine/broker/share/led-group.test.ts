@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../../src/base/id.ts'
 import { shareStateTopic } from '../../../../../src/core/api/internal-topics.ts'
 import { type Acknowledgement } from '../../../../../src/core/api/share-groups.ts'
-import { Bell } from '../../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../../src/engine/runtime/bell.ts'
 import { type Between, transportBehind } from '../../client/start-cluster.ts'
 import { type BrokerStage, onBrokers } from '../stage.ts'
 
@@ -12,7 +12,7 @@ const partition = partitionIndex(0)
 
 // Simulator seed 179823146026302, scenario `queues`.
 test('a claim that completes after its partition was reassigned does not redeliver accepted records', async () => {
-  const line = { isSlow: false, holdsAnswer: false, isBack: new Bell() }
+  const line = { isSlow: false, holdsAnswer: false, isBack: new Notifier() }
   const between: Between = async (api, ask) => {
     const outcome = await ask()
     if (api !== 'claim-share-state' || !line.isSlow || !outcome.ok) return outcome
@@ -54,7 +54,7 @@ test('a claim that completes after its partition was reassigned does not redeliv
     await stage.until(() => line.holdsAnswer)
     await move('jobs', 2)
     expect(stage.replica(1, 'jobs')).toBeUndefined()
-    line.isBack.ring()
+    line.isBack.notify()
     await late
     await fetch(1, [], otherId) // Makes the former leader save all of the group's pending state.
     await stage.sleep(500)

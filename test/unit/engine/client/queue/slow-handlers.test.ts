@@ -3,7 +3,7 @@ import { getEventListeners } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { type ShareFetchRequest } from '../../../../../src/core/api/share-groups.ts'
 import { SluiceError } from '../../../../../src/engine/client/errors.ts'
-import { Bell } from '../../../../../src/engine/runtime/bell.ts'
+import { Notifier } from '../../../../../src/engine/runtime/bell.ts'
 import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 
@@ -31,13 +31,13 @@ test('a hanging handler causes one warning, and another when it blocks shutdown'
   const warnings: unknown[] = []
   await using client = cluster.client({ logger: warningsTo((...line) => warnings.push(line)) })
   await fill(client, ['quick', 'endless'])
-  const end = new Bell()
+  const end = new Notifier()
   const queue = client.queue(jobs, { ...group, stuckAfterMs: 2000, stopTimeoutMs: 100 })
   const running = queue.run(async ({ value }) => (value === 'quick' ? undefined : end.wait()))
   await cluster.advance(5000)
   const closing = queue.close()
   await cluster.advance(3000)
-  end.ring()
+  end.notify()
   await Promise.all([running, closing])
   expect(warnings.map((line) => JSON.stringify(line))).toEqual([
     expect.stringMatching(/jobs-0 at offset 1\. .*stuckAfterMs \(2000\)/),
