@@ -29,7 +29,7 @@ import { Parking } from './parking.ts'
 /** A member ID is the client ID, a dash and a UUID, and must fit in a Kafka protocol string. */
 const memberIdPrefixBytesMax = stringBytesMax - 64
 
-export interface ClassicDeskParts {
+export interface ClassicGroupServiceDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy'>
   readonly wheel: TimerWheel
   readonly background: Lifecycle
@@ -40,14 +40,14 @@ export interface ClassicDeskParts {
   readonly store: (groupId: string, group: ClassicStore['group']) => Promise<Refusal | undefined>
 }
 
-export class ClassicDesk {
-  readonly #parts: ClassicDeskParts
+export class ClassicGroupService {
+  readonly #parts: ClassicGroupServiceDeps
   readonly #served = new Map<string, ClassicGroup>()
   readonly #wakes = new Map<string, { readonly atMs: number; readonly entry: WheelEntry }>()
   readonly #joins: Parking<JoinGroupResponse>
   readonly #syncs: Parking<SyncGroupResponse>
 
-  constructor(parts: ClassicDeskParts) {
+  constructor(parts: ClassicGroupServiceDeps) {
     this.#parts = parts
     this.#joins = new Parking(parts.wheel)
     this.#syncs = new Parking(parts.wheel)

@@ -11,7 +11,7 @@ import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import { type GroupHistory } from './group-history.ts'
 
-export interface DeskParts {
+export interface GroupServiceDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   /** Clock used to expire committed offsets. */
   readonly time: SteadyTime

@@ -47,11 +47,11 @@ import { sleep } from '../runtime/sleep.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import { type Coordinator } from '../term/coordinator.ts'
 import { mapBounded } from '../runtime/gate.ts'
-import { type MachinePlan, type Seat } from '../term/seat.ts'
+import { type MachinePlan, type CoordinatorShard } from '../term/seat.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
 import { maySee } from '../../core/access/guards/guard.ts'
-import { type DeskParts } from './desk-parts.ts'
-import { GroupDesk } from './group-desk.ts'
+import { type GroupServiceDeps } from './desk-parts.ts'
+import { GroupShardService } from './group-desk.ts'
 import { GroupHistory } from './group-history.ts'
 import { ShareOffsets, type ShareStorage } from './share-offsets.ts'
 
@@ -65,7 +65,7 @@ export const groupPlan: MachinePlan<Groups, GroupRecord> = {
 /** How long ListGroups waits for shards that are still loading. */
 export const loadMsMax = 1000
 /** The most shards that are queried concurrently. Each read waits for a round trip to the followers. */
-const seatsAtOnceMax = 64
+const shardConcurrencyMax = 64
 
 /** The APIs that the group coordinator handles. */
 export type GroupApi = AnsweredBy<'group-coordinator'>
@@ -77,7 +77,7 @@ type Handler<A extends GroupApi> = (
 
 export interface GroupCoordinatorOptions {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
-  readonly time: DeskParts['time']
+  readonly time: GroupServiceDeps['time']
   readonly wheel: TimerWheel
   readonly background: Lifecycle
   readonly settings: Settings
@@ -87,8 +87,8 @@ export interface GroupCoordinatorOptions {
   /** Adds a partition to a producer's transaction. */
   readonly enlist: Enlist
   /** Creates the internal topics of a streams group. */
-  readonly makeTopics: DeskParts['makeTopics']
-  readonly configOf: DeskParts['configOf']
+  readonly makeTopics: GroupServiceDeps['makeTopics']
+  readonly configOf: GroupServiceDeps['configOf']
   readonly shareStorage: ShareStorage
 }
 
@@ -99,33 +99,36 @@ interface WithGroups<G> {
 export class GroupCoordinator {
   readonly #options: GroupCoordinatorOptions
   readonly #settings: GroupSettings
-  readonly #desks = new Map<Seat<Groups, GroupRecord>, Promise<Outcome<GroupDesk>>>()
+  readonly #services = new Map<
+    CoordinatorShard<Groups, GroupRecord>,
+    Promise<Outcome<GroupShardService>>
+  >()
   readonly #history: GroupHistory
   readonly #shares: ShareOffsets
   #topics: { readonly image: MetadataImage; readonly topics: Topics } | undefined
 
   readonly #handlers: { readonly [A in GroupApi]: Handler<A> } = {
     'consumer-group-heartbeat': async (request, context) =>
-      this.#at(request, async (desk) => desk.consumerGroupHeartbeat(request, context)),
+      this.#at(request, async (service) => service.consumerGroupHeartbeat(request, context)),
     'streams-group-heartbeat': async (request, context) =>
-      this.#at(request, async (desk) => desk.streamsGroupHeartbeat(request, context)),
+      this.#at(request, async (service) => service.streamsGroupHeartbeat(request, context)),
     'share-group-heartbeat': async (request, context) =>
       (await this.#shares.refuseJoin(request, context)) ??
       this.#at(
         request,
-        async (desk) =>
-          this.#shares.refuseBusy(request.groupId) ?? desk.shareGroupHeartbeat(request, context),
+        async (service) =>
+          this.#shares.refuseBusy(request.groupId) ?? service.shareGroupHeartbeat(request, context),
       ),
     'describe-share-offsets': async (request, context) => this.#shares.describe(request, context),
     'alter-share-offsets': async (request, context) => this.#shares.alter(request, context),
     'join-group': async (request, context) =>
-      this.#at(request, async (desk) => desk.join(request, context)),
+      this.#at(request, async (service) => service.join(request, context)),
     'sync-group': async (request, context) =>
-      this.#at(request, async (desk) => desk.sync(request, context)),
+      this.#at(request, async (service) => service.sync(request, context)),
     heartbeat: async (request, context) =>
-      this.#at(request, async (desk) => desk.heartbeat(request, context)),
+      this.#at(request, async (service) => service.heartbeat(request, context)),
     'leave-group': async (request, context) =>
-      this.#at(request, async (desk) => desk.leave(request, context)),
+      this.#at(request, async (service) => service.leave(request, context)),
     'commit-offsets': async (request, context) => {
       this.#committing.add(request)
       const outcome = await this.#commit(request, context).finally(() => {
@@ -189,17 +192,17 @@ export class GroupCoordinator {
   ): Promise<ReadonlyMap<PartitionIndex, readonly CommittedPosition[]>> {
     const found = new Map<PartitionIndex, readonly CommittedPosition[]>()
     let foundCount = 0
-    for (const seat of this.#options.coordinator.seats()) {
+    for (const shard of this.#options.coordinator.seats()) {
       const deadlineAtMs = this.#options.ports.clock.nowMs() + timeoutMs
-      const desk = await this.#deskOf(seat)
-      if (!desk.ok) continue
+      const service = await this.#serviceOfShard(shard)
+      if (!service.ok) continue
       const leftCount = countMax - foundCount
-      const some = await desk.value.askUnconfirmed(
+      const some = await service.value.askUnconfirmed(
         (view) => decided([], committedPositions(view, leftCount)),
         deadlineAtMs,
       )
       if (!some.ok) continue
-      found.set(seat.partition, some.value)
+      found.set(shard.partition, some.value)
       foundCount += some.value.length
       if (foundCount >= countMax) break
     }
@@ -214,10 +217,10 @@ export class GroupCoordinator {
     const { coordinator } = this.#options
     await coordinator.loaded(loadMsMax)
     const shards: OffsetShard[] = []
-    await mapBounded(seatsAtOnceMax, [...coordinator.seats()], async (seat) => {
-      const desk = await this.#deskOf(seat)
-      const read = desk.ok ? await desk.value.fenceMirror(sourceId, deadlineAtMs) : desk
-      if (read.ok) shards.push({ partition: seat.partition, ...read.value })
+    await mapBounded(shardConcurrencyMax, [...coordinator.seats()], async (shard) => {
+      const service = await this.#serviceOfShard(shard)
+      const read = service.ok ? await service.value.fenceMirror(sourceId, deadlineAtMs) : service
+      if (read.ok) shards.push({ partition: shard.partition, ...read.value })
     })
     return shards
   }
@@ -245,12 +248,12 @@ export class GroupCoordinator {
     end: TransactionEnd & CoordinatorMarker,
     deadlineAtMs: number,
   ): Promise<Outcome<{ readonly hasNext: boolean }>> {
-    const desk = await this.#deskFor(partition)
-    if (!desk.ok) return desk
+    const service = await this.#serviceForPartition(partition)
+    if (!service.ok) return service
     const isCommitting = [...this.#committing].some(
       ({ transaction }) => transaction?.producerId === end.producerId,
     )
-    const ended = await desk.value.endTransaction(end, deadlineAtMs)
+    const ended = await service.value.endTransaction(end, deadlineAtMs)
     return ended.ok && isCommitting ? { ok: true, value: { hasNext: true } } : ended
   }
 
@@ -261,7 +264,9 @@ export class GroupCoordinator {
     const entered = await this.#enter(request, context)
     if (!entered.ok) return entered
     const { coordinatorEpoch } = entered.value
-    return this.#at(request, async (desk) => desk.commitOffsets(request, context, coordinatorEpoch))
+    return this.#at(request, async (service) =>
+      service.commitOffsets(request, context, coordinatorEpoch),
+    )
   }
 
   /**
@@ -285,9 +290,9 @@ export class GroupCoordinator {
     const { coordinator, background } = this.#options
     background.spawn('expire-offsets', async () => this.#expireOffsets(signal))
     while (!signal.aborted) {
-      for (const seat of coordinator.seats())
+      for (const shard of coordinator.seats())
         background.spawn('open-desk', async () => {
-          await this.#deskOf(seat)
+          await this.#serviceOfShard(shard)
         })
       await coordinator.changed.wait({ signal })
     }
@@ -298,28 +303,30 @@ export class GroupCoordinator {
     for (;;) {
       await sleep(ports.clock, settings['offsets.retention.check.interval.ms'], signal)
       if (signal.aborted) return
-      for (const opening of this.#desks.values()) {
-        const desk = await opening
-        if (desk.ok) await desk.value.expireOffsets()
+      for (const opening of this.#services.values()) {
+        const service = await opening
+        if (service.ok) await service.value.expireOffsets()
       }
     }
   }
 
   /** Returns the service of a shard, opening it on first use. A failed open is retried by the next call. */
-  async #deskOf(seat: Seat<Groups, GroupRecord>): Promise<Outcome<GroupDesk>> {
-    const known = this.#desks.get(seat)
+  async #serviceOfShard(
+    shard: CoordinatorShard<Groups, GroupRecord>,
+  ): Promise<Outcome<GroupShardService>> {
+    const known = this.#services.get(shard)
     if (known !== undefined) return known
-    const opening = GroupDesk.open(seat, {
+    const opening = GroupShardService.open(shard, {
       ...this.#options,
       settings: this.#settings,
       topics: () => this.#currentTopics(),
       history: this.#history,
     })
-    this.#desks.set(seat, opening)
+    this.#services.set(shard, opening)
     const forget = (): void => {
-      this.#desks.delete(seat)
+      this.#services.delete(shard)
     }
-    seat.signal.addEventListener('abort', forget, { once: true })
+    shard.signal.addEventListener('abort', forget, { once: true })
     const opened = await opening
     if (!opened.ok) forget()
     return opened
@@ -337,24 +344,26 @@ export class GroupCoordinator {
     return topic && coordinatorPartition(groupId, topic.partitions.length)
   }
 
-  async #deskFor(partition: PartitionIndex | undefined): Promise<Outcome<GroupDesk>> {
+  async #serviceForPartition(
+    partition: PartitionIndex | undefined,
+  ): Promise<Outcome<GroupShardService>> {
     if (partition === undefined) {
       return refuse(
         'NOT_COORDINATOR',
         `This broker does not know ${offsetsTopic} yet: try again shortly.`,
       )
     }
-    const seat = this.#options.coordinator.seat(partition)
-    return seat.ok ? this.#deskOf(seat.value) : seat
+    const shard = this.#options.coordinator.seat(partition)
+    return shard.ok ? this.#serviceOfShard(shard.value) : shard
   }
 
   async #at<T>(
     { groupId }: { readonly groupId: string },
-    serve: (desk: GroupDesk) => Promise<Outcome<T>>,
+    serve: (service: GroupShardService) => Promise<Outcome<T>>,
   ): Promise<Outcome<T>> {
     if (groupId === '') return refuse('INVALID_GROUP_ID', 'The group ID must not be empty.')
-    const desk = await this.#deskFor(this.#partitionOf(groupId))
-    return desk.ok ? serve(desk.value) : desk
+    const service = await this.#serviceForPartition(this.#partitionOf(groupId))
+    return service.ok ? serve(service.value) : service
   }
 
   async #decide<T>(
@@ -362,7 +371,7 @@ export class GroupCoordinator {
     { deadlineAtMs }: RequestContext,
     decide: (view: GroupsView) => GroupDecision<T>,
   ): Promise<Outcome<T>> {
-    return this.#at(request, async (desk) => desk.ask(decide, deadlineAtMs))
+    return this.#at(request, async (service) => service.ask(decide, deadlineAtMs))
   }
 
   /**
@@ -378,19 +387,23 @@ export class GroupCoordinator {
     blank: (groupId: string) => G,
   ): Promise<Outcome<WithGroups<G>>> {
     const found = new Map<string, G>()
-    await mapBounded(seatsAtOnceMax, [...this.#byPartition(groupIds)], async ([partition, ids]) => {
-      const desk = await this.#deskFor(partition)
-      const about = { groupIds: ids }
-      if (desk.ok) desk.value.catchUp(ids)
-      const outcome = desk.ok
-        ? await desk.value.ask((view) => decide(view, about), deadlineAtMs)
-        : desk
-      if (outcome.ok) for (const group of outcome.value.groups) found.set(group.groupId, group)
-      else {
-        const error = { code: outcome.code, message: outcome.message }
-        for (const groupId of ids) found.set(groupId, { ...blank(groupId), error })
-      }
-    })
+    await mapBounded(
+      shardConcurrencyMax,
+      [...this.#byPartition(groupIds)],
+      async ([partition, ids]) => {
+        const service = await this.#serviceForPartition(partition)
+        const about = { groupIds: ids }
+        if (service.ok) service.value.catchUp(ids)
+        const outcome = service.ok
+          ? await service.value.ask((view) => decide(view, about), deadlineAtMs)
+          : service
+        if (outcome.ok) for (const group of outcome.value.groups) found.set(group.groupId, group)
+        else {
+          const error = { code: outcome.code, message: outcome.message }
+          for (const groupId of ids) found.set(groupId, { ...blank(groupId), error })
+        }
+      },
+    )
     const groups = groupIds.map((groupId) => found.get(groupId) ?? blank(groupId))
     return { ok: true, value: { groups } }
   }
@@ -414,10 +427,10 @@ export class GroupCoordinator {
     const refusal = await this.#options.coordinator.loaded(loadMsMax)
     if (refusal !== undefined) return refusal
     const groups: ListedGroup[] = []
-    for (const seat of [...this.#options.coordinator.seats()]) {
-      const desk = await this.#deskOf(seat)
-      if (!desk.ok) return desk
-      const listed = await desk.value.askUnconfirmed(
+    for (const shard of [...this.#options.coordinator.seats()]) {
+      const service = await this.#serviceOfShard(shard)
+      if (!service.ok) return service
+      const listed = await service.value.askUnconfirmed(
         (view) => decideListGroups(view, request),
         deadlineAtMs,
       )

@@ -62,10 +62,10 @@ import { type GroupDecision, type GroupsView, hasGroup } from '../../core/coordi
 import { type StreamsGroup } from '../../core/coordinator/streams/streams-group.ts'
 import { decided } from '../../core/term/machine.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { type Seat } from '../term/seat.ts'
-import { ClassicDesk, movedAway } from './classic-desk.ts'
+import { type CoordinatorShard } from '../term/seat.ts'
+import { ClassicGroupService, movedAway } from './classic-desk.ts'
 import { EndedTransactions } from './ended-transactions.ts'
-import { type DeskParts } from './desk-parts.ts'
+import { type GroupServiceDeps } from './desk-parts.ts'
 import { Heartbeats } from './heartbeats.ts'
 import { type SessionEnd, Sessions } from './sessions.ts'
 import { refuseSharedName } from '../../core/coordinator/share/share-decisions.ts'
@@ -83,11 +83,11 @@ const endings: Readonly<Record<SessionEnd, string>> = {
   late: 'it did not revoke its partitions or rejoin within its rebalance timeout',
 }
 
-export class GroupDesk {
-  readonly #seat: Seat<Groups, GroupRecord>
+export class GroupShardService {
+  readonly #shard: CoordinatorShard<Groups, GroupRecord>
   readonly #groups: Groups
-  readonly #parts: DeskParts
-  readonly #classic: ClassicDesk
+  readonly #parts: GroupServiceDeps
+  readonly #classic: ClassicGroupService
   readonly #sessions: Sessions
   readonly #ended: EndedTransactions
   readonly #heartbeats: Heartbeats
@@ -96,12 +96,16 @@ export class GroupDesk {
   /** By source cluster: the token that a mirror's commits must carry. A new coordinator has none, and so rejects all older commits. */
   readonly #mirrorFences = new Map<string, string>()
 
-  private constructor(seat: Seat<Groups, GroupRecord>, groups: Groups, parts: DeskParts) {
-    this.#seat = seat
+  private constructor(
+    shard: CoordinatorShard<Groups, GroupRecord>,
+    groups: Groups,
+    parts: GroupServiceDeps,
+  ) {
+    this.#shard = shard
     this.#groups = groups
     this.#parts = parts
     this.#ended = new EndedTransactions(parts.ports.clock)
-    this.#classic = new ClassicDesk({
+    this.#classic = new ClassicGroupService({
       ...parts,
       store: async (groupId, group) => this.#store(groupId, group),
     })
@@ -117,8 +121,8 @@ export class GroupDesk {
       ...parts,
       groups,
       sessions: this.#sessions,
-      epoch: seat.epoch,
-      signal: seat.signal,
+      epoch: shard.epoch,
+      signal: shard.signal,
       change: async (groupId, decide, deadlineAtMs) => this.#change(groupId, decide, deadlineAtMs),
       follow: (groupId, memberId) => {
         this.#follow(groupId, memberId)
@@ -128,25 +132,28 @@ export class GroupDesk {
 
   /** Starts serving a shard. Every member gets a full session timeout to contact the new coordinator. */
   static async open(
-    seat: Seat<Groups, GroupRecord>,
-    parts: DeskParts,
-  ): Promise<Outcome<GroupDesk>> {
+    shard: CoordinatorShard<Groups, GroupRecord>,
+    parts: GroupServiceDeps,
+  ): Promise<Outcome<GroupShardService>> {
     const deadlineAtMs = parts.ports.clock.nowMs() + storeTimeoutMs
-    const loaded = await seat.ask((groups) => decided([], groups), { deadlineAtMs, mayBeOld: true })
+    const loaded = await shard.ask((groups) => decided([], groups), {
+      deadlineAtMs,
+      mayBeOld: true,
+    })
     if (!loaded.ok) return loaded
-    const desk = new GroupDesk(seat, loaded.value, parts)
-    seat.signal.addEventListener(
+    const service = new GroupShardService(shard, loaded.value, parts)
+    shard.signal.addEventListener(
       'abort',
       () => {
-        desk.#sessions.close()
-        desk.#classic.close(movedAway)
-        desk.#heartbeats.close()
+        service.#sessions.close()
+        service.#classic.close(movedAway)
+        service.#heartbeats.close()
       },
       { once: true },
     )
-    for (const groupId of loaded.value.ids()) desk.#watch(groupId)
-    desk.#sessions.inheritAll()
-    return { ok: true, value: desk }
+    for (const groupId of loaded.value.ids()) service.#watch(groupId)
+    service.#sessions.inheritAll()
+    return { ok: true, value: service }
   }
 
   /** Runs a decision and resolves once its records are committed. */
@@ -154,7 +161,7 @@ export class GroupDesk {
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
   ): Promise<Outcome<T>> {
-    return this.#seat.ask((groups) => decide(this.#view(groups)), { deadlineAtMs })
+    return this.#shard.ask((groups) => decide(this.#view(groups)), { deadlineAtMs })
   }
 
   /**
@@ -165,7 +172,7 @@ export class GroupDesk {
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
   ): Promise<Outcome<T>> {
-    return this.#seat.ask((groups) => decide(this.#view(groups)), { deadlineAtMs, mayBeOld: true })
+    return this.#shard.ask((groups) => decide(this.#view(groups)), { deadlineAtMs, mayBeOld: true })
   }
 
   /** Commits offsets. Transactional offsets stay pending until the transaction ends. */
@@ -478,7 +485,7 @@ export class GroupDesk {
     const { clock, telemetry } = this.#parts.ports
     const mayStay = (): boolean => why === 'silent' && !this.#sessions.isSilent(groupId, memberId)
     this.#parts.history.leaves(groupId, memberId, endings[why])
-    while (!this.#seat.signal.aborted) {
+    while (!this.#shard.signal.aborted) {
       const deadlineAtMs = clock.nowMs() + storeTimeoutMs
       const outcome = await this.#change(
         groupId,
@@ -494,7 +501,7 @@ export class GroupDesk {
         this.#follow(groupId, memberId)
         return
       }
-      await sleep(clock, 1000, this.#seat.signal)
+      await sleep(clock, 1000, this.#shard.signal)
     }
   }
 }

@@ -25,7 +25,7 @@ import { StoreReports } from '../../core/coordinator/streams/store-reports.ts'
 import { decideStreamsGroupHeartbeat } from '../../core/coordinator/streams/streams-decisions.ts'
 import { streamsGoal } from '../../core/coordinator/streams/streams-group.ts'
 import { Notifier } from '../runtime/bell.ts'
-import { type DeskParts } from './desk-parts.ts'
+import { type GroupServiceDeps } from './desk-parts.ts'
 import { type Sessions } from './sessions.ts'
 import { decideShareGroupHeartbeat } from '../../core/coordinator/share/share-decisions.ts'
 import {
@@ -61,7 +61,7 @@ interface GroupHeartbeatAnswer extends Omit<Bare, 'groupId'> {
   readonly statuses?: readonly unknown[]
 }
 
-interface HeartbeatParts extends DeskParts {
+interface HeartbeatParts extends GroupServiceDeps {
   readonly groups: Groups
   readonly sessions: Sessions
   /** The coordinator epoch. */

@@ -39,7 +39,7 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type Coordinator } from '../term/coordinator.ts'
-import { type MachinePlan, type Seat } from '../term/seat.ts'
+import { type MachinePlan, type CoordinatorShard } from '../term/seat.ts'
 import { loadMsMax } from './group-coordinator.ts'
 import { type Markers } from './markers.ts'
 import { PastEvents } from './past-events.ts'
@@ -69,14 +69,14 @@ export interface TransactionCoordinatorOptions {
   readonly makeOffsetsTopic: (groupId: string, context: RequestContext) => Promise<unknown>
 }
 
-type TransactionSeat = Seat<Transactions, TransactionRecord>
+type TransactionShard = CoordinatorShard<Transactions, TransactionRecord>
 type Handler<A extends TransactionApi> = (
   request: Apis[A]['request'],
   context: RequestContext,
 ) => Promise<Outcome<Apis[A]['response']>>
 
 /** By transactional ID, how long each transaction has been open and how long each ID has been idle. */
-interface SeatAges {
+interface ShardAges {
   readonly open: Ages
   readonly idle: Ages
 }
@@ -121,16 +121,16 @@ export class TransactionCoordinator {
    * By transactional ID. Notified when all markers are written, for requests that wait to begin the next transaction.
    */
   readonly #ends = new Map<string, Notifier>()
-  readonly #ages = new WeakMap<TransactionSeat, SeatAges>()
+  readonly #ages = new WeakMap<TransactionShard, ShardAges>()
   /** Recent aborts and their reasons, which the log does not store. */
   readonly #aborts = new PastEvents()
 
   readonly #handlers: { readonly [A in TransactionApi]: Handler<A> } = {
     'add-partitions-to-transaction': async (request, context) => {
       const added = await this.#add(request, context)
-      const seat = this.#seatOf(request.transactionalId)
-      return added.ok && seat.ok
-        ? { ok: true, value: { coordinatorEpoch: seat.value.epoch } }
+      const shard = this.#seatOf(request.transactionalId)
+      return added.ok && shard.ok
+        ? { ok: true, value: { coordinatorEpoch: shard.value.epoch } }
         : added
     },
     'add-offsets-to-transaction': async (request, context) => {
@@ -286,19 +286,19 @@ export class TransactionCoordinator {
   async run(signal: AbortSignal): Promise<void> {
     const { coordinator, ports } = this.#options
     while (!signal.aborted) {
-      for (const seat of coordinator.seats()) await this.#look(seat)
+      for (const shard of coordinator.seats()) await this.#look(shard)
       await sleep(ports.clock, lookMs, signal)
     }
   }
 
-  async #look(seat: TransactionSeat): Promise<void> {
+  async #look(shard: TransactionShard): Promise<void> {
     const { ports, settings, time } = this.#options
     const nowMs = ports.clock.wallMs()
     const deadline = this.#soon()
-    const ages = this.#ages.get(seat) ?? newAges()
-    this.#ages.set(seat, ages)
+    const ages = this.#ages.get(shard) ?? newAges()
+    this.#ages.set(shard, ages)
     const openFor = ages.open.at(time.now())
-    const late = await seat.ask((machine) => machine.decideTimeouts(openFor, nowMs), deadline)
+    const late = await shard.ask((machine) => machine.decideTimeouts(openFor, nowMs), deadline)
     for (const transactionalId of late.ok ? late.value : []) {
       ports.telemetry.log('warn', 'transaction-timed-out', { transactionalId })
       this.#aborted(
@@ -308,11 +308,11 @@ export class TransactionCoordinator {
     }
     const idleMsMax = settings['transactional.id.expiration.ms']
     const idleFor = ages.idle.at(time.now())
-    const expired = await seat.ask((machine) => machine.decideExpire(idleMsMax, idleFor), deadline)
+    const expired = await shard.ask((machine) => machine.decideExpire(idleMsMax, idleFor), deadline)
     if (late.ok) ages.open.sweep()
     if (expired.ok) ages.idle.sweep()
-    const ending = await seat.ask((machine) => decided([], machine.ending()), deadline)
-    for (const each of ending.ok ? ending.value : []) this.#end(seat, each)
+    const ending = await shard.ask((machine) => decided([], machine.ending()), deadline)
+    for (const each of ending.ok ? ending.value : []) this.#end(shard, each)
   }
 
   #aborted(transactionalId: string, why: string): void {
@@ -324,12 +324,12 @@ export class TransactionCoordinator {
    * Starts completing a prepared transaction. `atMs` is the time of the decision, if it was made in this coordinator
    * epoch.
    */
-  #end(seat: TransactionSeat, ending: EndingTransaction, atMs?: number): void {
+  #end(shard: TransactionShard, ending: EndingTransaction, atMs?: number): void {
     const key = `${ending.transactionalId}/${ending.producerId}/${ending.producerEpoch}`
     if (this.#completing.has(key)) return
     this.#completing.add(key)
     this.#options.background.spawn('end-transaction', async () => {
-      await this.#complete(seat, ending, atMs).finally(() => this.#completing.delete(key))
+      await this.#complete(shard, ending, atMs).finally(() => this.#completing.delete(key))
     })
   }
 
@@ -341,16 +341,20 @@ export class TransactionCoordinator {
    * committed a record and `leaseMs` has passed. Resending the same marker then reveals whether any partition has seen
    * a new transaction.
    */
-  async #complete(seat: TransactionSeat, ending: EndingTransaction, atMs?: number): Promise<void> {
+  async #complete(
+    shard: TransactionShard,
+    ending: EndingTransaction,
+    atMs?: number,
+  ): Promise<void> {
     const { ports, markers } = this.#options
-    const by = { coordinatorEpoch: seat.epoch, signal: seat.signal }
+    const by = { coordinatorEpoch: shard.epoch, signal: shard.signal }
     if ((await markers.write(ending, by)) === 'stopped') return
     if (atMs !== undefined) {
-      await this.#noteLater(seat, ending, atMs)
+      await this.#noteLater(shard, ending, atMs)
       return
     }
     const nowMs = ports.clock.wallMs()
-    const noted = await seat.ask(
+    const noted = await shard.ask(
       (machine) => machine.decideComplete(ending, nowMs, 'unknown'),
       this.#soon(),
     )
@@ -358,9 +362,9 @@ export class TransactionCoordinator {
     // A producer that keeps its epoch never begins a transaction without a log write, and a resent marker would end its
     // next one.
     if (ending.hasNewEpoch !== true) return
-    await sleep(ports.clock, leaseMs, seat.signal)
+    await sleep(ports.clock, leaseMs, shard.signal)
     if (noted.ok && (await markers.write(ending, by)) === 'written')
-      await seat.ask((machine) => machine.decideNotBegun(ending), this.#soon())
+      await shard.ask((machine) => machine.decideNotBegun(ending), this.#soon())
   }
 
   /**
@@ -372,7 +376,11 @@ export class TransactionCoordinator {
   }
 
   /** Defers the `complete-…` record until the next request for the ID, or for at most `completionDelayMs`. */
-  async #noteLater(seat: TransactionSeat, ending: EndingTransaction, atMs: number): Promise<void> {
+  async #noteLater(
+    shard: TransactionShard,
+    ending: EndingTransaction,
+    atMs: number,
+  ): Promise<void> {
     const { ports } = this.#options
     const { transactionalId } = ending
     await new Promise<void>((resolve) => {
@@ -382,7 +390,7 @@ export class TransactionCoordinator {
         timer.cancel()
         if (isUnnoted()) this.#unnoted.delete(transactionalId)
         const nowMs = ports.clock.wallMs()
-        const noted = seat.ask(
+        const noted = shard.ask(
           (machine) => machine.decideComplete(ending, nowMs, begun),
           this.#soon(),
         )
@@ -390,7 +398,7 @@ export class TransactionCoordinator {
       }
       const begin: Unnoted['begin'] = async (request, { deadlineAtMs }) => {
         if (!mayFollow(ending, request)) return false
-        const outcome = await seat.ask(
+        const outcome = await shard.ask(
           () => {
             if (!isUnnoted()) return decided([], false)
             const { topics, startedAtMs } = begun ?? {
@@ -419,8 +427,8 @@ export class TransactionCoordinator {
   ): Promise<Outcome<T>> {
     if (transactionalId === '')
       return refuse('INVALID_REQUEST', 'The transactional ID must not be empty.')
-    const seat = this.#seatOf(transactionalId)
-    if (!seat.ok) return seat
+    const shard = this.#seatOf(transactionalId)
+    if (!shard.ok) return shard
     this.#unnoted.get(transactionalId)?.note()
     const nowMs = this.#options.ports.clock.wallMs()
     const decideAndEnd = (machine: Transactions): Decision<TransactionRecord, T> => {
@@ -433,15 +441,15 @@ export class TransactionCoordinator {
       const atMs = this.#options.ports.clock.nowMs()
       const reply: typeof decision.reply = (at) => {
         const ending = machine.endingOf(transactionalId)
-        if (ending !== undefined) this.#end(seat.value, ending, atMs)
+        if (ending !== undefined) this.#end(shard.value, ending, atMs)
         return decision.reply(at)
       }
       return { ...decision, reply }
     }
-    return seat.value.ask(decideAndEnd, { deadlineAtMs })
+    return shard.value.ask(decideAndEnd, { deadlineAtMs })
   }
 
-  #seatOf(transactionalId: string): Outcome<TransactionSeat> {
+  #seatOf(transactionalId: string): Outcome<TransactionShard> {
     const count = this.#partitionCountOf(transactionsTopic)
     if (count === 0)
       return refuse('NOT_COORDINATOR', `This broker does not know ${transactionsTopic} yet.`)
@@ -466,8 +474,8 @@ export class TransactionCoordinator {
     const nowMs = this.#options.ports.clock.wallMs()
     const transactions: ListTransactionsResponse['transactions'][number][] = []
     for (const { note } of [...this.#unnoted.values()]) note()
-    for (const seat of this.#options.coordinator.seats()) {
-      const all = await seat.ask((machine) => decided([], machine.all()), {
+    for (const shard of this.#options.coordinator.seats()) {
+      const all = await shard.ask((machine) => decided([], machine.all()), {
         deadlineAtMs,
         mayBeOld: true,
       })
@@ -488,7 +496,7 @@ export class TransactionCoordinator {
  * A transaction inherited from another coordinator gets its full timeout again, as group members do. By this host's
  * clock it could look far older than it is.
  */
-function newAges(): SeatAges {
+function newAges(): ShardAges {
   return { open: new Ages({ startMsMax: lookMs }), idle: new Ages() }
 }
 

@@ -123,7 +123,7 @@ export class ScheduleReplica {
       await this.#close({ condemns: true })
       return 0
     }
-    this.#seat(index)
+    this.#syncLeadership(index)
     const dueInMs = (await this.#dispatcher?.step()) ?? Infinity
     const from = offset(Math.max(end, log.startOffset()))
     const upTo = log.highWatermark()
@@ -136,7 +136,7 @@ export class ScheduleReplica {
   }
 
   /** Starts or stops the dispatcher to match the current leadership. */
-  #seat(index: ScheduleIndex): void {
+  #syncLeadership(index: ScheduleIndex): void {
     const { log } = this
     const epoch = log.leadership()?.epoch
     if (this.#dispatcher?.isEnded() === true || this.#dispatcher?.epoch !== epoch) this.#leave()

@@ -37,12 +37,12 @@ import { decided } from '../../core/term/machine.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type SchemaJudge } from '../ports/schema-judge.ts'
 import { Gate, GateFullError } from '../runtime/gate.ts'
-import { type Seat } from '../term/seat.ts'
+import { type CoordinatorShard } from '../term/seat.ts'
 
-export type RegistrySeat = Seat<Registry, RegistryRecord>
+export type RegistryShard = CoordinatorShard<Registry, RegistryRecord>
 
-export interface DeskParts {
-  readonly seat: RegistrySeat
+export interface RegistryServiceDeps {
+  readonly shard: RegistryShard
   readonly clock: Clock
   readonly judge: SchemaJudge
   readonly life: () => string
@@ -51,7 +51,7 @@ export interface DeskParts {
 }
 
 type Request<A extends RegistryApi> = Apis[A]['request']
-type DeskAnswer<A extends RegistryApi> = Promise<Outcome<Apis[A]['response']>>
+type RegistryResult<A extends RegistryApi> = Promise<Outcome<Apis[A]['response']>>
 type AskDeadline = Pick<RequestContext, 'deadlineAtMs'>
 type Sent = Pick<
   Request<'register-schema'>,
@@ -62,13 +62,13 @@ type Sent = Pick<
 
 const waitingCountMax = 1024
 
-export class RegistryDesk {
-  readonly #parts: DeskParts
+export class RegistryShardService {
+  readonly #parts: RegistryServiceDeps
   readonly #changes = new Gate({ widthMax: 1, queueCountMax: waitingCountMax })
   readonly #forms = new WeakMap<SchemaText, SchemaForms>()
 
   readonly handlers: {
-    readonly [A in RegistryApi]: (request: Request<A>, caller: AskDeadline) => DeskAnswer<A>
+    readonly [A in RegistryApi]: (request: Request<A>, caller: AskDeadline) => RegistryResult<A>
   } = {
     'register-schema': async (request, caller) =>
       mapped(await this.#register(request, caller), (registered) => ({ registered })),
@@ -80,15 +80,15 @@ export class RegistryDesk {
       this.#read((registry) => done(describeRegistry(registry, subject)), caller),
     'delete-schemas': async (request, caller) =>
       this.#change(caller, async () =>
-        this.#parts.seat.ask((registry) => decideDelete(registry, request, this.#now()), caller),
+        this.#parts.shard.ask((registry) => decideDelete(registry, request, this.#now()), caller),
       ),
     'configure-schemas': async (request, caller) =>
       this.#change(caller, async () =>
-        this.#parts.seat.ask((registry) => decideConfigure(registry, request), caller),
+        this.#parts.shard.ask((registry) => decideConfigure(registry, request), caller),
       ),
   }
 
-  constructor(parts: DeskParts) {
+  constructor(parts: RegistryServiceDeps) {
     this.#parts = parts
   }
 
@@ -105,7 +105,7 @@ export class RegistryDesk {
     request: Sent,
     caller: AskDeadline,
   ): Promise<Outcome<SubjectVersion>> {
-    const { seat, judge } = this.#parts
+    const { shard, judge } = this.#parts
     // If any subject already has this schema, its ID is reused, so the forms of all versions are needed.
     const learned = await this.#learnForms((registry) => registry.allVersions(), caller)
     if (!learned.ok) return learned
@@ -131,7 +131,7 @@ export class RegistryDesk {
         `The schema is incompatible with ${rule}. ${problems.join(' ')}`,
       )
     }
-    return seat.ask(
+    return shard.ask(
       (registry) => decideRegister(registry, candidate, { ...request, ...this.#now() }),
       caller,
     )
@@ -140,7 +140,7 @@ export class RegistryDesk {
   async #lookUp(
     request: Request<'look-up-schema'>,
     caller: AskDeadline,
-  ): DeskAnswer<'look-up-schema'> {
+  ): RegistryResult<'look-up-schema'> {
     const versions = await this.#read((registry) => versionsIn(registry, request), caller)
     const sought = versions.ok ? await this.#seek(request, caller) : versions
     if (!sought.ok) return sought
@@ -152,7 +152,10 @@ export class RegistryDesk {
     )
   }
 
-  async #check(request: Request<'check-schema'>, caller: AskDeadline): DeskAnswer<'check-schema'> {
+  async #check(
+    request: Request<'check-schema'>,
+    caller: AskDeadline,
+  ): RegistryResult<'check-schema'> {
     const { subject, version } = request
     const sought = await this.#seek({ subject, schema: request.schema, normalize: false }, caller)
     if (!sought.ok) return sought
@@ -226,14 +229,17 @@ export class RegistryDesk {
     return versions
   }
 
-  async #get(request: Request<'get-schema'>, caller: AskDeadline): DeskAnswer<'get-schema'> {
+  async #get(request: Request<'get-schema'>, caller: AskDeadline): RegistryResult<'get-schema'> {
     const schema = await this.#read((registry) => schemaWithId(registry, request), caller)
     return schema.ok
       ? this.#withImports(schema.value, { ...request, name: `${request.id}.proto` }, caller)
       : schema
   }
 
-  async #list(request: Request<'list-schemas'>, caller: AskDeadline): DeskAnswer<'list-schemas'> {
+  async #list(
+    request: Request<'list-schemas'>,
+    caller: AskDeadline,
+  ): RegistryResult<'list-schemas'> {
     const listed = await this.#read((registry) => listVersions(registry, request), caller)
     if (!listed.ok || request.asDescriptors !== true || request.withTexts !== true)
       return mapped(listed, (versions) => ({ versions }))
@@ -254,7 +260,7 @@ export class RegistryDesk {
     schema: SchemaText,
     { asDescriptors, name }: { readonly asDescriptors: boolean; readonly name: string },
     caller: AskDeadline,
-  ): DeskAnswer<'get-schema'> {
+  ): RegistryResult<'get-schema'> {
     const source = await this.#read((registry) => sourceOf(registry, schema), caller)
     if (!source.ok) return source
     const { imports } = source.value
@@ -272,7 +278,7 @@ export class RegistryDesk {
     look: (registry: Registry) => Outcome<T>,
     caller: AskDeadline,
   ): Promise<Outcome<T>> {
-    return this.#parts.seat.ask((registry) => {
+    return this.#parts.shard.ask((registry) => {
       const outcome = look(registry)
       return outcome.ok ? decided([], outcome.value) : outcome
     }, caller)

@@ -27,7 +27,7 @@ import { type Notifier } from '../runtime/bell.ts'
 import { type Coordinator } from '../term/coordinator.ts'
 import { type LeaderCalls } from '../term/leader-calls.ts'
 import { type MachinePlan } from '../term/seat.ts'
-import { RegistryDesk, type RegistrySeat } from './registry-desk.ts'
+import { RegistryShardService, type RegistryShard } from './registry-desk.ts'
 import { SchemaValidation } from './schema-validation.ts'
 import { refuseCopy } from '../../core/metadata/image/read-only.ts'
 
@@ -60,7 +60,7 @@ export class SchemaRegistry {
   /** Validates the records of topics with `sluice.schema.validation`. */
   readonly validation: SchemaValidation
   readonly #parts: SchemaRegistryParts
-  readonly #desks = new WeakMap<RegistrySeat, RegistryDesk>()
+  readonly #services = new WeakMap<RegistryShard, RegistryShardService>()
   #coordinator: Coordinator<Registry, RegistryRecord> | undefined
 
   constructor(parts: SchemaRegistryParts) {
@@ -79,8 +79,8 @@ export class SchemaRegistry {
     if (!(await metadata.published.until(() => this.#isOn(), { signal }))) return
     const coordinator = this.#machines()
     await coordinator.changed.until(() => coordinator.seats().length > 0, { signal })
-    const [seat] = coordinator.seats()
-    const found = await seat?.ask((registry) => decided([], findingsOf(registry)), {
+    const [shard] = coordinator.seats()
+    const found = await shard?.ask((registry) => decided([], findingsOf(registry)), {
       deadlineAtMs: Infinity,
       mayBeOld: true,
     })
@@ -119,15 +119,15 @@ export class SchemaRegistry {
   async changedSince(known: string | undefined, timeoutMs: number): Promise<LedCopy | undefined> {
     const { metadata, ports } = this.#parts
     const topicId = schemasTopicOf(metadata.current())?.id
-    const [seat] = this.#isOn() ? this.#machines().seats() : []
-    if (seat === undefined || topicId === undefined) return undefined
+    const [shard] = this.#isOn() ? this.#machines().seats() : []
+    if (shard === undefined || topicId === undefined) return undefined
     const copyOf = (registry: Registry): LedCopy | undefined => {
-      const revision = [topicId, seat.epoch, registry.replayedCount()].join('/')
+      const revision = [topicId, shard.epoch, registry.replayedCount()].join('/')
       if (revision === known || registry.lastId().id === 0) return undefined
-      return { topicId, revision, leaderEpoch: seat.epoch, records: recordsOf(registry) }
+      return { topicId, revision, leaderEpoch: shard.epoch, records: recordsOf(registry) }
     }
     const deadlineAtMs = ports.clock.nowMs() + timeoutMs
-    const outcome = await seat.ask((registry) => decided([], copyOf(registry)), { deadlineAtMs })
+    const outcome = await shard.ask((registry) => decided([], copyOf(registry)), { deadlineAtMs })
     return outcome.ok ? outcome.value : undefined
   }
 
@@ -138,8 +138,8 @@ export class SchemaRegistry {
   ): Promise<RegistryOutcome<A>> {
     const leader = this.#leader()
     if (leader === this.#parts.localId) {
-      const desk = this.#desk()
-      return desk.ok ? desk.value.handlers[api](request, caller) : desk
+      const service = this.#desk()
+      return service.ok ? service.value.handlers[api](request, caller) : service
     }
     if (leader === undefined || request.isPassedOn === true)
       return refuse(
@@ -155,13 +155,13 @@ export class SchemaRegistry {
     )
   }
 
-  #desk(): Outcome<RegistryDesk> {
+  #desk(): Outcome<RegistryShardService> {
     const { ports, metadata, clusterId } = this.#parts
-    const [seat] = this.#machines().seats()
+    const [shard] = this.#machines().seats()
     const judge = ports.schemaJudge
     if (judge === undefined)
       return refuse('SCHEMA_OPERATION_NOT_PERMITTED', 'This node cannot check schemas.')
-    if (seat === undefined)
+    if (shard === undefined)
       return refuse(
         'COORDINATOR_LOAD_IN_PROGRESS',
         `${schemasTopic} is being loaded: try again shortly.`,
@@ -181,11 +181,11 @@ export class SchemaRegistry {
       const topic = schemasTopicOf(image)
       return this.#isOn() && topic !== undefined ? refuseCopy(image, topic.id) : registryOff
     }
-    const desk =
-      this.#desks.get(seat) ??
-      new RegistryDesk({ seat, judge, life, whyReadOnly, clock: ports.clock })
-    this.#desks.set(seat, desk)
-    return { ok: true, value: desk }
+    const service =
+      this.#services.get(shard) ??
+      new RegistryShardService({ shard, judge, life, whyReadOnly, clock: ports.clock })
+    this.#services.set(shard, service)
+    return { ok: true, value: service }
   }
 
   #machines(): Coordinator<Registry, RegistryRecord> {

@@ -12,7 +12,7 @@ import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { MachineReplica, notCoordinator } from './machine-replica.ts'
 import { type ReplicaLog } from './replica-log.ts'
-import { type MachinePlan, type Seat } from './seat.ts'
+import { type MachinePlan, type CoordinatorShard } from './seat.ts'
 
 export interface CoordinatorOptions<M extends Machine<R>, R> {
   readonly plan: MachinePlan<M, R>
@@ -52,10 +52,10 @@ export class Coordinator<M extends Machine<R>, R> {
   }
 
   /** The shards that are currently loaded. */
-  seats(): readonly Seat<M, R>[] {
+  seats(): readonly CoordinatorShard<M, R>[] {
     return [...this.#replicas.values()].flatMap((replica) => {
-      const seat = replica.seat()
-      return seat.ok ? [seat.value] : []
+      const shard = replica.shard()
+      return shard.ok ? [shard.value] : []
     })
   }
 
@@ -68,16 +68,16 @@ export class Coordinator<M extends Machine<R>, R> {
 
   #loading(): Refusal | undefined {
     for (const replica of this.#replicas.values()) {
-      const seat = replica.seat()
-      if (!seat.ok && seat.code === 'COORDINATOR_LOAD_IN_PROGRESS') return seat
+      const shard = replica.shard()
+      if (!shard.ok && shard.code === 'COORDINATOR_LOAD_IN_PROGRESS') return shard
     }
     return undefined
   }
 
   /** Returns a partition's shard, or fails with NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS. */
-  seat(partition: PartitionIndex): Outcome<Seat<M, R>> {
+  seat(partition: PartitionIndex): Outcome<CoordinatorShard<M, R>> {
     return (
-      this.#replicas.get(partition)?.seat() ?? notCoordinator(this.#options.plan.topic, partition)
+      this.#replicas.get(partition)?.shard() ?? notCoordinator(this.#options.plan.topic, partition)
     )
   }
 }

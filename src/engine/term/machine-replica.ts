@@ -18,7 +18,7 @@ import { type Telemetry } from '../ports/telemetry.ts'
 import { type LedLog } from './led-log.ts'
 import { type ReplicaLog } from './replica-log.ts'
 import { Notifier } from '../runtime/bell.ts'
-import { type MachinePlan, type Seat } from './seat.ts'
+import { type MachinePlan, type CoordinatorShard } from './seat.ts'
 import { Term } from './term.ts'
 
 /** While an append is being replicated, the next decisions are batched for at most this long. */
@@ -34,9 +34,9 @@ export interface MachineReplicaOptions<M extends Machine<R>, R> {
   readonly changed: () => void
 }
 
-interface TakenSeat<M extends Machine<R>, R> {
+interface ActiveShard<M extends Machine<R>, R> {
   readonly term: Term<R>
-  readonly seat: Seat<M, R>
+  readonly shard: CoordinatorShard<M, R>
 }
 
 export class MachineReplica<M extends Machine<R>, R> {
@@ -46,7 +46,7 @@ export class MachineReplica<M extends Machine<R>, R> {
   /** The offset after the last replayed record, and that record's leader epoch. */
   #end: Offset
   #epoch: Epoch | undefined
-  #taken: TakenSeat<M, R> | undefined
+  #taken: ActiveShard<M, R> | undefined
   readonly #moved = new Notifier()
   /** Whether the log has changed since the replay loop last checked it. */
   #hasMoved = false
@@ -58,9 +58,9 @@ export class MachineReplica<M extends Machine<R>, R> {
   }
 
   /** Returns the shard if it is loaded, or the reason why it is not. */
-  seat(): Outcome<Seat<M, R>> {
+  shard(): Outcome<CoordinatorShard<M, R>> {
     const { log, plan } = this.#options
-    if (this.#taken?.term.isOn() === true) return { ok: true, value: this.#taken.seat }
+    if (this.#taken?.term.isOn() === true) return { ok: true, value: this.#taken.shard }
     // A term can end without any change to the log, so wake the replay loop.
     if (this.#taken !== undefined) this.#look()
     if (log.leadership() === undefined) return notCoordinator(plan.topic, log.partition)
@@ -102,7 +102,7 @@ export class MachineReplica<M extends Machine<R>, R> {
       const upTo = led === undefined ? log.highWatermark() : log.endOffset()
       if (this.#end >= upTo) {
         // Reaching the epoch's start offset is not enough: a full directory that reopens may restore records beyond it.
-        if (led !== undefined && log.highWatermark() >= upTo) this.#takeSeat(led)
+        if (led !== undefined && log.highWatermark() >= upTo) this.#activate(led)
         return true
       }
       if (this.#epoch === undefined) await log.isKept()
@@ -132,7 +132,7 @@ export class MachineReplica<M extends Machine<R>, R> {
     })
   }
 
-  #takeSeat(led: LedLog): void {
+  #activate(led: LedLog): void {
     const { log, plan, clock } = this.#options
     const term = new Term<R>({
       log: led,
@@ -148,14 +148,14 @@ export class MachineReplica<M extends Machine<R>, R> {
       },
       ended: () => notCoordinator(plan.topic, log.partition),
     })
-    const seat: Seat<M, R> = {
+    const shard: CoordinatorShard<M, R> = {
       partition: log.partition,
       epoch: term.epoch,
       signal: term.signal,
       ask: async (decide, { deadlineAtMs, mayBeOld }) =>
         term.ask(() => decide(this.#machine), deadlineAtMs, mayBeOld),
     }
-    this.#taken = { term, seat }
+    this.#taken = { term, shard }
     this.#told('coordinator-active', term)
   }
 

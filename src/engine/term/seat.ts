@@ -17,7 +17,7 @@ export interface MachinePlan<M extends Machine<R>, R> {
 /**
  * One partition's state machine while this broker is its coordinator, from the end of loading until leadership is lost.
  */
-export interface Seat<M extends Machine<R>, R> {
+export interface CoordinatorShard<M extends Machine<R>, R> {
   readonly partition: PartitionIndex
   /** The partition's leader epoch, which is greater than that of every earlier shard. */
   readonly epoch: Epoch

@@ -11,7 +11,7 @@ import { asksForStore } from '../../core/tiered/policy.ts'
 import { type TierParts } from './tier-parts.ts'
 
 /** Keyed by `__consumer_offsets` partition. Includes the partitions that this broker coordinates and that responded. */
-export type PositionsBySeat = ReadonlyMap<
+export type OffsetsByShard = ReadonlyMap<
   PartitionIndex,
   readonly (StoredPosition & { readonly topicId: TopicId })[]
 >
@@ -21,12 +21,12 @@ const refreshTurnCount = 12
 
 export class GroupBackup {
   readonly #parts: TierParts
-  readonly #positions: () => Promise<PositionsBySeat>
+  readonly #positions: () => Promise<OffsetsByShard>
   /** The bytes last written, by `__consumer_offsets` partition and topic. */
   readonly #written = new Map<PartitionIndex, Map<TopicId, Uint8Array>>()
   #turnCount = 0
 
-  constructor(parts: TierParts, positions: () => Promise<PositionsBySeat>) {
+  constructor(parts: TierParts, positions: () => Promise<OffsetsByShard>) {
     this.#parts = parts
     this.#positions = positions
   }
@@ -34,12 +34,12 @@ export class GroupBackup {
   /** Rejects with `ObjectStoreFault`. */
   async turn(): Promise<void> {
     const { bucket, clusterId } = this.#parts
-    const bySeat = await this.#positions()
+    const byShard = await this.#positions()
     const isRefreshed = ++this.#turnCount % refreshTurnCount === 0
-    for (const seat of this.#written.keys()) if (!bySeat.has(seat)) this.#written.delete(seat)
-    for (const [seat, positions] of bySeat) {
-      const written = this.#written.get(seat) ?? new Map<TopicId, Uint8Array>()
-      this.#written.set(seat, written)
+    for (const shard of this.#written.keys()) if (!byShard.has(shard)) this.#written.delete(shard)
+    for (const [shard, positions] of byShard) {
+      const written = this.#written.get(shard) ?? new Map<TopicId, Uint8Array>()
+      this.#written.set(shard, written)
       // A topic whose groups were all deleted gets an empty list.
       const byTopic = new Map([...written.keys()].map((id) => [id, [] as StoredPosition[]]))
       for (const { topicId, ...position } of positions) {
@@ -53,7 +53,7 @@ export class GroupBackup {
         }
         const bytes = encodePositions(ofTopic)
         if (!isRefreshed && equalBytes(bytes, written.get(topicId) ?? new Uint8Array())) continue
-        const key = `${topicPrefix({ clusterId, topicId })}${groupsFolder}${seat}.json`
+        const key = `${topicPrefix({ clusterId, topicId })}${groupsFolder}${shard}.json`
         await bucket.put(key, [bytes])
         written.set(topicId, bytes)
       }

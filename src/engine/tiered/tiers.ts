@@ -15,7 +15,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { Throttle } from '../runtime/throttle.ts'
 import { Bucket } from './bucket.ts'
 import { DeletedTopics } from './deleted-topics.ts'
-import { GroupBackup, type PositionsBySeat } from './group-backup.ts'
+import { GroupBackup, type OffsetsByShard } from './group-backup.ts'
 import { InventoryBackup, type ShareGroupIds } from './inventory-backup.ts'
 import { PartitionTier, type TierProblem } from './partition-tier.ts'
 import { ReadCache } from './read-cache.ts'
@@ -25,7 +25,7 @@ import { type TierParts, type TierSurroundings, type Transfer } from './tier-par
 
 /** The inputs of the tasks that concern the entire broker instead of one partition. */
 export interface TierChores {
-  readonly positions: () => Promise<PositionsBySeat>
+  readonly positions: () => Promise<OffsetsByShard>
   readonly schemas: ChangedSchemas
   readonly shareGroups: ShareGroupIds
   /** Requests that the controller set a cluster config, or remove it if there is no value. It may fail silently. */

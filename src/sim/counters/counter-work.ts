@@ -9,7 +9,7 @@ import { type Broker } from '../../engine/broker/broker.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Coordinator } from '../../engine/term/coordinator.ts'
-import { type Seat } from '../../engine/term/seat.ts'
+import { type CoordinatorShard } from '../../engine/term/seat.ts'
 import { type CounterHistory } from './counter-history.ts'
 import { counterCodec, Counters, type CounterRecord, type CounterWish } from './counter-machine.ts'
 
@@ -21,7 +21,7 @@ const burstMax = 6
 const pauseMsMax = 40
 const answerMsMax = 2000
 
-type CounterSeat = Seat<Counters, CounterRecord>
+type CounterShard = CoordinatorShard<Counters, CounterRecord>
 
 /** Dependencies for one incarnation of a node. */
 export interface CounterWorkParts {
@@ -52,16 +52,16 @@ export class CounterWork {
     const { clock, random } = this.#parts
     while (!isOver()) {
       const partition = random.below(this.#parts.histories.length)
-      const seat = this.seat(partition)
+      const shard = this.seat(partition)
       const burst = 1 + random.below(burstMax)
-      for (let count = 0; seat !== undefined && count < burst; count++)
-        this.#start(seat, this.#anyWish())
+      for (let count = 0; shard !== undefined && count < burst; count++)
+        this.#start(shard, this.#anyWish())
       await sleep(clock, random.next() * pauseMsMax)
     }
   }
 
   /** Returns the coordinator shard of a partition, or undefined while it is not loaded on this node. */
-  seat(partition: number): CounterSeat | undefined {
+  seat(partition: number): CounterShard | undefined {
     const broker = this.#parts.broker()
     if (broker === undefined) return undefined
     if (this.#coordinated?.broker !== broker) {
@@ -69,18 +69,18 @@ export class CounterWork {
       const plan = { topic: counterTopic, newMachine, codec: counterCodec }
       this.#coordinated = { broker, counters: broker.coordinate(plan) }
     }
-    const seat = this.#coordinated.counters.seat(partitionIndex(partition))
-    return seat.ok ? seat.value : undefined
+    const shard = this.#coordinated.counters.seat(partitionIndex(partition))
+    return shard.ok ? shard.value : undefined
   }
 
   /** Sends a request. Resolves with its ID on success, and otherwise with undefined. */
-  async ask(seat: CounterSeat, wish: CounterWish): Promise<string | undefined> {
+  async ask(shard: CounterShard, wish: CounterWish): Promise<string | undefined> {
     const { name, clock, random, histories } = this.#parts
-    const history = histories[seat.partition]
+    const history = histories[shard.partition]
     const id = `${name}.${this.#count++}`
     history?.asked(id, wish)
     const deadlineAtMs = clock.nowMs() + 50 + random.below(answerMsMax)
-    const outcome = await seat.ask(
+    const outcome = await shard.ask(
       (counters) => {
         const decision = counters.decide(wish, id)
         if (decision.ok) history?.decided(id, decision.reply(offset(0)).after)
@@ -94,8 +94,8 @@ export class CounterWork {
   }
 
   /** Sends a request without waiting for it. It stays unanswered only if the process ends. */
-  #start(seat: CounterSeat, wish: CounterWish): void {
-    this.ask(seat, wish).catch(this.#parts.failed)
+  #start(shard: CounterShard, wish: CounterWish): void {
+    this.ask(shard, wish).catch(this.#parts.failed)
   }
 
   #anyWish(): CounterWish {

@@ -202,8 +202,8 @@ async function lastChange(
   const endAtMs = cluster.scheduler.nowMs() + healMsMax
   while (cluster.scheduler.nowMs() < endAtMs) {
     for (const work of works.values()) {
-      const seat = work.seat(partition)
-      const id = seat && (await work.ask(seat, { type: 'add', name: 'end' }))
+      const shard = work.seat(partition)
+      const id = shard && (await work.ask(shard, { type: 'add', name: 'end' }))
       if (id !== undefined) return id
     }
     await sleep(cluster.clock, lookAgainMs)

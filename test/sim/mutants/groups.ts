@@ -2,7 +2,7 @@
 import { type Mutant } from './mutant.ts'
 
 const group = 'src/core/coordinator/group'
-const desk = 'src/engine/coordinator/group-desk.ts'
+const shardService = 'src/engine/coordinator/group-desk.ts'
 const found = { scenario: 'groups', seedCountMax: 40 } as const
 
 /** Edits of the coordinator's state machine, the engine that runs it, and the SDK. */
@@ -70,7 +70,7 @@ export const groupMutants: readonly Mutant[] = [
   {
     ...found,
     name: "a member's session expires after a tenth of its timeout",
-    file: desk,
+    file: shardService,
     find: 'classic?.sessionTimeoutMs ?? sessionMsOfGroup',
     replacement: '(classic?.sessionTimeoutMs ?? sessionMsOfGroup) / 10',
   },
@@ -79,14 +79,14 @@ export const groupMutants: readonly Mutant[] = [
     seedCountMax: 1,
     stagedIn: 'test/unit/engine/coordinator/silent-member.test.ts',
     name: 'a timed-out member is removed although it has sent a heartbeat since',
-    file: desk,
+    file: shardService,
     find: `why === 'silent' && !this.#sessions`,
     replacement: `why === undefined && !this.#sessions`,
   },
   {
     ...found,
     name: 'a new coordinator starts no session timers for loaded members, so dead members keep their partitions',
-    file: desk,
+    file: shardService,
     find: 'for (const groupId of loaded.value.ids()) desk.#watch(groupId)',
     replacement: '',
   },

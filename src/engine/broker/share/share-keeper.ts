@@ -59,8 +59,8 @@ export class ShareKeeper {
     const topic = coordinatorTopic(this.#parts, 'share group')
     if (topic === undefined)
       return refuse('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
-    const seat = this.#coordinator.seat(coordinatorPartition(groupId, topic.partitions.length))
-    return seat.ok ? seat.value.ask(decide, context) : seat
+    const shard = this.#coordinator.seat(coordinatorPartition(groupId, topic.partitions.length))
+    return shard.ok ? shard.value.ask(decide, context) : shard
   }
 
   /** Resets or deletes state at most once. An attempt that arrived after its retry would undo the group's progress. */
@@ -106,9 +106,9 @@ export class ShareKeeper {
         missed.add(id)
         return missedBefore.has(id) && standing.isServing()
       }
-      for (const seat of this.#coordinator.seats()) {
+      for (const shard of this.#coordinator.seats()) {
         const deadlineAtMs = ports.clock.nowMs() + sweepTimeoutMs
-        await seat.ask((states) => states.decideSweep(isGone), { deadlineAtMs, mayBeOld: true })
+        await shard.ask((states) => states.decideSweep(isGone), { deadlineAtMs, mayBeOld: true })
       }
       missedBefore = missed
     }

@@ -5,13 +5,13 @@ import { refuse } from '../../../../src/core/api/error-code.ts'
 import { type GroupConfig } from '../../../../src/core/config/group-settings.ts'
 import { type Groups } from '../../../../src/core/coordinator/group/groups.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
-import { GroupDesk } from '../../../../src/engine/coordinator/group-desk.ts'
+import { GroupShardService } from '../../../../src/engine/coordinator/group-desk.ts'
 import { GroupHistory } from '../../../../src/engine/coordinator/group-history.ts'
 import { type Ports } from '../../../../src/engine/ports/ports.ts'
 import { Lifecycle } from '../../../../src/engine/runtime/lifecycle.ts'
 import { SteadyTime } from '../../../../src/engine/runtime/steady-time.ts'
 import { TimerWheel } from '../../../../src/engine/runtime/timer-wheel.ts'
-import { type Seat } from '../../../../src/engine/term/seat.ts'
+import { type CoordinatorShard } from '../../../../src/engine/term/seat.ts'
 import { GroupClerk } from '../../core/coordinator/group-clerk.ts'
 import { onBrokers } from '../broker/stage.ts'
 
@@ -19,14 +19,14 @@ const sessionTimeoutMs = 6000
 const context = { principal: 'User:u', listener: 'l', clientId: 'c', peer: 'h' }
 
 /** Opens a `GroupShardService` on the fixture's groups. Decisions with records fail while `log.isRejecting` is set. */
-async function openDesk(
+async function openService(
   ports: Ports,
   clerk: GroupClerk,
   log: { readonly isRefusing: boolean },
-): Promise<GroupDesk> {
+): Promise<GroupShardService> {
   const { clock, telemetry } = ports
   const background = new Lifecycle(telemetry)
-  const seat: Seat<Groups, GroupRecord> = {
+  const shard: CoordinatorShard<Groups, GroupRecord> = {
     partition: partitionIndex(0),
     epoch: epoch(1),
     signal: background.signal,
@@ -42,7 +42,7 @@ async function openDesk(
     },
   }
   const topics = () => clerk.view().topics
-  const opened = await GroupDesk.open(seat, {
+  const opened = await GroupShardService.open(shard, {
     ports,
     background,
     topics,
@@ -62,10 +62,10 @@ test('an expired member that sends a heartbeat before its removal is written sta
   await onBrokers(1, async (stage) => {
     const clerk = new GroupClerk()
     const log = { isRefusing: false }
-    const desk = await openDesk(stage.cluster.clientPorts(), clerk, log)
+    const service = await openService(stage.cluster.clientPorts(), clerk, log)
     const heartbeat = async (memberId: string, memberEpoch: number): Promise<number> => {
       const joining = memberEpoch === 0 && { rebalanceTimeoutMs: 60_000, topicNames: ['a'] }
-      const outcome = await desk.consumerGroupHeartbeat(
+      const outcome = await service.consumerGroupHeartbeat(
         { groupId: 'g', memberId, memberEpoch, ...joining },
         { ...context, deadlineAtMs: Infinity },
       )

@@ -92,9 +92,9 @@ test('a new leader is loading until its whole log is committed, then serves the 
   const countNow = async (): Promise<unknown> => {
     log.moved()
     await sleep(clock, 10)
-    const seat = replica.seat()
-    if (!seat.ok) return seat.code
-    const outcome = await seat.value.ask(
+    const shard = replica.shard()
+    if (!shard.ok) return shard.code
+    const outcome = await shard.value.ask(
       (counters) => counters.decide({ type: 'read', name: 'c' }, ''),
       { deadlineAtMs: clock.nowMs() + 1000 },
     )

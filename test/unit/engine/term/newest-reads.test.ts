@@ -47,11 +47,11 @@ async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
         ids.map((id) => [id, stage.node(id).node?.parts().broker()?.coordinate(plan)]),
       )
       const ask: Play['ask'] = async (id, type) => {
-        const seatOf = () => present(machines.get(id), 'a coordinator').seat(partition)
-        if (type === 'add') await stage.until(() => seatOf().ok)
-        const seat = seatOf()
+        const shardOf = () => present(machines.get(id), 'a coordinator').seat(partition)
+        if (type === 'add') await stage.until(() => shardOf().ok)
+        const shard = shardOf()
         const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')
-        const outcome = seat.ok ? await seat.value.ask(decide, { deadlineAtMs: Infinity }) : seat
+        const outcome = shard.ok ? await shard.value.ask(decide, { deadlineAtMs: Infinity }) : shard
         return outcome.ok ? outcome.value.count : outcome.code
       }
       const cut: Play['cut'] = (id, others, how = 'cut') => {

@@ -27,12 +27,12 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
     ids.map((id) => [id, stage.node(id).node?.parts().broker()?.coordinate(plan)]),
   )
   const replica = (id: number) => present(stage.replica(id, 'counters'), 'a replica')
-  const seatOf = (id: number) => present(machines.get(id), 'a coordinator').seat(partitionIndex(0))
+  const shardOf = (id: number) => present(machines.get(id), 'a coordinator').seat(partitionIndex(0))
   const ask = async (id: number, type: CounterWish['type']): Promise<number | string> => {
-    const seat = seatOf(id)
+    const shard = shardOf(id)
     const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')
     const how = { deadlineAtMs: stage.nowMs() + 1000, mayBeOld: true } as const
-    const outcome = seat.ok ? await seat.value.ask(decide, how) : seat
+    const outcome = shard.ok ? await shard.value.ask(decide, how) : shard
     return outcome.ok ? outcome.value.count : outcome.code
   }
   /** Makes another write in the directory hit a full disk while the next append is being synced. */
@@ -53,10 +53,10 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
     await stage.until(() => replica(id).isWritable())
   }
   const first = present(ids[0], 'a leader')
-  await stage.until(() => seatOf(first).ok)
+  await stage.until(() => shardOf(first).ok)
   expect(await ask(first, 'add')).toBe(1)
   await stage.sleep(1000)
-  return { replica, seatOf, ask, fillDuringAppend, makeRoom }
+  return { replica, seatOf: shardOf, ask, fillDuringAppend, makeRoom }
 }
 
 test('a coordinator serves nothing from restored records until they are committed', async () => {
