@@ -5,7 +5,7 @@ import { useEffect, useRef } from 'preact/hooks'
 import type { NodeView } from '../core/web/views.ts'
 import { apiErrorOf, barrier, enter, leave, node } from './api.ts'
 import { Access } from './pages/access.tsx'
-import { Entrance } from './pages/entrance.tsx'
+import { Login } from './pages/entrance.tsx'
 import { Group } from './pages/group.tsx'
 import { Groups } from './pages/groups.tsx'
 import { Overview } from './pages/overview.tsx'
@@ -47,7 +47,7 @@ const logo = (
 )
 
 function Console(): VNode | null {
-  if (barrier.value !== undefined) return <Entrance refusal={barrier.value}>{logo}</Entrance>
+  if (barrier.value !== undefined) return <Login refusal={barrier.value}>{logo}</Login>
   return node.value === undefined ? null : <Frame known={node.value} />
 }
 

@@ -58,7 +58,7 @@ export class HttpPort {
             await Promise.all([http.#started.node.metrics(), further?.metrics() ?? []])
           ).flat()
         },
-        door: async (request, response) => http.#answer(request, response),
+        handler: async (request, response) => http.#answer(request, response),
         tls: () => http.#started && httpProtection(http.#started).tls,
       })
       return http

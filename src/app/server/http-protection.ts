@@ -3,16 +3,16 @@
  * mutual TLS. A controller-only node uses its controller listeners instead.
  */
 import { hostname } from 'node:os'
-import { type DoorRules } from '../../core/web/admission.ts'
-import { type EntranceTls } from '../../edge/tls/entrance.ts'
+import { type AdmissionRules } from '../../core/web/admission.ts'
+import { type ServerTls } from '../../edge/tls/entrance.ts'
 import { type Logins } from '../../engine/ports/logins.ts'
 import { type OpenedListener } from './system-ports.ts'
 import { type SystemNode } from './system-node.ts'
 
 export interface HttpProtection {
-  readonly rules: DoorRules
+  readonly rules: AdmissionRules
   readonly logins: Logins | undefined
-  readonly tls: EntranceTls | undefined
+  readonly tls: ServerTls | undefined
 }
 
 export function httpProtection({ node, settings, listeners }: SystemNode): HttpProtection {

@@ -11,7 +11,7 @@ import { kafkaLines } from '../../edge/kafka/lines.ts'
 import { levelStores } from '../../edge/leveldb/level-stores.ts'
 import { openObjectStore, storeAddressOf } from '../../edge/object-store/open-store.ts'
 import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
-import { type EntranceTls } from '../../edge/tls/entrance.ts'
+import { type ServerTls } from '../../edge/tls/entrance.ts'
 import { openNodeTls } from '../../edge/tls/node-tls.ts'
 import { AccessTokens } from '../../edge/system/access-tokens.ts'
 import { systemPasswords } from '../../edge/system/system-passwords.ts'
@@ -29,7 +29,7 @@ import { threadJudge } from '../../edge/system/schema-thread.ts'
 /** An open listener and its TLS configuration. */
 export interface OpenedListener {
   readonly listen: ListenOptions
-  readonly tls: EntranceTls | undefined
+  readonly tls: ServerTls | undefined
 }
 
 /** The bundle is at the same depth in `dist` as this file is in `src`, so the relative path works for both. */
@@ -62,15 +62,15 @@ export function systemPorts(
   const inner = { clock, telemetry, entropy, transport, compressor }
   const openLeaders = partitionLeaders(inner)
   const auditLog = own['audit.log.topic']
-  const plainDoor = { openLeaders, compressor }
+  const plainServer = { openLeaders, compressor }
   const listeners = new SocketListeners({
     clock,
     telemetry,
     messageBytesMax,
     heldBytesMax,
     itemLimits: itemLimitsOf(memoryLimits().heapBytes),
-    plainDoor,
-    entranceTls: tls.entrance,
+    pubSub: plainServer,
+    serverTls: tls.server,
     isServing,
   })
   return {
@@ -83,7 +83,7 @@ export function systemPorts(
     listeners: {
       listen: async (listen) => {
         const listener = await listeners.listen(listen)
-        opened({ listen, tls: tls.entrance(listen.endpoint.listener) })
+        opened({ listen, tls: tls.server(listen.endpoint.listener) })
         return listener
       },
     },

@@ -36,7 +36,7 @@ export class RealPorts {
       telemetry,
       messageBytesMax: settings['message.max.bytes'].max,
       heldBytesMax: own['socket.memory.max.bytes'],
-      plainDoor: { openLeaders: partitionLeaders({ ...ports, transport }), compressor },
+      pubSub: { openLeaders: partitionLeaders({ ...ports, transport }), compressor },
     })
     const listen = async (options: ListenOptions): Promise<Listener> => {
       await this.#closing

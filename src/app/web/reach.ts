@@ -13,7 +13,7 @@ import { type ChangeScheduledRequest } from '../../core/api/scheduled.ts'
 import { addressText } from '../../core/client/address.ts'
 import { clusterName, type ResourceType } from '../../core/security/acl.ts'
 import { HttpRefusal, type WebCaller, type WebRequest } from '../../edge/http/routes.ts'
-import { type DoorRules } from '../../core/web/admission.ts'
+import { type AdmissionRules } from '../../core/web/admission.ts'
 import { type WebLogins } from '../../edge/http/web-logins.ts'
 import { partitionLeaders } from '../../engine/client/door-client.ts'
 import { errorOfRefusal, refusalOf } from '../../engine/client/errors.ts'
@@ -37,7 +37,7 @@ interface NodePart {
 export class NodeReach {
   /** Creates and ends console sessions. */
   readonly logins: WebLogins
-  readonly rules: DoorRules
+  readonly rules: AdmissionRules
   /** The kind of secret that the heap of this process may contain, if any. */
   readonly secretInHeap: () => string | undefined
   readonly started: SystemNode
@@ -49,10 +49,10 @@ export class NodeReach {
   readonly #channels = new Map<string, Channel>()
   readonly #parts = new Map<unknown, NodePart>()
 
-  constructor(started: SystemNode, door: Pick<NodeReach, 'logins' | 'rules' | 'secretInHeap'>) {
-    this.logins = door.logins
-    this.rules = door.rules
-    this.secretInHeap = door.secretInHeap
+  constructor(started: SystemNode, deps: Pick<NodeReach, 'logins' | 'rules' | 'secretInHeap'>) {
+    this.logins = deps.logins
+    this.rules = deps.rules
+    this.secretInHeap = deps.secretInHeap
     const { listeners, ports } = started
     const all = listeners.map(({ listen }) => listen)
     const listen = all.find((each) => each.endpoint.listener === each.interBrokerListener) ?? all[0]

@@ -4,7 +4,7 @@ import { type WebRefusal } from '../../core/web/admission.ts'
 import { itemLimitsOf } from '../../core/config/memory-plan.ts'
 import { ItemBudget } from '../../edge/listener/item-budget.ts'
 import { memoryLimits } from '../../edge/system/memory-limits.ts'
-import { WebDoor } from '../../edge/http/web-door.ts'
+import { WebServer } from '../../edge/http/web-door.ts'
 import { WebLogins } from '../../edge/http/web-logins.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { CommandError, describeFailure } from '../operations/failure.ts'
@@ -29,7 +29,7 @@ export function openWeb(started: SystemNode, { takeKey, secretInHeap }: WebOptio
   const logins = new WebLogins({ clock, logins: protection.logins, takeKey })
   const shared = new NodeReach(started, { logins, rules: protection.rules, secretInHeap })
   if (shared.listen.topics !== undefined) shared.part(Surveyor)
-  const door = new WebDoor({
+  const server = new WebServer({
     rules: protection.rules,
     logins,
     telemetry,
@@ -40,7 +40,7 @@ export function openWeb(started: SystemNode, { takeKey, secretInHeap }: WebOptio
     onDenied: shared.listen.onHttpDenied,
   })
   return {
-    answer: async (request, response) => door.answer(request, response),
+    answer: async (request, response) => server.answer(request, response),
     close: async () => shared.close(),
   }
 }

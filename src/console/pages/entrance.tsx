@@ -5,7 +5,7 @@ import { type ApiError, enter } from '../api.ts'
 import { Choice, Note, Sentence } from '../parts/basics.tsx'
 import { Input } from '../parts/change.tsx'
 
-export function Entrance({
+export function Login({
   refusal,
   children,
 }: {

@@ -12,7 +12,7 @@ export interface WebRefusal {
 }
 
 /** A node's admission rules, derived from its settings. */
-export interface DoorRules {
+export interface AdmissionRules {
   /** Callers must present a password or an access token. */
   readonly needsLogin: boolean
   /** Callers must present a client certificate. */
@@ -51,7 +51,7 @@ const address = /^(?:\d{1,3}(?:\.\d{1,3}){3}|\[[\da-f:.]+\])$/
  * top-level document, because the linking site cannot read it.
  */
 export function refusalOfPage(
-  rules: DoorRules,
+  rules: AdmissionRules,
   visit: Visit,
   isPage: boolean,
 ): WebRefusal | undefined {
@@ -83,7 +83,7 @@ export function refusalOfPage(
  * Returns the rules for a request without credentials. With `http.anonymous.enable`, they are those of a cluster
  * without authentication.
  */
-export function anonymousRules(rules: DoorRules): DoorRules {
+export function anonymousRules(rules: AdmissionRules): AdmissionRules {
   return rules.allowsAnonymous ? { ...rules, needsLogin: false, needsCertificate: false } : rules
 }
 
@@ -104,7 +104,7 @@ export function refusalOfRemote(visit: Visit): WebRefusal | undefined {
  * requests a route that is open to all hosts.
  */
 export function refusalOfCaller(
-  rules: DoorRules,
+  rules: AdmissionRules,
   visit: Visit,
   isInvited: boolean,
 ): WebRefusal | undefined {

@@ -30,7 +30,7 @@ import { loginService } from './login/login-messages.ts'
 import { ServerLogins } from './login/server-logins.ts'
 import { type Mapping } from './mapping/mapping.ts'
 import { mappings } from './mapping/table.ts'
-import { openPlainDoor, type PlainDoor, type PlainDoorOptions } from './plain/door.ts'
+import { registerPubSub, type PubSubServer, type PubSubOptions } from './plain/door.ts'
 import { reflectionServices, registerReflection } from './reflection.ts'
 import { ServerStream } from './server-stream.ts'
 import type { GrpcService } from './service.ts'
@@ -38,7 +38,7 @@ import { Sessions, type SessionsOptions } from './sessions.ts'
 import { unaryHandler } from './unary.ts'
 import { announceBounds, http2ServersOf } from './window.ts'
 
-export interface GrpcDoorOptions extends Pick<SessionsOptions, 'holdings' | 'flowControl'> {
+export interface GrpcServerOptions extends Pick<SessionsOptions, 'holdings' | 'flowControl'> {
   readonly service: Service
   /**
    * Largest record batch that any topic can be configured to accept. The frame limit is this or 1 MiB, whichever is
@@ -48,23 +48,23 @@ export interface GrpcDoorOptions extends Pick<SessionsOptions, 'holdings' | 'flo
   /** The status that the health service reports. If absent, the node counts as serving while it listens. */
   readonly isServing?: () => boolean
   /** If absent, listeners do not serve Publish and Subscribe. */
-  readonly plainDoor?: PlainDoorOptions
+  readonly pubSub?: PubSubOptions
 }
 
-interface GrpcDoorParts {
+interface GrpcServerDeps {
   readonly server: Server
   readonly service: GrpcService
   readonly streams: Set<Drainable>
 }
 
-export class GrpcDoor {
+export class GrpcServer {
   readonly #server: Server
   readonly #sessions: Sessions
   readonly #streams = new Set<Drainable>()
-  readonly #plain: PlainDoor | undefined
+  readonly #plain: PubSubServer | undefined
   readonly #injector: ConnectionInjector
 
-  constructor(options: GrpcDoorOptions) {
+  constructor(options: GrpcServerOptions) {
     const { holdings, flowControl } = options
     const { listen, clock } = options.service
     // Only produce requests and broker registrations can be larger than an ordinary frame.
@@ -89,8 +89,8 @@ export class GrpcDoor {
     const streams = this.#streams
     const services = namesOf(listen.apis)
     this.#plain =
-      options.plainDoor && listen.apis.includes('produce')
-        ? openPlainDoor(server, { ...options.plainDoor, service, streams })
+      options.pubSub && listen.apis.includes('produce')
+        ? registerPubSub(server, { ...options.pubSub, service, streams })
         : undefined
     for (const api of apisOfServices(listen.apis)) register({ server, service, streams }, api)
     registerLogin(server, service)
@@ -165,7 +165,7 @@ function apisOfServices(apis: readonly ApiName[]): readonly ApiName[] {
 }
 
 // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
-function register<A extends ApiName>(parts: GrpcDoorParts, api: A): void {
+function register<A extends ApiName>(parts: GrpcServerDeps, api: A): void {
   const { server, service, streams } = parts
   const mapping: Mapping<A> = mappings[api]
   const path = `/${mapping.service}/${mapping.method}`

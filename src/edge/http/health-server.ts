@@ -7,7 +7,7 @@ import { createServer as createPort, type Socket } from 'node:net'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type Metric } from '../../engine/ports/telemetry.ts'
 import { lookAtHead } from '../listener/bind.ts'
-import { type EntranceTls, handshakeByte, peerOf, TlsEntrance } from '../tls/entrance.ts'
+import { type ServerTls, handshakeByte, peerOf, TlsAcceptor } from '../tls/entrance.ts'
 import { processMetrics, prometheusText, prometheusType } from './prometheus.ts'
 
 /**
@@ -25,9 +25,9 @@ export interface HealthServerOptions {
   /** Collects the metrics for `/metrics`. Rejects while they are not available. */
   readonly metrics: () => Promise<readonly Metric[]>
   /** Handles all other paths. If absent, they return 404. */
-  readonly door?: (request: IncomingMessage, response: ServerResponse) => Promise<void>
+  readonly handler?: (request: IncomingMessage, response: ServerResponse) => Promise<void>
   /** Returns the TLS options, or undefined while the node has no certificate. */
-  readonly tls?: () => EntranceTls | undefined
+  readonly tls?: () => ServerTls | undefined
 }
 
 export interface HealthServer {
@@ -130,7 +130,7 @@ class Connections {
 
 /** Returns a function that passes a connection to the HTTP server, after a TLS handshake if the client starts one. */
 function accepting(server: Server, options: HealthServerOptions): (socket: Socket) => void {
-  let entrance: TlsEntrance | undefined
+  let acceptor: TlsAcceptor | undefined
   const taken = (socket: Socket): void => {
     server.emit('connection', socket)
     socket.setTimeout(idleMsMax)
@@ -143,14 +143,14 @@ function accepting(server: Server, options: HealthServerOptions): (socket: Socke
     }
     lookAtHead(socket, (head) => {
       const refused = (): void => undefined // The client reports its own TLS errors.
-      entrance ??= new TlsEntrance({
+      acceptor ??= new TlsAcceptor({
         ...tls,
         handshakeMsMax: idleMsMax,
         protocol: 'http/1.1',
         taken,
         refused,
       })
-      if (head[0] === handshakeByte) entrance.accept(socket, head)
+      if (head[0] === handshakeByte) acceptor.accept(socket, head)
       else taken(socket)
     })
   }
@@ -168,8 +168,8 @@ async function answerAny(
     const why = options.whyNotReady()
     if (why === undefined) answer(response, 200, 'ready')
     else answer(response, 503, `not ready: ${why}`)
-  } else if (options.door === undefined) answer(response, 404, 'not found')
-  else await options.door(request, response)
+  } else if (options.handler === undefined) answer(response, 404, 'not found')
+  else await options.handler(request, response)
 }
 
 function answerMetrics(response: ServerResponse, metrics: HealthServerOptions['metrics']): void {

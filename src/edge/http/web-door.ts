@@ -8,7 +8,7 @@ import { TLSSocket } from 'node:tls'
 import { anonymous } from '../../core/api/request-context.ts'
 import {
   anonymousRules,
-  type DoorRules,
+  type AdmissionRules,
   refusalOfCaller,
   refusalOfPage,
   refusalOfRemote,
@@ -33,8 +33,8 @@ import {
 } from './routes.ts'
 import { type WebLogins } from './web-logins.ts'
 
-export interface WebDoorOptions<Reach> {
-  readonly rules: DoorRules
+export interface WebServerOptions<Reach> {
+  readonly rules: AdmissionRules
   readonly logins: WebLogins
   readonly telemetry: Telemetry
   /** Limits the large bodies that are in memory together. */
@@ -70,13 +70,13 @@ interface Passage<Reach> {
   readonly abort: AbortController
 }
 
-export class WebDoor<Reach> {
-  readonly #options: WebDoorOptions<Reach>
+export class WebServer<Reach> {
+  readonly #options: WebServerOptions<Reach>
   readonly #checks = new Places(checkCountMax, 'logins')
   readonly #requests = new Places(requestCountMax, 'requests')
   #streamCount = 0
 
-  constructor(options: WebDoorOptions<Reach>) {
+  constructor(options: WebServerOptions<Reach>) {
     this.#options = options
   }
 

@@ -13,20 +13,20 @@ import { lookMs, requestBytesMax } from './limits.ts'
 import { Refusals } from '../listener/refusals.ts'
 import { ServedApis } from './served-apis.ts'
 
-export interface KafkaDoorOptions {
+export interface KafkaServerOptions {
   readonly service: Service
   readonly topics: TopicNames
   readonly holdings: Holdings
 }
 
-export class KafkaDoor {
-  readonly #options: KafkaDoorOptions
+export class KafkaServer {
+  readonly #options: KafkaServerOptions
   readonly #served: ServedApis
   readonly #refusals: Refusals
   readonly #connections = new Map<Socket, KafkaConnection>()
   #timer: Timer | undefined
 
-  constructor(options: KafkaDoorOptions) {
+  constructor(options: KafkaServerOptions) {
     this.#options = options
     this.#served = new ServedApis(options.service.listen.apis, options.topics)
     this.#refusals = new Refusals(options.service)

@@ -7,7 +7,7 @@ import { createServer, isIP, type Server, type Socket } from 'node:net'
 import { type TLSSocket } from 'node:tls'
 import type { Endpoint } from '../../core/api/endpoint.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
-import { type EntranceTls, peerOf, TlsEntrance } from '../tls/entrance.ts'
+import { type ServerTls, peerOf, TlsAcceptor } from '../tls/entrance.ts'
 import { backlogCountMax, connectionCountMax, handshakeMsMax } from './limits.ts'
 import { openFileCountMax } from './open-files.ts'
 import type { Strangers } from './strangers.ts'
@@ -18,7 +18,7 @@ export interface Takers {
   /** Absent if the listener does not serve Kafka clients. */
   readonly kafka: Accept | undefined
   /** Absent for a plaintext listener. */
-  readonly tls: EntranceTls | undefined
+  readonly tls: ServerTls | undefined
   /** Called with the reason when a connection is rejected. */
   readonly refused: (peer: string, why: string) => void
   readonly strangers: Strangers
@@ -62,7 +62,7 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
     accept.grpc(socket)
   }
   const takers = { ...accept, grpc }
-  const entrance = accept.tls && entranceOf(takers, accept.tls)
+  const acceptor = accept.tls && createTlsAcceptor(takers, accept.tls)
   const { strangers, earlyMs, refused } = accept
   const server = createServer((socket) => {
     const peer = peerOf(socket)
@@ -83,9 +83,9 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
       return
     }
     strangers.add(peer, end)
-    if (entrance !== undefined) {
+    if (acceptor !== undefined) {
       lookAtHead(socket, (head) => {
-        entrance.accept(socket, head)
+        acceptor.accept(socket, head)
       })
     } else recognise(socket, takers)
   })
@@ -123,13 +123,13 @@ function limitConnections(server: Server, refused: Takers['refused']): void {
 }
 
 /** Routes TLS connections by ALPN: gRPC clients negotiate `h2`, and Kafka clients negotiate nothing. */
-function entranceOf({ grpc, kafka, refused }: Takers, tls: EntranceTls): TlsEntrance {
+function createTlsAcceptor({ grpc, kafka, refused }: Takers, tls: ServerTls): TlsAcceptor {
   const taken = (socket: TLSSocket): void => {
     if (socket.alpnProtocol === 'h2') grpc(socket)
     else if (kafka === undefined) socket.destroy()
     else kafka(socket)
   }
-  return new TlsEntrance({ ...tls, handshakeMsMax, refused, taken })
+  return new TlsAcceptor({ ...tls, handshakeMsMax, refused, taken })
 }
 
 function recognise(socket: Socket, { grpc, kafka, refused }: Takers): void {

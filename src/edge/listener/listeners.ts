@@ -9,10 +9,10 @@ import { isEncrypted } from '../../core/config/security-protocol.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
 import type { ListenOptions, Listener, Listeners } from '../../engine/ports/transport.ts'
-import { GrpcDoor, type GrpcDoorOptions } from '../grpc/door.ts'
+import { GrpcServer, type GrpcServerOptions } from '../grpc/door.ts'
 import { FlowControl } from '../grpc/flow-control.ts'
-import { KafkaDoor } from '../kafka/door.ts'
-import { type EntranceTls, peerOf } from '../tls/entrance.ts'
+import { KafkaServer } from '../kafka/door.ts'
+import { type ServerTls, peerOf } from '../tls/entrance.ts'
 import { bind, type BoundPort } from './bind.ts'
 import { Holdings } from './holdings.ts'
 import { connectionBytesMax, frameStallMsMax, strangerCountMax } from './limits.ts'
@@ -23,7 +23,7 @@ import type { ItemLimits } from '../../core/config/memory-plan.ts'
 import { Strangers } from './strangers.ts'
 
 export interface SocketListenersOptions extends Pick<
-  GrpcDoorOptions,
+  GrpcServerOptions,
   'messageBytesMax' | 'isServing' | 'plainDoor'
 > {
   readonly clock: Clock
@@ -38,7 +38,7 @@ export interface SocketListenersOptions extends Pick<
    */
   readonly itemLimits?: ItemLimits
   /** Returns the TLS options of the named listener. */
-  readonly entranceTls?: (listener: string) => EntranceTls | undefined
+  readonly serverTls?: (listener: string) => ServerTls | undefined
 }
 
 const defaultItemLimits: ItemLimits = {
@@ -46,7 +46,7 @@ const defaultItemLimits: ItemLimits = {
   inFlightCountMax: requestItemCountMax,
 }
 
-type Shared = Pick<GrpcDoorOptions, 'holdings' | 'flowControl'> & {
+type Shared = Pick<GrpcServerOptions, 'holdings' | 'flowControl'> & {
   readonly itemBudget: ItemBudget
 }
 
@@ -80,9 +80,9 @@ export class SocketListeners implements Listeners {
 interface ListenerParts {
   readonly clock: Clock
   readonly port: BoundPort
-  readonly grpc: GrpcDoor
+  readonly grpc: GrpcServer
   /** Absent if the listener does not serve Kafka clients. */
-  readonly kafka: KafkaDoor | undefined
+  readonly kafka: KafkaServer | undefined
 }
 
 class SocketListener implements Listener {
@@ -111,11 +111,11 @@ class SocketListener implements Listener {
     const begin = (socket: Socket): void => {
       if (listen.logins === undefined) strangers.remove(peerOf(socket))
     }
-    const grpc = new GrpcDoor({ ...options, service })
-    const kafka = topics && new KafkaDoor({ service, topics, holdings })
+    const grpc = new GrpcServer({ ...options, service })
+    const kafka = topics && new KafkaServer({ service, topics, holdings })
     const port = await bind(endpoint, {
       tls: isEncrypted(protocol)
-        ? present(options.entranceTls?.(endpoint.listener), `TLS of ${endpoint.listener}`)
+        ? present(options.serverTls?.(endpoint.listener), `TLS of ${endpoint.listener}`)
         : undefined,
       refused: (peer, why) => {
         refusals.add(peer, why)

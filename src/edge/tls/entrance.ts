@@ -11,14 +11,14 @@ import type { PrincipalNames } from '../../core/certificate/principal-rules.ts'
 import type { Settings } from '../../core/config/settings.ts'
 import type { Certificates, LoadedCertificates } from './certificates.ts'
 
-export interface EntranceTls {
+export interface ServerTls {
   readonly certificates: Certificates
   readonly clientAuth: Settings['ssl.client.auth']
   /** Maps a certificate subject to a principal name. A client whose subject matches no rule is rejected. */
   readonly nameOf: PrincipalNames
 }
 
-export interface EntranceOptions extends EntranceTls {
+export interface TlsAcceptorOptions extends ServerTls {
   readonly handshakeMsMax: number
   /** The protocol to negotiate with clients that use ALPN. Default: h2. */
   readonly protocol?: 'h2' | 'http/1.1'
@@ -34,13 +34,13 @@ export const handshakeByte = 0x16
 const http2Start = 0x50524920
 const failedPrecondition = '9'
 
-export class TlsEntrance {
-  readonly #options: EntranceOptions
+export class TlsAcceptor {
+  readonly #options: TlsAcceptorOptions
   readonly #server: Server
   readonly #forPlainCallers = createHttp2Server()
   #loaded: LoadedCertificates
 
-  constructor(options: EntranceOptions) {
+  constructor(options: TlsAcceptorOptions) {
     const { certificates, clientAuth, handshakeMsMax, refused } = options
     this.#options = options
     this.#loaded = certificates.newest()

@@ -17,13 +17,13 @@ import {
   Certificates,
   type Store,
 } from './certificates.ts'
-import type { EntranceTls } from './entrance.ts'
+import type { ServerTls } from './entrance.ts'
 import { CertificateProblem } from './store.ts'
 
 /** The TLS options for a node's incoming and outgoing connections. */
 export interface NodeTls {
   /** Returns the options for accepting connections on a listener, or undefined if it is plaintext. */
-  readonly entrance: (listener: string) => EntranceTls | undefined
+  readonly server: (listener: string) => ServerTls | undefined
   /**
    * Returns the options for connecting to that listener on other nodes, or undefined if it is plaintext. A missing or
    * unknown name means the first controller listener, because the quorum is discovered by address, and its log may
@@ -59,7 +59,7 @@ export function openNodeTls(
     byListener.set(listener, certificates)
   }
   return {
-    entrance: (listener) => {
+    server: (listener) => {
       const certificates = byListener.get(listener)
       const clientAuth = settingOfListener(settings, listener, 'ssl.client.auth')
       return certificates && { certificates, clientAuth, nameOf: namesAt(settings, listener) }

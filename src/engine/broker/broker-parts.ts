@@ -16,7 +16,7 @@ import { ProducerUpkeep } from '../partitions/producer-upkeep.ts'
 import { Purgatory } from '../partitions/purgatory.ts'
 import { Repacker } from '../partitions/repacker.ts'
 import { StorageFailures } from '../partitions/storage-failures.ts'
-import { TransactionEntrance } from '../partitions/transaction-entrance.ts'
+import { TransactionVerifier } from '../partitions/transaction-entrance.ts'
 import { TimeLookup } from '../partitions/time-lookup.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
@@ -67,7 +67,7 @@ export interface OpenBroker {
 /** The components that request handlers use. */
 export interface BrokerParts extends Ground, Leading, FollowingParts {
   readonly enlist: Enlist
-  readonly entrance: TransactionEntrance
+  readonly verifier: TransactionVerifier
   readonly repacker: Repacker
   readonly schemas: SchemaRegistry
   readonly times: TimeLookup
@@ -144,7 +144,7 @@ export function makeParts(options: OpenBroker): BrokerParts {
     ...leading,
     ...makeFollowing(options, ground, leading),
     enlist: enlistHere,
-    entrance: new TransactionEntrance(enlistHere, { isGuarded: options.authorizer !== undefined }),
+    verifier: new TransactionVerifier(enlistHere, { isGuarded: options.authorizer !== undefined }),
     schemas,
     repacker: new Repacker({ ...ports, time: ground.time }),
     times: new TimeLookup(ports),

@@ -24,7 +24,7 @@ const connectTimeoutMs = 10_000
 /** Creates the `PartitionLeaders` port from the host's ports. */
 export function partitionLeaders(ports: ClientPorts): OpenPartitionLeaders {
   return (listen) =>
-    new DoorClient(
+    new PartitionLeaderClient(
       listen,
       new ClusterView(
         { ...ports, transport: transportWithin(listen, ports) },
@@ -33,7 +33,7 @@ export function partitionLeaders(ports: ClientPorts): OpenPartitionLeaders {
     )
 }
 
-class DoorClient implements PartitionLeaders {
+class PartitionLeaderClient implements PartitionLeaders {
   readonly #listen: ListenOptions
   readonly #cluster: ClusterView
 

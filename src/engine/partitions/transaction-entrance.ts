@@ -39,7 +39,7 @@ interface Gathered {
 /** Evicting a producer only costs one more request to its coordinator. */
 const ownerCountMax = 100_000
 
-export class TransactionEntrance {
+export class TransactionVerifier {
   readonly #enlist: Enlist
   readonly #turns = new Map<string, Promise<unknown>>()
   /** One entry for each write in progress. */

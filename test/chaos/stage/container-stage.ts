@@ -263,9 +263,9 @@ class ContainerStage implements Stage {
 
   async #create({ node, name, ports, proxied }: Planned, quorum: Quorum): Promise<void> {
     const { options, labels, network } = this.#around
-    const told = (listener: string, port: number, door: number | undefined): string =>
+    const told = (listener: string, port: number, proxy: number | undefined): string =>
       options.hasProxies
-        ? `${listener}://${this.#around.gateway}:${door ?? 0}`
+        ? `${listener}://${this.#around.gateway}:${proxy ?? 0}`
         : `${listener}://${name}:${port}`
     const listeners = [
       ...(node.isBroker ? ['CLIENT://0.0.0.0:7092', 'HOST://0.0.0.0:17092'] : []),
@@ -319,11 +319,11 @@ class ContainerStage implements Stage {
         host: this.#namespaces.get(node.id)?.address ?? '',
         port,
       })
-      const door = { node: node.id, host: this.#around.gateway }
+      const proxy = { node: node.id, host: this.#around.gateway }
       if (node.isBroker)
-        this.network.add({ ...door, port: proxied.grpc ?? 0, target: target(7092) })
+        this.network.add({ ...proxy, port: proxied.grpc ?? 0, target: target(7092) })
       if (node.isController)
-        this.network.add({ ...door, port: proxied.quorum ?? 0, target: target(7093) })
+        this.network.add({ ...proxy, port: proxied.quorum ?? 0, target: target(7093) })
     }
     await this.#started(node.id)
   }

@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { type Impairment, type Link, type Network } from './network.ts'
 
 /** One advertised address of a node. */
-interface Door {
+interface ProxyEndpoint {
   readonly node: number
   /** The address that the proxy listens on. */
   readonly host: string
@@ -29,8 +29,8 @@ const pieceBytes = 16 << 10
 
 export class Proxies implements Network {
   readonly #sourceOf: (socket: Socket) => number | undefined
-  readonly #doors: Door[] = []
-  readonly #servers = new Map<Door, Server>()
+  readonly #endpoints: ProxyEndpoint[] = []
+  readonly #servers = new Map<ProxyEndpoint, Server>()
   readonly #rules = new Map<string, Set<Rule>>()
   readonly #open = new Map<Socket, { readonly from: number | undefined; readonly to: number }>()
 
@@ -40,31 +40,31 @@ export class Proxies implements Network {
   }
 
   /** Registers an address of a node. The proxy does not listen until `open` is called. */
-  add(door: Door): void {
-    this.#doors.push(door)
+  add(endpoint: ProxyEndpoint): void {
+    this.#endpoints.push(endpoint)
   }
 
   /** Starts accepting connections for a node that has started. */
   async open(node: number): Promise<void> {
-    for (const door of this.#doors) {
-      if (door.node !== node || this.#servers.has(door)) continue
+    for (const endpoint of this.#endpoints) {
+      if (endpoint.node !== node || this.#servers.has(endpoint)) continue
       const server = createServer({ pauseOnConnect: true, noDelay: true }, (socket) => {
         socket.on('error', () => undefined) // The `close` handler cleans up.
-        this.#accept(door, socket).catch(() => socket.destroy())
+        this.#accept(endpoint, socket).catch(() => socket.destroy())
       })
       await new Promise<void>((resolve, reject) => {
         server.once('error', reject)
-        server.listen(door.port, door.host, resolve)
+        server.listen(endpoint.port, endpoint.host, resolve)
       })
-      this.#servers.set(door, server)
+      this.#servers.set(endpoint, server)
     }
   }
 
   /** Resets a stopped node's connections and refuses new ones, as the kernel would. */
   async shut(node: number): Promise<void> {
-    for (const [door, server] of this.#servers) {
-      if (door.node !== node) continue
-      this.#servers.delete(door)
+    for (const [endpoint, server] of this.#servers) {
+      if (endpoint.node !== node) continue
+      this.#servers.delete(endpoint)
       const closed = new Promise((resolve) => server.close(resolve))
       for (const [socket, { to }] of this.#open) if (to === node) socket.resetAndDestroy()
       await closed
@@ -72,7 +72,7 @@ export class Proxies implements Network {
   }
 
   async close(): Promise<void> {
-    for (const { node } of this.#doors) await this.shut(node)
+    for (const { node } of this.#endpoints) await this.shut(node)
   }
 
   async impair(links: readonly Link[], how: Impairment): Promise<() => Promise<number>> {
@@ -98,16 +98,16 @@ export class Proxies implements Network {
     }
   }
 
-  async #accept(door: Door, caller: Socket): Promise<void> {
+  async #accept(endpoint: ProxyEndpoint, caller: Socket): Promise<void> {
     const from = this.#sourceOf(caller)
-    const to = door.node
+    const to = endpoint.node
     for (const rule of this.#rulesOf(from, to)) {
       if (rule.how.type !== 'reset') continue
       rule.hitCount += 1
       caller.resetAndDestroy()
       return
     }
-    const callee = dial({ ...door.target(), noDelay: true })
+    const callee = dial({ ...endpoint.target(), noDelay: true })
     callee.on('error', () => undefined)
     this.#open.set(caller, { from, to })
     const end = (): void => {

@@ -35,7 +35,7 @@ import { publish, type PublishRefusal } from './publish.ts'
 import { subscribe } from './subscribe.ts'
 
 /** The dependencies of the API, in addition to those of its listener. */
-export interface PlainDoorOptions {
+export interface PubSubOptions {
   readonly openLeaders: OpenPartitionLeaders
   readonly compressor: Compressor
 }
@@ -48,15 +48,15 @@ const publishDecoder = decoderOf<wire.PublishRequest>('PublishRequest')
 const subscribeDecoder = decoderOf<wire.SubscribeRequest>('SubscribeRequest')
 
 /** The Publish/Subscribe API of one listener. */
-export interface PlainDoor {
+export interface PubSubServer {
   readonly close: () => Promise<void>
 }
 
 /** Registers Publish and Subscribe on a server. */
-export function openPlainDoor(
+export function registerPubSub(
   server: Server,
-  options: PlainDoorOptions & { readonly service: GrpcService; readonly streams: Set<Drainable> },
-): PlainDoor {
+  options: PubSubOptions & { readonly service: GrpcService; readonly streams: Set<Drainable> },
+): PubSubServer {
   const { service, streams, openLeaders, compressor } = options
   const { listen, clock } = service
   const leaders = openLeaders(listen)

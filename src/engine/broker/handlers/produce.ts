@@ -74,7 +74,7 @@ export async function produce(
   const run: ProduceRun = { parts, acks, deadlineAtMs: context.deadlineAtMs, caller: context }
   const entries = request.partitions.map((entry): AnsweredEntry | Promise<AnsweredEntry> => {
     const hosted = parts.partitions.find(entry)
-    if (hosted !== undefined && parts.entrance.mustWait(hosted, entry.records, transactionalId)) {
+    if (hosted !== undefined && parts.verifier.mustWait(hosted, entry.records, transactionalId)) {
       const writing = transactionalId !== undefined && { transactionalId, addsPartitions }
       return placeInTransaction(run, { entry, hosted, writing })
     }
@@ -111,7 +111,7 @@ async function placeInTransaction(
     return { answer: answerOf(entry, { error: refusal('INVALID_REQUEST', message) }) }
   }
   const asked = { ...writing, deadlineAtMs, records: entry.records }
-  return parts.entrance.run(hosted, asked, async (refused) => {
+  return parts.verifier.run(hosted, asked, async (refused) => {
     if (refused !== undefined) {
       const error = refusal(refused.code, `${nameOf(hosted)}: ${refused.message}`)
       return { answer: answerOf(entry, { error }) }
@@ -239,7 +239,7 @@ function whyNotKept(hosted: HostedPartition, leader: Leader, acks: Acks): ItemEr
 
 /** Validates the producer's sequence numbers. Returns `new`, the original offsets of a duplicate, or an error. */
 function judgeProducer(
-  { entrance }: BrokerParts,
+  { verifier }: BrokerParts,
   { hosted, leader, records }: RecordsToAppend,
 ): Appended | ItemError | 'new' {
   const claim = claimOf(records)
@@ -250,7 +250,7 @@ function judgeProducer(
   }
   // Non-transactional records need no transactional ID. They would consume the sequence numbers of the producer's
   // current or next transaction, whose real records would then be treated as duplicates.
-  if (!isTransactional(records, 0) && entrance.isOfTransactions(hosted, claim.producerId)) {
+  if (!isTransactional(records, 0) && verifier.isOfTransactions(hosted, claim.producerId)) {
     const message = `${nameOf(hosted)}: producer ${claim.producerId} has a transactional ID, but these records are outside of a transaction: use a non-transactional producer`
     return refusal('INVALID_TXN_STATE', message)
   }

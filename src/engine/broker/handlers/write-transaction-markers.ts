@@ -69,7 +69,7 @@ async function writeOne(
     if (!outcome.ok) return outcome
     return outcome.value.hasNext ? hasNext : undefined
   }
-  const { metadata, partitions, appender, purgatory, announcer, entrance, ports } = parts
+  const { metadata, partitions, appender, purgatory, announcer, verifier, ports } = parts
   const topicId = metadata.current().topicIds.get(topic)
   const hosted = topicId === undefined ? undefined : partitions.find({ topicId, partition })
   const leader = hosted?.state.leader()
@@ -93,7 +93,7 @@ async function writeOne(
     endOffset = appender.append(hosted, leader, bytes).endOffset
     announcer.moved(hosted)
   }
-  const done = isThere && entrance.isEntering(hosted, producerId) ? hasNext : undefined
+  const done = isThere && verifier.isEntering(hosted, producerId) ? hasNext : undefined
   const { leaderEpoch } = leader.registration()
   return new Promise((resolve) => {
     purgatory.parkAppend(hosted, {

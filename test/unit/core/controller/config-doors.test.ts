@@ -11,8 +11,8 @@ import { createTopics } from '../../../../src/core/wire/apis/topics.ts'
 import { Clerk } from '../../../golden/controller/clerk.ts'
 import { planned } from '../wire/planned.ts'
 
-const doors = ['the SDK', 'the Kafka protocol'] as const
-type Door = (typeof doors)[number]
+const protocols = ['the SDK', 'the Kafka protocol'] as const
+type Protocol = (typeof protocols)[number]
 
 const names: Readonly<Record<ConfigResource['type'], string>> = {
   topic: 't',
@@ -33,40 +33,45 @@ function withTopic(): Clerk {
 }
 
 /** Creates the topic `new` with one config, and returns the error code or `ok`. */
-function create(clerk: Clerk, door: Door, name: string, value: string): string {
+function create(clerk: Clerk, protocol: Protocol, name: string, value: string): string {
   const topic = { name: 'new', numPartitions: 1, replicationFactor: 1, assignments: [] }
   const asked = { topics: [{ ...topic, configs: [{ name, value }] }], validateOnly: false }
   const [request] = planned(createTopics, asked, { ok: true, value: { topics: [{ name: 'new' }] } })
   const configs =
-    door === 'the SDK' ? { [name]: value } : (request as CreateTopicsRequest).topics[0]?.configs
+    protocol === 'the SDK' ? { [name]: value } : (request as CreateTopicsRequest).topics[0]?.configs
   const outcome = clerk.create('new', { configs: configs ?? {} })
   return outcome.ok ? (outcome.value.topics[0]?.error?.code ?? 'ok') : outcome.code
 }
 
 function alter(
   clerk: Clerk,
-  door: Door,
+  protocol: Protocol,
   type: ConfigResource['type'],
   config: { readonly name: string; readonly value: string | null },
 ): string {
-  const { name, value } = door === 'the SDK' ? config : fromKafka(type, config)
+  const { name, value } = protocol === 'the SDK' ? config : fromKafka(type, config)
   const outcome = clerk.configure({ type, name: names[type] }, name, value ?? undefined)
   return outcome.ok ? (outcome.value.resources[0]?.error?.code ?? 'ok') : outcome.code
 }
 
 const inherited = ['constructor', '__proto__', 'toString', 'hasOwnProperty']
 
-test.each(doors)('Object.prototype members are not valid config keys through %s', (door) => {
-  const clerk = withTopic()
-  for (const name of [...inherited, 'listener.name.client.constructor']) {
-    expect(create(clerk, door, name, '1'), name).toBe('INVALID_CONFIG')
-    for (const type of types) {
-      for (const value of ['1', null])
-        expect(alter(clerk, door, type, { name, value }), `${type} ${name}`).toBe('INVALID_CONFIG')
-      expect([typeOf(type, name), isList(type, name)]).toEqual([0, false])
+test.each(protocols)(
+  'Object.prototype members are not valid config keys through %s',
+  (protocol) => {
+    const clerk = withTopic()
+    for (const name of [...inherited, 'listener.name.client.constructor']) {
+      expect(create(clerk, protocol, name, '1'), name).toBe('INVALID_CONFIG')
+      for (const type of types) {
+        for (const value of ['1', null])
+          expect(alter(clerk, protocol, type, { name, value }), `${type} ${name}`).toBe(
+            'INVALID_CONFIG',
+          )
+        expect([typeOf(type, name), isList(type, name)]).toEqual([0, false])
+      }
     }
-  }
-})
+  },
+)
 
 test.each(inherited)('a topic may be named %s', (name) => {
   const clerk = withTopic()
@@ -86,20 +91,20 @@ test.each([
     { 'max.message.bytes': String(settings['message.max.bytes'].max) },
   ],
 ])('a topic accepts %s=%s through every protocol', (name, value, stored) => {
-  for (const door of doors) {
+  for (const protocol of protocols) {
     const clerk = withTopic()
-    expect(create(clerk, door, name, value)).toBe('ok')
-    expect(alter(clerk, door, 'topic', { name, value })).toBe('ok')
+    expect(create(clerk, protocol, name, value)).toBe('ok')
+    expect(alter(clerk, protocol, 'topic', { name, value })).toBe('ok')
     expect(clerk.image().configs.get('topic/new')).toEqual(stored)
     expect(clerk.image().configs.get('topic/t')).toEqual(stored)
-    expect(alter(clerk, door, 'topic', { name, value: null })).toBe('ok')
+    expect(alter(clerk, protocol, 'topic', { name, value: null })).toBe('ok')
     expect(clerk.image().configs.get('topic/t') ?? {}).toEqual({})
   }
 })
 
-test.each(doors)(
+test.each(protocols)(
   'an invalid flush.messages value is rejected through %s instead of disabling fsync',
-  (door) => {
-    expect(create(withTopic(), door, 'flush.messages', 'always')).toBe('INVALID_CONFIG')
+  (protocol) => {
+    expect(create(withTopic(), protocol, 'flush.messages', 'always')).toBe('INVALID_CONFIG')
   },
 )

@@ -11,13 +11,13 @@ import { nativeCompressor } from '../../../../src/edge/compression/codecs.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { systemEntropy } from '../../../../src/edge/system/system-entropy.ts'
 import { partitionLeaders } from '../../../../src/engine/client/door-client.ts'
-import { type PlainDoorOptions } from '../../../../src/edge/grpc/plain/door.ts'
+import { type PubSubOptions } from '../../../../src/edge/grpc/plain/door.ts'
 import { type CallerLogin } from '../../../../src/edge/grpc/login/caller-login.ts'
 import { SocketListeners } from '../../../../src/edge/listener/listeners.ts'
 import { GrpcTransport, type GrpcTransportOptions } from '../../../../src/edge/grpc/transport.ts'
 import { apiNames } from '../../../../src/core/api/operations.ts'
 import { type CallerTls } from '../../../../src/edge/tls/caller.ts'
-import { type EntranceTls } from '../../../../src/edge/tls/entrance.ts'
+import { type ServerTls } from '../../../../src/edge/tls/entrance.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { type Logins } from '../../../../src/engine/ports/logins.ts'
 import { type Telemetry } from '../../../../src/engine/ports/telemetry.ts'
@@ -84,10 +84,10 @@ export async function serve(
     readonly port?: number
     readonly apis?: readonly ApiName[]
     readonly heldBytesMax?: number
-    readonly hasPlainDoor?: true
+    readonly hasPubSub?: true
     readonly clock?: Clock
     readonly topics?: TopicNames
-    readonly tls?: EntranceTls
+    readonly tls?: ServerTls
     readonly telemetry?: Telemetry
     readonly logins?: Logins
     readonly loginMsMax?: ListenOptions['loginMsMax']
@@ -98,11 +98,11 @@ export async function serve(
     ...surroundings,
     ...(options.clock && { clock: options.clock }),
     ...(options.telemetry && { telemetry: options.telemetry }),
-    entranceTls: () => options.tls,
+    serverTls: () => options.tls,
     messageBytesMax: 1024 * 1024,
     heldBytesMax: options.heldBytesMax ?? 128 * 1024 * 1024,
-    ...(options.hasPlainDoor && {
-      plainDoor: plainDoor(),
+    ...(options.hasPubSub && {
+      pubSub: pubSubOptions(),
     }),
   })
   return listeners.listen({
@@ -120,7 +120,7 @@ export async function serve(
 }
 
 /** The dependencies of Publish and Subscribe, as in a real node. */
-export function plainDoor(): PlainDoorOptions {
+export function pubSubOptions(): PubSubOptions {
   const compressor = nativeCompressor()
   const transport = new GrpcTransport(surroundings)
   const ports = { ...surroundings, entropy: systemEntropy(), transport, compressor }

@@ -324,7 +324,7 @@ test('a hundred concurrent large Publish calls get backpressure, not rejections'
       },
       produce: async () => Promise.resolve(producedAt(1)),
     },
-    { heldBytesMax: 45 * mib, hasPlainDoor: true },
+    { heldBytesMax: 45 * mib, hasPubSub: true },
   )
   const { port } = listener.endpoint
   const plain = new Client(`127.0.0.1:${port}`, credentials.createInsecure())
@@ -386,7 +386,7 @@ test('a Publish request counts against the pool until it completes', async () =>
         return Promise.resolve(producedAt(sizes.length))
       },
     },
-    { heldBytesMax: 2 * mib, hasPlainDoor: true },
+    { heldBytesMax: 2 * mib, hasPubSub: true },
   )
   const { port } = listener.endpoint
   const plain = new Client(`127.0.0.1:${port}`, credentials.createInsecure())

@@ -21,7 +21,7 @@ import type * as wire from '../../../../src/edge/grpc/messages.ts'
 import type { Written } from '../../../../src/edge/grpc/messages.ts'
 import { type Logins } from '../../../../src/engine/ports/logins.ts'
 import { type Listener, type ListenOptions } from '../../../../src/engine/ports/transport.ts'
-import { type Answers, cluster, handlerOf, plainDoor, surroundings, topic } from './fixture.ts'
+import { type Answers, cluster, handlerOf, pubSubOptions, surroundings, topic } from './fixture.ts'
 
 test('a subscriber receives the key, value, headers and timestamp of a published record', async () => {
   await using house = await open({ leaders: [1] })
@@ -196,7 +196,7 @@ async function open(options: {
       ...surroundings,
       messageBytesMax: 1024 * 1024,
       heldBytesMax: 128 * 1024 * 1024,
-      plainDoor: plainDoor(),
+      pubSub: pubSubOptions(),
     }).listen({
       endpoint: { listener: 'CLIENT', host: '127.0.0.1', port: 0 },
       clusterId: cluster,

@@ -28,7 +28,7 @@ interface Method {
 let listener: Listener
 
 beforeAll(async () => {
-  listener = await serve({}, { hasPlainDoor: true })
+  listener = await serve({}, { hasPubSub: true })
 })
 
 afterAll(async () => {

@@ -96,7 +96,7 @@ test('an unread Subscribe call stays within the memory limit for connections', a
         })
       },
     },
-    { hasPlainDoor: true, heldBytesMax: 128 * mib },
+    { hasPubSub: true, heldBytesMax: 128 * mib },
   )
   const before = process.memoryUsage().arrayBuffers
   const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)

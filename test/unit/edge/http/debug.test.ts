@@ -4,11 +4,11 @@ import { afterAll, expect, test } from 'vitest'
 import { debugRoutes } from '../../../../src/edge/http/debug.ts'
 import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
 import { ItemBudget } from '../../../../src/edge/listener/item-budget.ts'
-import { WebDoor } from '../../../../src/edge/http/web-door.ts'
+import { WebServer } from '../../../../src/edge/http/web-door.ts'
 import { WebLogins } from '../../../../src/edge/http/web-logins.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 
-const door = new WebDoor({
+const server = new WebServer({
   rules: {
     needsLogin: false,
     needsCertificate: false,
@@ -33,7 +33,7 @@ const { port, close } = await openHealthServer({
   port: 0,
   whyNotReady: () => undefined,
   metrics: async () => Promise.resolve([]),
-  door: async (asked, response) => door.answer(asked, response),
+  handler: async (asked, response) => server.answer(asked, response),
 })
 
 afterAll(close)

@@ -7,15 +7,15 @@ import { text } from 'node:stream/consumers'
 import { expect, test, vi } from 'vitest'
 import { refuse } from '../../../../src/core/api/error-code.ts'
 import { readPlain } from '../../../../src/core/security/plain.ts'
-import { type DoorRules } from '../../../../src/core/web/admission.ts'
+import { type AdmissionRules } from '../../../../src/core/web/admission.ts'
 import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
 import { type RouteFamily } from '../../../../src/edge/http/routes.ts'
 import { ItemBudget } from '../../../../src/edge/listener/item-budget.ts'
-import { WebDoor } from '../../../../src/edge/http/web-door.ts'
+import { WebServer } from '../../../../src/edge/http/web-door.ts'
 import { WebLogins } from '../../../../src/edge/http/web-logins.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { Certificates } from '../../../../src/edge/tls/certificates.ts'
-import { type EntranceTls } from '../../../../src/edge/tls/entrance.ts'
+import { type ServerTls } from '../../../../src/edge/tls/entrance.ts'
 import { type Logins } from '../../../../src/engine/ports/logins.ts'
 import { Authority } from '../../../processes/certificates.ts'
 
@@ -79,7 +79,7 @@ function family(audience: RouteFamily<unknown>['audience']): RouteFamily<unknown
   }
 }
 
-async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<Served> {
+async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promise<Served> {
   const rules = {
     needsLogin: false,
     needsCertificate: false,
@@ -113,7 +113,7 @@ async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<S
     logins: rules.needsLogin ? users : undefined,
     takeKey: (key) => keys.delete(key),
   })
-  const door = new WebDoor({
+  const server = new WebServer({
     rules,
     logins,
     telemetry: surroundings.telemetry,
@@ -131,7 +131,7 @@ async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<S
     port: 0,
     whyNotReady: () => undefined,
     metrics: async () => Promise.resolve([]),
-    door: async (asked, response) => door.answer(asked, response),
+    handler: async (asked, response) => server.answer(asked, response),
     tls: () => tls,
   })
   const open: Served['open'] = async (path, { body, ...options } = {}) =>
@@ -150,9 +150,9 @@ async function serve(own: Partial<DoorRules> = {}, tls?: EntranceTls): Promise<S
 }
 
 test('a route receives its decoded path parameters and body, and errors use the format of its family', async () => {
-  await using door = await serve()
+  await using server = await serve()
   const post = async (path: string, body: string, headers = {}): Promise<string> => {
-    const answer = await door.ask(path, { method: 'POST', body, headers })
+    const answer = await server.ask(path, { method: 'POST', body, headers })
     return `${answer.status} ${answer.headers['content-type']} ${answer.text}`
   }
   expect(await post('/near/a%2Fb%20c', '\uFEFF{"n":1}')).toBe(
@@ -191,19 +191,19 @@ test.each([
   ['/all', elsewhere, 200],
   ['/metrics', elsewhere, 200],
 ])('without authentication, %s with %j gets %d', async (path, headers, status) => {
-  await using door = await serve()
-  expect((await door.ask(path, { headers })).status).toBe(status)
+  await using server = await serve()
+  expect((await server.ask(path, { headers })).status).toBe(status)
 })
 
 test('the printed key works once, and its session lasts until it is ended', async () => {
-  await using door = await serve()
+  await using server = await serve()
   const statusWith = async (authorization: string): Promise<number> =>
-    (await door.ask('/near', { headers: { ...elsewhere, authorization } })).status
+    (await server.ask('/near', { headers: { ...elsewhere, authorization } })).status
   expect(await statusWith('Key the-key')).toBe(200)
   expect(await statusWith('Key the-key')).toBe(403)
-  const session = `Session ${door.logins.begin('Key the-key')}`
+  const session = `Session ${server.logins.begin('Key the-key')}`
   expect(await statusWith(session)).toBe(200)
-  door.logins.end(session)
+  server.logins.end(session)
   expect(await statusWith(session)).toBe(403)
 })
 
@@ -212,78 +212,82 @@ test('with authentication, API routes require credentials, remote clients requir
   const own = [{ path: authority.issue('node', { subject: '/CN=node' }), password: '' }]
   const certificates = new Certificates({ own }, surroundings)
   const tls = { certificates, clientAuth: 'none', nameOf: (name: string) => name } as const
-  await using door = await serve({ needsLogin: true }, tls)
+  await using server = await serve({ needsLogin: true }, tls)
   const ann = { authorization: basic('ann:a:b') }
 
-  const stranger = await door.ask('/all')
+  const stranger = await server.ask('/all')
   expect(stranger).toMatchObject({ status: 401, text: '{"all":"LOGIN_REQUIRED"}' })
   expect(stranger.headers['www-authenticate']).toMatch(/^Basic/)
-  expect((await door.ask('/near', { headers: { authorization: basic('ann:a') } })).status).toBe(401)
-  expect((await door.ask('/near', { headers: { authorization: 'Key the-key' } })).status).toBe(401)
-  expect((await door.ask('/near', { headers: ann })).text).toBe('"User:ann"')
+  expect((await server.ask('/near', { headers: { authorization: basic('ann:a') } })).status).toBe(
+    401,
+  )
+  expect((await server.ask('/near', { headers: { authorization: 'Key the-key' } })).status).toBe(
+    401,
+  )
+  expect((await server.ask('/near', { headers: ann })).text).toBe('"User:ann"')
   const headers = { ...ann, ...elsewhere }
-  expect((await door.ask('/near', { headers })).text).toBe('{"near":"TLS_REQUIRED"}')
-  expect((await door.ask('/near', { headers, ca: authority.text })).text).toBe('"User:ann"')
+  expect((await server.ask('/near', { headers })).text).toBe('{"near":"TLS_REQUIRED"}')
+  expect((await server.ask('/near', { headers, ca: authority.text })).text).toBe('"User:ann"')
 
-  const session = { authorization: `Session ${door.logins.begin(ann.authorization)}` }
-  expect((await door.ask('/near', { headers: session })).text).toBe('"User:ann"')
-  door.passwords.set('ann', 'another')
-  expect((await door.ask('/near', { headers: session })).status).toBe(401)
+  const session = { authorization: `Session ${server.logins.begin(ann.authorization)}` }
+  expect((await server.ask('/near', { headers: session })).text).toBe('"User:ann"')
+  server.passwords.set('ann', 'another')
+  expect((await server.ask('/near', { headers: session })).status).toBe(401)
 })
 
 test('if the cluster requires client certificates, local clients need one too', async () => {
-  await using door = await serve({ needsCertificate: true })
-  expect((await door.ask('/all')).text).toBe('{"all":"CERTIFICATE_REQUIRED"}')
-  expect((await door.ask('/livez')).status).toBe(200)
+  await using server = await serve({ needsCertificate: true })
+  expect((await server.ask('/all')).text).toBe('{"all":"CERTIFICATE_REQUIRED"}')
+  expect((await server.ask('/livez')).status).toBe(200)
 })
 
 test('/livez responds despite many streams and idle connections, and the streams stay open', async () => {
-  await using door = await serve()
+  await using server = await serve()
   const streams: IncomingMessage[] = []
-  for (let count = 0; count < 70; count++) streams.push(await door.open('/near/long/events'))
+  for (let count = 0; count < 70; count++) streams.push(await server.open('/near/long/events'))
   expect(streams.filter(({ statusCode }) => statusCode === 429)).toHaveLength(6)
   const idle = []
   for (let count = 0; count < 600; count++) {
-    const socket = connect(door.port, '127.0.0.1').on('error', () => undefined)
+    const socket = connect(server.port, '127.0.0.1').on('error', () => undefined)
     idle.push(socket)
     await once(socket, 'connect')
   }
 
-  expect((await door.ask('/livez')).text).toBe('live')
-  expect((await door.ask('/near')).status).toBe(200)
+  expect((await server.ask('/livez')).text).toBe('live')
+  expect((await server.ask('/near')).status).toBe(200)
   expect(String(streams[0]?.read())).toBe('event: first\nid: 7\ndata: "a\\nb"\n\n')
   expect(streams[0]?.destroyed).toBe(false)
   for (const each of [...idle, ...streams]) each.destroy()
 })
 
 test('pending password checks and page requests with a missing body do not occupy request slots', async () => {
-  await using door = await serve({ needsLogin: true })
+  await using server = await serve({ needsLogin: true })
   const headers = { authorization: basic('slow:wrong') }
-  const wrong = Array.from({ length: 130 }, async () => door.ask('/near', { headers }))
-  await vi.waitUntil(() => door.slowChecks.length === wrong.length, { timeout: 20_000 })
-  expect((await door.ask('/page', { headers: { 'content-length': '10' } })).status).toBe(200)
+  const wrong = Array.from({ length: 130 }, async () => server.ask('/near', { headers }))
+  await vi.waitUntil(() => server.slowChecks.length === wrong.length, { timeout: 20_000 })
+  expect((await server.ask('/page', { headers: { 'content-length': '10' } })).status).toBe(200)
   const ann = { authorization: basic('ann:a:b') }
-  expect((await door.ask('/near', { headers: ann })).status).toBe(200)
-  for (const end of door.slowChecks) end()
+  expect((await server.ask('/near', { headers: ann })).status).toBe(200)
+  for (const end of server.slowChecks) end()
   expect(new Set((await Promise.all(wrong)).map(({ status }) => status))).toEqual(new Set([401]))
 })
 
 test('while failed authentications keep all connections busy, a new connection survives to send its request', async () => {
-  await using door = await serve({ needsLogin: true })
+  await using server = await serve({ needsLogin: true })
   const headOf = (login: string): string =>
     `GET /near HTTP/1.1\r\nhost: localhost\r\nauthorization: ${basic(login)}\r\n\r\n`
   const sockets: Socket[] = []
   const tryWrong = async (count: number): Promise<void> => {
-    const checkCount = door.slowChecks.length + count
+    const checkCount = server.slowChecks.length + count
     for (let index = 0; index < count; index++) {
-      const socket = connect(door.port, '127.0.0.1').on('error', () => undefined)
+      const socket = connect(server.port, '127.0.0.1').on('error', () => undefined)
       socket.write(headOf('slow:wrong'))
       sockets.push(socket)
     }
-    await vi.waitUntil(() => door.slowChecks.length === checkCount, { timeout: 20_000 })
+    await vi.waitUntil(() => server.slowChecks.length === checkCount, { timeout: 20_000 })
   }
   await tryWrong(511)
-  const late = connect(door.port, '127.0.0.1')
+  const late = connect(server.port, '127.0.0.1')
   await once(late, 'connect')
   await tryWrong(1)
   late.write(headOf('ann:a:b'))

@@ -34,15 +34,15 @@ test('outgoing TLS follows the protocol map, and an unknown listener name means 
   const isEncrypted = names.map((name) => tls.caller(name) !== undefined)
   expect(isEncrypted).toEqual([false, false, true, true, true, true])
   expect(names.map((name) => tls.caller(name?.toLowerCase()) !== undefined)).toEqual(isEncrypted)
-  expect(tls.entrance('CLIENT')).toBe(undefined)
-  expect(tls.entrance('SECURE')?.clientAuth).toBe('none')
+  expect(tls.server('CLIENT')).toBe(undefined)
+  expect(tls.server('SECURE')?.clientAuth).toBe('none')
 })
 
 test('TLS versions and cipher suites follow the settings', () => {
   const own = { ...halfway, 'ssl.keystore.location': node }
   const allowedBy = (values: Readonly<Record<string, string>>): unknown =>
     open({ ...own, ...values })
-      .entrance('SECURE')
+      .server('SECURE')
       ?.certificates.newest().pem
   expect(allowedBy({ 'ssl.enabled.protocols': 'TLSv1.3' })).toMatchObject({ minVersion: 'TLSv1.3' })
   expect(allowedBy({ 'ssl.enabled.protocols': 'TLSv1.2,TLSv1.1' })).toMatchObject({
@@ -71,32 +71,32 @@ const effects: readonly (readonly [
   (tls: NodeTls, listener: string) => unknown,
   unknown,
 ])[] = [
-  ['ssl.client.auth', 'required', (tls, at) => tls.entrance(at)?.clientAuth, 'required'],
+  ['ssl.client.auth', 'required', (tls, at) => tls.server(at)?.clientAuth, 'required'],
   ['ssl.truststore.location', authority.file, authorityCount, 1],
   ['ssl.truststore.certificates', authority.text, authorityCount, 1],
   ['ssl.endpoint.identification.algorithm', '', (tls, at) => tls.caller(at)?.checksHost, false],
   [
     'ssl.enabled.protocols',
     'TLSv1.3',
-    (tls, at) => tls.entrance(at)?.certificates.newest().pem.minVersion,
+    (tls, at) => tls.server(at)?.certificates.newest().pem.minVersion,
     'TLSv1.3',
   ],
   [
     'ssl.cipher.suites',
     'TLS_AES_256_GCM_SHA384',
-    (tls, at) => tls.entrance(at)?.certificates.newest().pem.ciphers,
+    (tls, at) => tls.server(at)?.certificates.newest().pem.ciphers,
     'TLS_AES_256_GCM_SHA384',
   ],
   [
     'ssl.principal.mapping.rules',
     'RULE:^CN=(.*?),.*$/$1/',
-    (tls, at) => tls.entrance(at)?.nameOf('CN=ann,O=Example'),
+    (tls, at) => tls.server(at)?.nameOf('CN=ann,O=Example'),
     'ann',
   ],
 ]
 
 function authorityCount(tls: NodeTls, listener: string): number | undefined {
-  return tls.entrance(listener)?.certificates.newest().pem.ca?.length
+  return tls.server(listener)?.certificates.newest().pem.ca?.length
 }
 
 test.each(effects)(
@@ -126,5 +126,5 @@ test('a certificate and its key may be in separate files', () => {
   const own = { ...halfway, 'ssl.keystore.location': `${node}.crt` }
   expect(() => open(own)).toThrow('key')
   const tls = open({ ...own, 'ssl.key.location': `${node}.key` })
-  expect(tls.entrance('SECURE')?.certificates.newest().pem.key).toContain('PRIVATE KEY')
+  expect(tls.server('SECURE')?.certificates.newest().pem.key).toContain('PRIVATE KEY')
 })
