@@ -53,7 +53,7 @@ function Console(): VNode | null {
 
 function Frame({ known }: { readonly known: NodeView }): VNode {
   const names = known.roles.includes('broker') ? Object.keys(pages) : ['quorum']
-  const [current = names[0] ?? '', name, tab] = place.value.parts
+  const [current = names[0] ?? '', name, tab] = place.value.segments
   const page = names.includes(current) ? pages[current] : undefined
   const main = useRef<HTMLElement>(null)
   // Move the focus to the new page, so that screen readers and the keyboard continue there and not in the menu.

@@ -5,7 +5,7 @@
 import { signal } from '@preact/signals'
 
 export interface Place {
-  readonly parts: readonly string[]
+  readonly segments: readonly string[]
   readonly query: Readonly<Record<string, string>>
 }
 
@@ -18,16 +18,16 @@ addEventListener('hashchange', () => {
 })
 
 /** Builds a link, as in `link(['topics', 'orders'], { partition: 3 })`. Empty values are omitted. */
-export function link(parts: readonly string[], query: Query = {}): string {
+export function link(segments: readonly string[], query: Query = {}): string {
   const given = Object.entries(query).flatMap(([name, value = '']) =>
     value === '' ? [] : [[name, String(value)]],
   )
-  return `#/${parts.map(encodeURIComponent).join('/')}${given.length === 0 ? '' : `?${new URLSearchParams(given)}`}`
+  return `#/${segments.map(encodeURIComponent).join('/')}${given.length === 0 ? '' : `?${new URLSearchParams(given)}`}`
 }
 
 /** Updates the query of the current route without adding a browser history entry. */
 export function adjust(changes: Query): void {
-  history.replaceState(null, '', link(place.value.parts, { ...place.value.query, ...changes }))
+  history.replaceState(null, '', link(place.value.segments, { ...place.value.query, ...changes }))
   place.value = read()
 }
 
@@ -43,12 +43,12 @@ export function recordLink(at: {
 function read(): Place {
   const [, path = '', query = ''] = /^#\/([^?]*)\??(.*)$/.exec(location.hash) ?? []
   try {
-    const parts = path.split('/').filter((part) => part !== '')
+    const segments = path.split('/').filter((part) => part !== '')
     return {
-      parts: parts.map(decodeURIComponent),
+      segments: segments.map(decodeURIComponent),
       query: Object.fromEntries(new URLSearchParams(query)),
     }
   } catch {
-    return { parts: [path], query: {} }
+    return { segments: [path], query: {} }
   }
 }

@@ -8,7 +8,7 @@ import { type Settings } from '../core/config/settings.ts'
 import { parseSettings } from '../core/config/parse.ts'
 import { SluiceError } from '../engine/client/errors.ts'
 import { formatNode } from '../engine/node/format-node.ts'
-import { Node, type NodeParts } from '../engine/node/node.ts'
+import { Node, type NodeInternals } from '../engine/node/node.ts'
 import { StartFailure } from '../engine/node/start-failure.ts'
 import { StorageFault, TransportFault } from '../engine/ports/fault.ts'
 import { type Clock } from '../engine/ports/clock.ts'
@@ -46,7 +46,7 @@ export interface ClusterNode {
  * Called each time a node has started, with the ports of its process. Work that uses these ports is paused and killed
  * together with the process.
  */
-export type StartedNode = (node: ClusterNode, parts: NodeParts, ports: Ports) => void
+export type StartedNode = (node: ClusterNode, deps: NodeInternals, ports: Ports) => void
 
 /** Wraps or replaces the simulated ports of a node's new process. The ports end with the process. */
 export type PortsOfNode = (node: ClusterNode, process: SimProcess, ports: Ports) => Ports
@@ -204,7 +204,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     }).then((started) => {
       if (node.life !== life || node.machine.process() === undefined) return
       node.node = started
-      this.#onStarted?.(node, started.parts(), ports)
+      this.#onStarted?.(node, started.internals(), ports)
     }, failed)
   }
 
@@ -220,8 +220,8 @@ export class SimCluster<T extends Timeline = SimScheduler> {
   }
 
   /** Returns a node's components, or undefined while it is not running. */
-  partsOf(node: ClusterNode): NodeParts | undefined {
-    return node.node?.parts()
+  partsOf(node: ClusterNode): NodeInternals | undefined {
+    return node.node?.internals()
   }
 
   #newMachine(host: string, wallSkewMs: number): SimMachine {

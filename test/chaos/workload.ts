@@ -7,7 +7,7 @@ import { type Client, type ClientOptions } from '../../src/app/sdk/index.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
 import { SideWork } from '../../src/sim/cluster/side-work.ts'
 import { TopicChurn } from '../../src/sim/cluster/topic-churn.ts'
-import { ConsumerWork, ProducerWork, type WorkloadParts } from '../../src/sim/cluster/workload.ts'
+import { ConsumerWork, ProducerWork, type WorkloadDeps } from '../../src/sim/cluster/workload.ts'
 import { type HistoryEvent, type Violation } from '../../src/sim/checker/history.ts'
 import { HistoryChecker } from '../../src/sim/checker/history-checker.ts'
 import { Guests } from './clients/guests.ts'
@@ -44,7 +44,7 @@ export class Workload {
     this.#plan = plan
     const random = seededRandom(`workload/${plan.seed}`)
     const clock = systemClock()
-    const parts: WorkloadParts = {
+    const deps: WorkloadDeps = {
       topics: [{ name: workTopic, partitionCount: plan.partitionCount }],
       clock,
       isCompacted: false,
@@ -62,9 +62,9 @@ export class Workload {
     this.#client = reading
     this.#clients = [reading, churning, ...sending]
     this.#producers = sending.map(
-      (client, index) => new ProducerWork(parts, `p${index}`, client, random.fork(`p${index}`)),
+      (client, index) => new ProducerWork(deps, `p${index}`, client, random.fork(`p${index}`)),
     )
-    this.#consumer = new ConsumerWork(parts, 'c', reading)
+    this.#consumer = new ConsumerWork(deps, 'c', reading)
     this.#churn = new SideWork(new TopicChurn(churning, random.fork('churn'), replicationFactor), {
       random: random.fork('churn-pauses'),
       pauseMsMax: churnPauseMsMax,

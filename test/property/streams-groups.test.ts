@@ -30,7 +30,7 @@ const blank = {
   copartitionGroups: [],
 } as const
 
-const parts: readonly SubtopologySpec[] = [
+const subtopologies: readonly SubtopologySpec[] = [
   { ...blank, id: '0', sourceTopics: ['a'], repartitionSinkTopics: ['g-words-repartition'] },
   {
     ...blank,
@@ -46,7 +46,7 @@ const parts: readonly SubtopologySpec[] = [
     changelogTopics: [{ name: 'g-b-changelog', configs: {} }],
   },
 ]
-const topology: TopologySpec = { epoch: 0, subtopologies: parts }
+const topology: TopologySpec = { epoch: 0, subtopologies }
 const caller = { clientId: 'c', host: 'h' }
 
 class Member {

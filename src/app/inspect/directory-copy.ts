@@ -78,8 +78,8 @@ async function copyDirectory(
       return
     } catch (cause) {
       if (systemCodeOf(cause) !== 'ENOENT') throw cause
-      const parts = [markName, 'journal', 'segments']
-      const lost = parts.find((name) => !existsSync(join(from, name)))
+      const required = [markName, 'journal', 'segments']
+      const lost = required.find((name) => !existsSync(join(from, name)))
       if (lost !== undefined)
         throw withAdvice(from, new StorageFault('not-found', `there is no ${lost}`, { cause }))
       if (tries >= copyTriesMax)

@@ -51,7 +51,7 @@ export class FurtherBrokers {
    * this resolves immediately and starts them after the upgrade.
    */
   async start(first: SystemNode): Promise<void> {
-    const { metadata } = first.node.parts()
+    const { metadata } = first.node.internals()
     if (this.#planned.length === 0) return
     const refusal = refuseExtension(metadata.current(), 'Setting broker.processes')
     if (refusal === undefined) return this.#startAll(first)

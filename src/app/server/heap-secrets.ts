@@ -25,7 +25,7 @@ export function watchHeapSecrets(
   { node, settings }: SystemNode,
   signal: AbortSignal,
 ): () => string | undefined {
-  const { metadata } = node.parts()
+  const { metadata } = node.internals()
   let found = secretInSettings(settings)
   const look = (): boolean => {
     found ??= secretInMetadata(metadata.current())

@@ -77,5 +77,5 @@ function noTopic(topic: string): string {
 }
 
 function imageOf({ node }: ClusterNode): MetadataImage | undefined {
-  return node?.parts().metadata.current()
+  return node?.internals().metadata.current()
 }

@@ -47,7 +47,7 @@ export class NodeReach {
   /** Routes produce and fetch requests to partition leaders, as in the Publish/Subscribe API. */
   readonly leaders: PartitionLeaders
   readonly #channels = new Map<string, Channel>()
-  readonly #parts = new Map<unknown, NodePart>()
+  readonly #services = new Map<unknown, NodePart>()
 
   constructor(started: SystemNode, deps: Pick<NodeReach, 'logins' | 'rules' | 'secretInHeap'>) {
     this.logins = deps.logins
@@ -80,15 +80,15 @@ export class NodeReach {
    * Returns the node's single instance of a service class. It is created on first use and closed with the HTTP port.
    */
   part<P extends NodePart>(Part: new (shared: NodeReach) => P): P {
-    const known = this.#parts.get(Part)
+    const known = this.#services.get(Part)
     if (known instanceof Part) return known
     const part = new Part(this)
-    this.#parts.set(Part, part)
+    this.#services.set(Part, part)
     return part
   }
 
   async close(): Promise<void> {
-    await Promise.all(Array.from(this.#parts.values(), async (part) => part.close()))
+    await Promise.all(Array.from(this.#services.values(), async (part) => part.close()))
     await this.leaders.close()
     await Promise.all(Array.from(this.#channels.values(), async (channel) => channel.close()))
   }

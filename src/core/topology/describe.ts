@@ -10,8 +10,8 @@ interface DescribedPart {
   readonly nodes: readonly GraphNode[]
 }
 
-export function describeParts(parts: readonly DescribedPart[]): string {
-  return parts.map(describePart).join('\n')
+export function describeAsText(subtopologies: readonly DescribedPart[]): string {
+  return subtopologies.map(describePart).join('\n')
 }
 
 function titleOf({ id }: DescribedPart): string {
@@ -36,7 +36,7 @@ function topicOf({ role }: GraphNode): string {
 }
 
 /** Renders a Mermaid flowchart with topics as rounded nodes, stores as cylinders and operators as boxes. */
-export function drawParts(parts: readonly DescribedPart[]): string {
+export function describeAsMermaid(subtopologies: readonly DescribedPart[]): string {
   const ids = new Map<string, string>()
   const idOf = (kind: string, name: string): string => {
     const key = `${kind}:${name}`
@@ -46,7 +46,7 @@ export function drawParts(parts: readonly DescribedPart[]): string {
   }
   const lines = ['flowchart TD']
   const outside = new Set<string>()
-  for (const part of parts) {
+  for (const part of subtopologies) {
     lines.push(`  subgraph ${part.id < 0 ? 'globals' : `part${part.id}`}["${titleOf(part)}"]`)
     for (const node of part.nodes) {
       const id = idOf('n', node.name)

@@ -2,7 +2,7 @@
  * A built topology: the validated graph, split into subtopologies at its repartition topics. Each subtopology runs as
  * one task per partition. A topology holds no state, so any number of tasks can share it.
  */
-import { describeParts, drawParts } from './describe.ts'
+import { describeAsText, describeAsMermaid } from './describe.ts'
 import { type CoPartition, type Graph, type GraphNode, type InternalTopic } from './graph.ts'
 import { explicitCounts, refuseMismatch } from './partitions.ts'
 import { type SerdePair, type StoreSpec } from './stores/store.ts'
@@ -51,7 +51,7 @@ export class Topology {
         'the topology reads no topic: start it with builder.stream(topic) or builder.table(topic)',
       )
     }
-    this.subtopologies = connectedParts(rest, globalStores).map((nodes, id) =>
+    this.subtopologies = connectedComponents(rest, globalStores).map((nodes, id) =>
       subtopologyOf(id, nodes, globalStores),
     )
   }
@@ -67,7 +67,7 @@ export class Topology {
   /** Describes the topology as `text`, or as a `mermaid` diagram (https://mermaid.live, GitHub). */
   describe(form: 'text' | 'mermaid' = 'text'): string {
     const parts = [...this.subtopologies, ...(this.globals ? [this.globals] : [])]
-    return form === 'text' ? describeParts(parts) : drawParts(parts)
+    return form === 'text' ? describeAsText(parts) : describeAsMermaid(parts)
   }
 }
 
@@ -98,7 +98,7 @@ function subtopologyOf(
 }
 
 /** Groups the nodes that are connected by an edge or a shared store. Groups are ordered by their first node. */
-function connectedParts(
+function connectedComponents(
   nodes: readonly GraphNode[],
   globals: ReadonlySet<StoreSpec>,
 ): readonly (readonly GraphNode[])[] {

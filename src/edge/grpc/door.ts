@@ -165,8 +165,8 @@ function apisOfServices(apis: readonly ApiName[]): readonly ApiName[] {
 }
 
 // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
-function register<A extends ApiName>(parts: GrpcServerDeps, api: A): void {
-  const { server, service, streams } = parts
+function register<A extends ApiName>(deps: GrpcServerDeps, api: A): void {
+  const { server, service, streams } = deps
   const mapping: Mapping<A> = mappings[api]
   const path = `/${mapping.service}/${mapping.method}`
   if (mapping.kind === 'unary') {

@@ -77,7 +77,7 @@ export class SocketListeners implements Listeners {
   }
 }
 
-interface ListenerParts {
+interface ListenerDeps {
   readonly clock: Clock
   readonly port: BoundPort
   readonly grpc: GrpcServer
@@ -87,12 +87,12 @@ interface ListenerParts {
 
 class SocketListener implements Listener {
   readonly endpoint: Endpoint
-  readonly #parts: ListenerParts
+  readonly #deps: ListenerDeps
   #closing: Promise<void> | undefined
 
-  private constructor(endpoint: Endpoint, parts: ListenerParts) {
+  private constructor(endpoint: Endpoint, deps: ListenerDeps) {
     this.endpoint = endpoint
-    this.#parts = parts
+    this.#deps = deps
   }
 
   static async open(
@@ -142,7 +142,7 @@ class SocketListener implements Listener {
   }
 
   async #close(graceMs: number): Promise<void> {
-    const { clock, port, grpc, kafka } = this.#parts
+    const { clock, port, grpc, kafka } = this.#deps
     const ended = port.close()
     grpc.shutDown()
     const end = (): void => {

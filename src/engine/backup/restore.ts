@@ -98,7 +98,7 @@ export function describeDamage({ partition, offsets, reason }: Damage): string {
   return `${which} of partition ${partition}: ${reason}`
 }
 
-interface RestoreParts {
+interface RestoreDeps {
   readonly backups: Backups
   readonly backup: TopicBackup
   readonly admin: Admin
@@ -108,17 +108,17 @@ interface RestoreParts {
 }
 
 class Restore {
-  readonly #parts: RestoreParts
+  readonly #deps: RestoreDeps
   readonly #source: string
   readonly #damages: Damage[] = []
 
-  constructor(parts: RestoreParts) {
-    this.#parts = parts
-    this.#source = `${parts.backup.clusterId}/${parts.backup.topicId}`
+  constructor(deps: RestoreDeps) {
+    this.#deps = deps
+    this.#source = `${deps.backup.clusterId}/${deps.backup.topicId}`
   }
 
   async run(): Promise<RestoredTopic> {
-    const { admin, backups, backup, name } = this.#parts
+    const { admin, backups, backup, name } = this.#deps
     const resource = { type: 'topic', name } as const
     const copied = `${this.#source}/copied`
     // Read the committed offsets first, because later commits may point beyond the copied records.
@@ -142,7 +142,7 @@ class Restore {
     const skipped = this.#damages.toSorted(
       (one, other) => (one.partition ?? -1) - (other.partition ?? -1),
     )
-    if (skipped.length > 0 && this.#parts.options.onSkipped === undefined)
+    if (skipped.length > 0 && this.#deps.options.onSkipped === undefined)
       throw new ObjectStoreFault(skipped.map(describeDamage).join('\n'), 'damaged')
     if (mark !== copied) await admin.alterConfig(resource, { [restoreKey]: copied })
     const partitions = await mapBounded(partitionsTogetherMax, indexes, async (index) =>
@@ -150,7 +150,7 @@ class Restore {
     )
     const groups = await this.#commitAll(id, positions, partitions)
     await admin.alterConfig(resource, { [restoreKey]: undefined })
-    const { config: given = {} } = this.#parts.options
+    const { config: given = {} } = this.#deps.options
     const settingsLeftOut = Object.entries(backup.facts.configs)
       .filter(([key, value]) => leftBehind.test(key) && value !== '' && given[key] === undefined)
       .map(([key]) => key)
@@ -160,14 +160,14 @@ class Restore {
 
   /** Records a loss. Returns true if the restore skips it and continues. */
   #skips(damage: Damage): boolean {
-    const { onSkipped } = this.#parts.options
+    const { onSkipped } = this.#deps.options
     this.#damages.push(damage)
     onSkipped?.(damage)
     return onSkipped !== undefined
   }
 
   async #create(): Promise<void> {
-    const { admin, backup, name, options } = this.#parts
+    const { admin, backup, name, options } = this.#deps
     const { facts } = backup
     const { brokers } = await admin.describeCluster()
     const kept = Object.entries(facts.configs).filter(([key]) => !leftBehind.test(key))
@@ -186,7 +186,7 @@ class Restore {
    * delete what was just restored.
    */
   async #configure(config: readonly ConfigEntry[]): Promise<void> {
-    const { admin, backups, backup, name, options } = this.#parts
+    const { admin, backups, backup, name, options } = this.#deps
     const resource = { type: 'topic', name } as const
     const { topicDefaults = {} } = (await backups.inventory(backup.clusterId)) ?? {}
     const limitOf = (value: string): number => (Number(value) < 0 ? Infinity : Number(value))
@@ -206,7 +206,7 @@ class Restore {
 
   /** A broker that has not yet replayed the topic's creation reports it as unknown. */
   async #onceKnown<T>(describe: () => Promise<T>): Promise<T> {
-    const { clock } = this.#parts.cluster.ports
+    const { clock } = this.#deps.cluster.ports
     const { atMs } = this.#deadline()
     for (;;)
       try {
@@ -220,7 +220,7 @@ class Restore {
   }
 
   async #copy(partition: number): Promise<void> {
-    const { backups, backup, options } = this.#parts
+    const { backups, backup, options } = this.#deps
     const start = backup.manifests.get(partition)?.start ?? offset(0)
     let reached = await this.#send(partition, { reached: offset(0), records: [] })
     const from = offset(Math.max(start, reached))
@@ -234,7 +234,7 @@ class Restore {
   }
 
   async #end(partition: number): Promise<RestoredTopic['partitions'][number]> {
-    const manifest = this.#parts.backup.manifests.get(partition)
+    const manifest = this.#deps.backup.manifests.get(partition)
     const start = manifest?.start ?? offset(0)
     const logEnd = await this.#send(partition, {
       reached: offset(0),
@@ -249,7 +249,7 @@ class Restore {
     partition: number,
     request: Omit<RestoreRecordsRequest, 'topicId' | 'partition'>,
   ): Promise<Offset> {
-    const { cluster, name: topic, options } = this.#parts
+    const { cluster, name: topic, options } = this.#deps
     const inquiry = { topic, partition }
     const timeoutMs = Math.min(attemptMsMax, options.timeoutMs)
     const answers = await untilAnswered(cluster, [inquiry], this.#deadline(), async (open) => {
@@ -287,7 +287,7 @@ class Restore {
         const at = offset(isFromStart === true ? range.start : Math.min(committed, range.end))
         return [{ topicId, partition: partitionIndex(partition), offset: at, metadata }]
       })
-      const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
+      const calls = new CoordinatorCalls(this.#deps.cluster, { type: 'group', key: group })
       const outcome = await calls.ask(
         'commit-offsets',
         { groupId: group, partitions },
@@ -305,7 +305,7 @@ class Restore {
   }
 
   #deadline(): Deadline {
-    const { cluster, options } = this.#parts
+    const { cluster, options } = this.#deps
     return { atMs: cluster.ports.clock.nowMs() + options.timeoutMs }
   }
 }

@@ -25,7 +25,7 @@ import { type ControllerLink } from './controller-link.ts'
 import { type Replicas } from './replicas.ts'
 import { type Standing } from './standing.ts'
 
-export interface BrokerLifecycleParts {
+export interface BrokerLifecycleDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry'>
   readonly settings: Settings
   readonly identity: BrokerIdentity
@@ -58,7 +58,7 @@ const firstTellMs = 2000
 const tellAgainMs = 30_000
 
 export class BrokerLifecycle {
-  readonly #parts: BrokerLifecycleParts
+  readonly #deps: BrokerLifecycleDeps
   readonly #hurry = new Notifier()
   #wantsShutdown = false
   #mayShutdown = false
@@ -69,9 +69,9 @@ export class BrokerLifecycle {
   #waitsFor: string | undefined
   readonly #beatRefusals: RefusalWatch
 
-  constructor(parts: BrokerLifecycleParts) {
-    this.#parts = parts
-    this.#beatRefusals = new RefusalWatch(parts.ports, 'broker-heartbeat')
+  constructor(deps: BrokerLifecycleDeps) {
+    this.#deps = deps
+    this.#beatRefusals = new RefusalWatch(deps.ports, 'broker-heartbeat')
   }
 
   /** Set if the controller permanently rejected the registration. */
@@ -97,19 +97,19 @@ export class BrokerLifecycle {
    */
   async shutdown(timeoutMs: number): Promise<boolean> {
     this.#wantsShutdown = true
-    if (this.#parts.standing.state() === 'running') this.#parts.standing.become('stopping')
+    if (this.#deps.standing.state() === 'running') this.#deps.standing.become('stopping')
     this.#hurry.notify()
-    if (this.#parts.standing.brokerEpoch() === undefined) return false
-    const { clock } = this.#parts.ports
+    if (this.#deps.standing.brokerEpoch() === undefined) return false
+    const { clock } = this.#deps.ports
     const timeout = { clock, ms: timeoutMs }
-    const { changed } = this.#parts.standing
+    const { changed } = this.#deps.standing
     await changed.until(() => this.#mayShutdown || this.#isForsaken, { timeout })
     return this.#mayShutdown
   }
 
   /** Returns true once this incarnation is registered with a new broker epoch. */
   async #register(signal: AbortSignal): Promise<boolean> {
-    const { ports, settings, identity, standing } = this.#parts
+    const { ports, settings, identity, standing } = this.#deps
     const backoff = new Backoff({ initialMs: 20, maxMs: 300 }, ports.entropy)
     // A crashed predecessor with this node ID is fenced at most this long after a controller becomes active.
     const sessionMs = settings['broker.session.timeout.ms'] + sessionMarginMs
@@ -156,7 +156,7 @@ export class BrokerLifecycle {
   async #tryToRegister(
     signal: AbortSignal,
   ): Promise<'again' | Extract<BrokerRegistered, object> | RegistrationRefused> {
-    const { identity, settings, endpoints, directories, link } = this.#parts
+    const { identity, settings, endpoints, directories, link } = this.#deps
     const { 'broker.rack': rack, 'broker.machine': machine } = settings
     const request = {
       brokerId: identity.nodeId,
@@ -185,7 +185,7 @@ export class BrokerLifecycle {
 
   /** Sends heartbeats until the controller reports that this registration no longer exists. */
   async #beat(signal: AbortSignal): Promise<void> {
-    const { settings, ports, standing } = this.#parts
+    const { settings, ports, standing } = this.#deps
     let heardAtMs = ports.clock.nowMs()
     while (!signal.aborted) {
       // Updates could cancel heartbeats indefinitely, so an overdue heartbeat must run to completion.
@@ -225,7 +225,7 @@ export class BrokerLifecycle {
     signal: AbortSignal,
     isOverdue: boolean,
   ): Promise<BrokerHeartbeatResponse | 'gone' | 'silent' | 'woken'> {
-    const { identity, standing, replicas, directories, settings } = this.#parts
+    const { identity, standing, replicas, directories, settings } = this.#deps
     const brokerEpoch = standing.brokerEpoch()
     if (brokerEpoch === undefined) return 'gone'
     const mayHold = standing.state() === 'running' && !this.#wantsShutdown && !isOverdue
@@ -261,7 +261,7 @@ export class BrokerLifecycle {
     signal: AbortSignal,
     isOverdue: boolean,
   ): Promise<Outcome<BrokerHeartbeatResponse> | 'silent' | 'woken'> {
-    const { link, controllerMoved, directories, replicas } = this.#parts
+    const { link, controllerMoved, directories, replicas } = this.#deps
     const over = new AbortController()
     const answered = new AbortController()
     const stop = (): void => {
@@ -287,7 +287,7 @@ export class BrokerLifecycle {
   }
 
   #heard(answer: BrokerHeartbeatResponse): void {
-    const { standing } = this.#parts
+    const { standing } = this.#deps
     if (answer.mayShutdown && this.#wantsShutdown && !this.#mayShutdown) {
       this.#mayShutdown = true
       standing.changed.notify()
@@ -301,7 +301,7 @@ export class BrokerLifecycle {
    * seconds per request does not make brokers assume that they are fenced.
    */
   #answerMsMax(): number {
-    const sessionMs = this.#parts.settings['broker.session.timeout.ms']
+    const sessionMs = this.#deps.settings['broker.session.timeout.ms']
     return Math.max(requestTimeoutMsMin, Math.floor(sessionMs / 4))
   }
 
@@ -311,7 +311,7 @@ export class BrokerLifecycle {
     signal: AbortSignal,
     { isBehind = false }: { readonly isBehind?: boolean } = {},
   ): Promise<void> {
-    const { ports, controllerMoved, directories, replicas, standing } = this.#parts
+    const { ports, controllerMoved, directories, replicas, standing } = this.#deps
     const timeout = { clock: ports.clock, ms }
     const notifiers = [this.#hurry, controllerMoved, directories.stateChanged]
     // A lagging or fenced broker reports new metadata immediately, because it or the controller is waiting for that.

@@ -65,7 +65,7 @@ export interface OpenBroker {
 }
 
 /** The components that request handlers use. */
-export interface BrokerParts extends Ground, Leading, FollowingParts {
+export interface BrokerDeps extends Ground, Leading, ReplicationDeps {
   readonly enlist: Enlist
   readonly verifier: TransactionVerifier
   readonly repacker: Repacker
@@ -119,7 +119,7 @@ interface Leading {
 }
 
 /** The components that apply metadata images and replicate from other leaders. */
-interface FollowingParts {
+interface ReplicationDeps {
   readonly links: ReplicaLinks
   readonly moves: LogMoves
   readonly replicas: Replicas
@@ -131,7 +131,7 @@ const waitingCountMax = 100_000
 const wheelSlotMs = 10
 
 /** Constructs the components without starting them. */
-export function makeParts(options: OpenBroker): BrokerParts {
+export function createBrokerDeps(options: OpenBroker): BrokerDeps {
   const { ports, identity, quorum } = options
   const ground = makeGround(options)
   const leading = makeLeading(options, ground)
@@ -139,7 +139,7 @@ export function makeParts(options: OpenBroker): BrokerParts {
   const schemas = makeSchemaRegistry({ ...ground, ...leading })
   const controllerMoved = quorum.leadershipChanged
   const enlistHere: Enlist = async (request, deadlineAtMs) => enlist(ground, request, deadlineAtMs)
-  const parts: Omit<BrokerParts, 'schedules'> = {
+  const deps: Omit<BrokerDeps, 'schedules'> = {
     ...ground,
     ...leading,
     ...makeFollowing(options, ground, leading),
@@ -160,7 +160,7 @@ export function makeParts(options: OpenBroker): BrokerParts {
     controllerMoved,
     readMetadataLog: async (from) => quorum.committed.read(from),
   }
-  return { ...parts, schedules: makeSchedules(parts, options.authorizer) }
+  return { ...deps, schedules: makeSchedules(deps, options.authorizer) }
 }
 
 function makeGround(options: OpenBroker): Ground {
@@ -281,7 +281,7 @@ function makeFollowing(
   { settings, storeCheck }: OpenBroker,
   ground: Ground,
   { isr, storage, upkeep }: Leading,
-): FollowingParts {
+): ReplicationDeps {
   const { ports, identity, partitions, peers, announcer, standing, directories, viewer } = ground
   const links = new ReplicaLinks({
     ports,

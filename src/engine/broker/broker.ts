@@ -21,11 +21,11 @@ import { sweep } from '../runtime/sweep.ts'
 import { Coordinator } from '../term/coordinator.ts'
 import { type MachinePlan } from '../term/seat.ts'
 import { BrokerLifecycle, type RegistrationRefused } from './broker-lifecycle.ts'
-import { makeParts, type BrokerParts, type OpenBroker } from './broker-parts.ts'
+import { createBrokerDeps, type BrokerDeps, type OpenBroker } from './broker-parts.ts'
 import { watchFollowers } from './follower-evidence.ts'
 import { groupProgress, type GroupPosition } from './group-progress.ts'
 import { answer } from './handlers/answer.ts'
-import { type AnsweringParts } from './handlers/answering-parts.ts'
+import { type HandlerDeps } from './handlers/answering-parts.ts'
 import { createTopics } from './handlers/auto-create.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
 import { forward } from './handlers/forward.ts'
@@ -49,60 +49,60 @@ const topicsTimeoutMs = 10_000
 
 export class Broker {
   readonly #options: OpenBroker
-  readonly #parts: AnsweringParts
+  readonly #deps: HandlerDeps
   readonly #life: BrokerLifecycle
 
   constructor(options: OpenBroker) {
     this.#options = options
     const { ports, settings, identity, endpoints, directories } = options
-    const parts = makeParts(options)
-    const { wheel, background, metadata, time } = parts
+    const deps = createBrokerDeps(options)
+    const { wheel, background, metadata, time } = deps
     const groups = new GroupCoordinator({
       ports,
       time,
       settings,
       wheel,
       background,
-      coordinator: coordinate(parts, groupPlan),
+      coordinator: coordinate(deps, groupPlan),
       image: () => metadata.current(),
       authorizer: options.authorizer,
-      enlist: parts.enlist,
+      enlist: deps.enlist,
       makeTopics: async (topics, { onTopicMade }) => {
         const deadlineAtMs = ports.clock.nowMs() + topicsTimeoutMs
-        const [refused] = await createTopics(parts, topics, { deadlineAtMs, onTopicMade })
+        const [refused] = await createTopics(deps, topics, { deadlineAtMs, onTopicMade })
         return refused?.[1]
       },
-      configOf: (groupId) => groupConfig(metadata.current(), parts.viewer, groupId),
-      shareStorage: shareStorage(parts),
+      configOf: (groupId) => groupConfig(metadata.current(), deps.viewer, groupId),
+      shareStorage: shareStorage(deps),
     })
     const transactions = new TransactionCoordinator({
       ports,
       time,
       settings,
       background,
-      coordinator: coordinate(parts, transactionPlan),
+      coordinator: coordinate(deps, transactionPlan),
       image: () => metadata.current(),
-      newProducerId: async (context) => parts.producerIds.takeForTransactions(context),
+      newProducerId: async (context) => deps.producerIds.takeForTransactions(context),
       makeOffsetsTopic: async (groupId, context) =>
-        findCoordinator(parts, { type: 'group', keys: [groupId] }, context),
+        findCoordinator(deps, { type: 'group', keys: [groupId] }, context),
       markers: new Markers({
         clock: ports.clock,
         telemetry: ports.telemetry,
         image: () => metadata.current(),
-        leaderCalls: parts.leaderCalls,
+        leaderCalls: deps.leaderCalls,
       }),
     })
     const shares = {
-      keeper: new ShareKeeper(parts, coordinate(parts, shareStatePlan)),
-      leader: new ShareLeader(parts),
+      keeper: new ShareKeeper(deps, coordinate(deps, shareStatePlan)),
+      leader: new ShareLeader(deps),
     }
-    const mirrors = makeMirrors(parts, groups, async (api, request, deadlineAtMs) =>
-      forward(parts, api, request, { deadlineAtMs, signal: background.signal }),
+    const mirrors = makeMirrors(deps, groups, async (api, request, deadlineAtMs) =>
+      forward(deps, api, request, { deadlineAtMs, signal: background.signal }),
     )
     const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
-    this.#parts = { ...parts, shares, mirrors, groups, transactions, transactionTimeoutMsMax }
-    parts.peerLinks.answerHere(async (...call) => this.handle(...call))
-    const { replicas, standing, lifeLink, controllerMoved } = this.#parts
+    this.#deps = { ...deps, shares, mirrors, groups, transactions, transactionTimeoutMsMax }
+    deps.peerLinks.answerHere(async (...call) => this.handle(...call))
+    const { replicas, standing, lifeLink, controllerMoved } = this.#deps
     this.#life = new BrokerLifecycle({
       ports,
       settings,
@@ -118,7 +118,7 @@ export class Broker {
 
   /** Starts the background tasks, such as metadata replay, registration and replication. */
   start(): void {
-    const { background, replicas, upkeep, isr, groups, transactions } = this.#parts
+    const { background, replicas, upkeep, isr, groups, transactions } = this.#deps
     background.spawn('replay-images', async (signal) => replicas.run(signal))
     background.spawn('broker-life', async (signal) => this.#life.run(signal))
     background.spawn('isr-changes', async (signal) => isr.run(signal))
@@ -131,20 +131,20 @@ export class Broker {
     background.spawn('directory-states', async (signal) => this.#followDirectories(signal))
     background.spawn('groups', async (signal) => groups.run(signal))
     background.spawn('transactions', async (signal) => transactions.run(signal))
-    background.spawn('share-states', async (signal) => this.#parts.shares.keeper.run(signal))
-    background.spawn('mirrors', async (signal) => this.#parts.mirrors.run(signal))
-    background.spawn('schemas', async (signal) => this.#parts.schemas.run(signal))
+    background.spawn('share-states', async (signal) => this.#deps.shares.keeper.run(signal))
+    background.spawn('mirrors', async (signal) => this.#deps.mirrors.run(signal))
+    background.spawn('schemas', async (signal) => this.#deps.schemas.run(signal))
     background.spawn('unclean-logs', async (signal) => this.#forgetUnclean(signal))
-    this.#parts.tiers?.start(
-      tierChores(groups, this.#parts.adminLink, this.#parts.schemas, this.#parts.ports.clock),
+    this.#deps.tiers?.start(
+      tierChores(groups, this.#deps.adminLink, this.#deps.schemas, this.#deps.ports.clock),
     )
     if (!this.#options.settings['controller.crash.evidence.enable']) return
-    background.spawn('follower-evidence', async (signal) => watchFollowers(this.#parts, signal))
+    background.spawn('follower-evidence', async (signal) => watchFollowers(this.#deps, signal))
   }
 
   /** Runs a state machine on each local replica of a topic. Call at most once per topic. */
   coordinate<M extends Machine<R>, R>(plan: MachinePlan<M, R>): Coordinator<M, R> {
-    return coordinate(this.#parts, plan)
+    return coordinate(this.#deps, plan)
   }
 
   /** Handles a request. Appends to a partition happen in call order. */
@@ -153,21 +153,21 @@ export class Broker {
     request: Apis[A]['request'],
     context: RequestContext,
   ): Promise<Outcome<Apis[A]['response']>> {
-    if (this.#parts.background.isClosing) return refuse('NOT_READY', 'this broker is stopping')
-    return answer(this.#parts, api, request, context)
+    if (this.#deps.background.isClosing) return refuse('NOT_READY', 'this broker is stopping')
+    return answer(this.#deps, api, request, context)
   }
 
   /** Whether the latest metadata image is up to date. A restarted broker first replays older images. */
   knowsPresent(): boolean {
-    return knowsPresent(this.#parts)
+    return knowsPresent(this.#deps)
   }
 
   state(): BrokerState {
-    return this.#parts.standing.state()
+    return this.#deps.standing.state()
   }
 
   status(): BrokerStatus {
-    const { standing, partitions } = this.#parts
+    const { standing, partitions } = this.#deps
     const epoch = standing.brokerEpoch()
     return {
       state: standing.state(),
@@ -178,27 +178,27 @@ export class Broker {
 
   /** The committed offsets and lag of the groups that this broker coordinates, for metrics. */
   async groupProgress(): Promise<readonly GroupPosition[]> {
-    return groupProgress(this.#parts, this.#parts.groups)
+    return groupProgress(this.#deps, this.#deps.groups)
   }
 
   /** Metrics for the partitions of `__scheduled` that this broker leads. */
   scheduleMetrics(): readonly Metric[] {
-    return this.#parts.schedules.metrics()
+    return this.#deps.schedules.metrics()
   }
 
   /** Metrics for the mirror partitions that this broker leads. */
   mirrorMetrics(): readonly Metric[] {
-    return this.#parts.mirrors.metrics()
+    return this.#deps.mirrors.metrics()
   }
 
   /** The local replicas, for the simulator's checkers and for tools. */
   hosted(): Iterable<HostedPartition> {
-    return this.#parts.partitions.all()
+    return this.#deps.partitions.all()
   }
 
   /** Resolves once the broker is serving, or with the rejection that prevents it from ever serving. */
   async ready(): Promise<RegistrationRefused | undefined> {
-    const { standing } = this.#parts
+    const { standing } = this.#deps
     await standing.changed.until(() => standing.isServing() || standing.state() === 'stopped')
     return this.#life.refused()
   }
@@ -215,8 +215,8 @@ export class Broker {
 
   /** Stops immediately: completes all delayed requests and ends background tasks. The log directories stay open. */
   async close(): Promise<void> {
-    const { standing, sessions, background, partitions, wheel } = this.#parts
-    const { lifeLink, isrLink, adminLink, peerLinks } = this.#parts
+    const { standing, sessions, background, partitions, wheel } = this.#deps
+    const { lifeLink, isrLink, adminLink, peerLinks } = this.#deps
     standing.become('stopped')
     sessions.close()
     const links = [lifeLink, isrLink, adminLink, peerLinks]
@@ -227,14 +227,14 @@ export class Broker {
   }
 
   async #moveLogs(signal: AbortSignal): Promise<void> {
-    const { standing, moves } = this.#parts
+    const { standing, moves } = this.#deps
     if (await standing.changed.until(() => standing.isServing(), { signal }))
       await moves.run(signal)
   }
 
   #compactions(): Compactions {
     const { ports } = this.#options
-    const { time, viewer, metadata, partitions, moves } = this.#parts
+    const { time, viewer, metadata, partitions, moves } = this.#deps
     return new Compactions({
       ports,
       time,
@@ -248,7 +248,7 @@ export class Broker {
   /** Periodically removes lagging followers from ISRs, and handles corruption that no read has encountered. */
   async #checkLag(signal: AbortSignal): Promise<void> {
     const { ports, settings } = this.#options
-    const { partitions, isr, storage } = this.#parts
+    const { partitions, isr, storage } = this.#deps
     const look = (hosted: HostedPartition): void => {
       isr.consider(hosted)
       storage.considerDamage(hosted)
@@ -265,7 +265,7 @@ export class Broker {
    */
   async #forgetUnclean(signal: AbortSignal): Promise<void> {
     const { directories } = this.#options
-    const { standing, replicas } = this.#parts
+    const { standing, replicas } = this.#deps
     const reports = directories.reports()
     const uncleanLogs = reports.flatMap((report) => report.uncleanLogs)
     const holed = reports.filter(({ mayMissLogs }) => mayMissLogs)
@@ -282,12 +282,12 @@ export class Broker {
     const { stateChanged } = this.#options.directories
     while (!signal.aborted) {
       await stateChanged.wait({ signal })
-      this.#parts.replicas.directoriesChanged()
+      this.#deps.replicas.directoriesChanged()
     }
   }
 
   async #keepUpLogs(signal: AbortSignal): Promise<void> {
-    const { time, partitions, announcer } = this.#parts
+    const { time, partitions, announcer } = this.#deps
     await keepUp(
       {
         ports: this.#options.ports,
@@ -304,22 +304,22 @@ export class Broker {
   }
 
   async #removeStrays(signal: AbortSignal): Promise<void> {
-    const { standing, replicas } = this.#parts
+    const { standing, replicas } = this.#deps
     await standing.changed.until(() => standing.isServing(), { signal })
     await replicas.removeStrays(this.#options.settings['file.delete.delay.ms'], signal)
-    if (!signal.aborted) await this.#parts.schedules.removeStrays(this.#options.directories.paths())
+    if (!signal.aborted) await this.#deps.schedules.removeStrays(this.#options.directories.paths())
   }
 }
 
 function coordinate<M extends Machine<R>, R>(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   plan: MachinePlan<M, R>,
 ): Coordinator<M, R> {
-  const { background, partitions, ports } = parts
+  const { background, partitions, ports } = deps
   const { clock, telemetry } = ports
   const coordinator = new Coordinator({ plan, clock, telemetry, background })
   partitions.follow(plan.topic, (hosted) => {
-    coordinator.host(machineLog(parts, hosted))
+    coordinator.host(machineLog(deps, hosted))
   })
   return coordinator
 }

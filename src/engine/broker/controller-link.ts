@@ -10,20 +10,20 @@ import { TransportFault } from '../ports/fault.ts'
 import { type Channel, type RequestOptions, type Transport } from '../ports/transport.ts'
 
 /** How a connection finds its target and identifies this broker. */
-export interface ControllerLinkParts {
+export interface NodeConnectionDeps {
   readonly transport: Transport
   readonly controller: () => Endpoint | undefined
   readonly hello: () => Hello
 }
 
 export class ControllerLink {
-  readonly #parts: ControllerLinkParts
+  readonly #deps: NodeConnectionDeps
   #open: { readonly key: string; readonly channel: Channel } | undefined
   #closing: Promise<void> = Promise.resolve()
   #isClosed = false
 
-  constructor(parts: ControllerLinkParts) {
-    this.#parts = parts
+  constructor(deps: NodeConnectionDeps) {
+    this.#deps = deps
   }
 
   /** Sends a request. Returns `NOT_CONTROLLER` while the target is unknown, and throws `TransportFault` on failure. */
@@ -32,7 +32,7 @@ export class ControllerLink {
     request: Apis[A]['request'],
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
-    const endpoint = this.#parts.controller()
+    const endpoint = this.#deps.controller()
     if (this.#isClosed) throw new TransportFault('closed', 'the connection to the node is closed')
     if (endpoint === undefined) return refuse('NOT_CONTROLLER', 'no active controller is known')
     return this.#channel(endpoint).request(api, request, options)
@@ -46,11 +46,11 @@ export class ControllerLink {
   }
 
   #channel(endpoint: Endpoint): Channel {
-    const hello = this.#parts.hello()
+    const hello = this.#deps.hello()
     const key = `${endpoint.host}:${endpoint.port}/${hello.broker?.brokerEpoch ?? ''}`
     if (this.#open?.key === key) return this.#open.channel
     this.#drop()
-    const channel = this.#parts.transport.connect({ ...endpoint, hello, role: 'broker' })
+    const channel = this.#deps.transport.connect({ ...endpoint, hello, role: 'broker' })
     this.#open = { key, channel }
     return channel
   }

@@ -16,7 +16,7 @@ import { copyBudget, isThrottled, mayWait } from '../../core/replica/copy-thrott
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Clock } from '../ports/clock.ts'
 
-interface CopyThrottleParts {
+interface ReplicationQuotaManagerDeps {
   readonly clock: Clock
   readonly localId: NodeId
   readonly viewer: ConfigViewer
@@ -25,18 +25,18 @@ interface CopyThrottleParts {
 }
 
 export class CopyThrottle {
-  readonly #parts: CopyThrottleParts
+  readonly #deps: ReplicationQuotaManagerDeps
   readonly #budgets = { leader: copyBudget(), follower: copyBudget() }
   /** The configuration from which the current rates were read. */
   #configs: ConfigLayers['configs'] | undefined
 
-  constructor(parts: CopyThrottleParts) {
-    this.#parts = parts
+  constructor(deps: ReplicationQuotaManagerDeps) {
+    this.#deps = deps
   }
 
   /** How long this broker, as a follower, must wait before it accepts more throttled records. */
   fetchAfterMs(): number {
-    return this.#budget('follower').waitMs(this.#parts.clock.nowMs())
+    return this.#budget('follower').waitMs(this.#deps.clock.nowMs())
   }
 
   /**
@@ -53,7 +53,7 @@ export class CopyThrottle {
   ): number {
     const budget = this.#budget('leader')
     if (!budget.isLimited() && to.takesAtMs === 0) return 0
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     const sendMs = budget.waitMs(nowMs)
     const takeMs = to.takesAtMs - nowMs
     if (sendMs <= 0 && takeMs <= 0) return 0
@@ -74,7 +74,7 @@ export class CopyThrottle {
   ): void {
     const budget = this.#budget(end)
     if (!budget.isLimited() || !this.#concerns(end, hosted, copied.followerId)) return
-    budget.spend(copied.bytes, this.#parts.clock.nowMs())
+    budget.spend(copied.bytes, this.#deps.clock.nowMs())
   }
 
   #concerns(end: CopyEnd, hosted: HostedPartition, followerId: NodeId): boolean {
@@ -84,13 +84,13 @@ export class CopyThrottle {
       registration,
       followerId,
       partition: hosted.partition,
-      brokerId: end === 'leader' ? this.#parts.localId : followerId,
+      brokerId: end === 'leader' ? this.#deps.localId : followerId,
       named: hosted.config()[`${end}.replication.throttled.replicas` as const],
     })
   }
 
   #budget(end: CopyEnd): Budget {
-    const { layers, viewer } = this.#parts
+    const { layers, viewer } = this.#deps
     const now = layers()
     if (now.configs !== this.#configs) {
       this.#configs = now.configs

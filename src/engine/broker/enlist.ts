@@ -9,7 +9,7 @@ import { coordinatorPartition } from '../../core/coordinator/coordinator-partiti
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type LeaderCalls, type LeaderLookup } from '../term/leader-calls.ts'
 
-export interface EnlistParts {
+export interface AddPartitionsDeps {
   readonly metadata: Pick<MetadataPublisher, 'current'>
   readonly leaderCalls: LeaderCalls
 }
@@ -18,7 +18,7 @@ const attemptTimeoutMs = 5000
 
 /** Returns the coordinator's response, or a retriable error at the deadline. */
 export async function enlist(
-  { metadata, leaderCalls }: EnlistParts,
+  { metadata, leaderCalls }: AddPartitionsDeps,
   request: AddPartitionsToTransactionRequest,
   deadlineAtMs: number,
 ): Promise<Outcome<AddPartitionsToTransactionResponse>> {

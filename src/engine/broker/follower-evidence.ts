@@ -13,7 +13,7 @@ import { type IsrChanges } from './isr-changes.ts'
 import { type Peers } from './peers.ts'
 import { type ReplicaSessions } from './replica-sessions.ts'
 
-export interface FollowerEvidenceParts {
+export interface CrashDetectorDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'transport'>
   readonly sessions: ReplicaSessions
   readonly partitions: Partitions
@@ -31,34 +31,31 @@ const probeGapMs = 100
 const probeTimeoutMs = 100
 
 /** Runs until `signal` aborts. */
-export async function watchFollowers(
-  parts: FollowerEvidenceParts,
-  signal: AbortSignal,
-): Promise<void> {
-  const { clock } = parts.ports
+export async function watchFollowers(deps: CrashDetectorDeps, signal: AbortSignal): Promise<void> {
+  const { clock } = deps.ports
   for (let pauseMs = lookIntervalMs; !signal.aborted;) {
     await sleep(clock, pauseMs, signal)
     // A fenced broker is in no ISR and may be silent for days, so it must not trigger a partition scan.
-    const active = parts.peers.ids().filter((id) => parts.peers.facts(id)?.isActive === true)
-    const suspects = new Set(active.filter((id) => isSilent(parts, id)))
-    const hosted = suspects.size === 0 ? [] : [...parts.partitions.all()]
+    const active = deps.peers.ids().filter((id) => deps.peers.facts(id)?.isActive === true)
+    const suspects = new Set(active.filter((id) => isSilent(deps, id)))
+    const hosted = suspects.size === 0 ? [] : [...deps.partitions.all()]
     pauseMs = Math.max(lookIntervalMs, hosted.length / lookCountPerMs)
     for (const [id, partitions] of silentFollowers(hosted, suspects, clock.nowMs())) {
-      const isGone = (await isRefused(parts, id, signal)) && isSilent(parts, id)
-      if (isGone) suspect(parts, id, partitions)
+      const isGone = (await isRefused(deps, id, signal)) && isSilent(deps, id)
+      if (isGone) suspect(deps, id, partitions)
     }
   }
 }
 
 function suspect(
-  parts: FollowerEvidenceParts,
+  deps: CrashDetectorDeps,
   id: NodeId,
   partitions: readonly HostedPartition[],
 ): void {
-  const { telemetry } = parts.ports
+  const { telemetry } = deps.ports
   telemetry.log('warn', 'follower-gone', { brokerId: id, partitionCount: partitions.length })
   for (const hosted of partitions) {
-    if (hosted.state.leader()?.suspect(id) === true) parts.isr.consider(hosted)
+    if (hosted.state.leader()?.suspect(id) === true) deps.isr.consider(hosted)
   }
 }
 
@@ -84,20 +81,20 @@ function silentFollowers(
   return silent
 }
 
-function isSilent(parts: FollowerEvidenceParts, id: NodeId): boolean {
-  const contact = parts.sessions.contact(id)
+function isSilent(deps: CrashDetectorDeps, id: NodeId): boolean {
+  const contact = deps.sessions.contact(id)
   if (contact === undefined) return true
-  return !contact.isWaiting && parts.ports.clock.nowMs() - contact.seenAtMs >= silenceMs
+  return !contact.isWaiting && deps.ports.clock.nowMs() - contact.seenAtMs >= silenceMs
 }
 
 async function isRefused(
-  parts: FollowerEvidenceParts,
+  deps: CrashDetectorDeps,
   id: NodeId,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const endpoint = parts.peers.endpoint(id)
+  const endpoint = deps.peers.endpoint(id)
   if (endpoint === undefined) return false
-  const { transport, clock } = parts.ports
+  const { transport, clock } = deps.ports
   for (let probe = 1; probe <= probeCount; probe++) {
     const result = await transport.probe(endpoint.host, endpoint.port, probeTimeoutMs)
     if (result !== 'refused') return false

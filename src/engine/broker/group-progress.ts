@@ -9,7 +9,7 @@ import { type PartitionId, partitionKey } from '../../core/replica/fetch-plan.ts
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { consumerLag } from '../../core/coordinator/lag.ts'
-import { type BrokerParts } from './broker-parts.ts'
+import { type BrokerDeps } from './broker-parts.ts'
 
 /** Limits the group partitions that one broker reports, so that a scrape stays small. */
 const partitionCountMax = 5000
@@ -27,13 +27,13 @@ export interface GroupPosition {
 }
 
 export async function groupProgress(
-  parts: Pick<BrokerParts, 'metadata' | 'peerLinks' | 'ports'>,
+  deps: Pick<BrokerDeps, 'metadata' | 'peerLinks' | 'ports'>,
   groups: GroupCoordinator,
 ): Promise<readonly GroupPosition[]> {
   const positions = await groups.positions(partitionCountMax, timeoutMs)
   const [starts, ends] = await Promise.all([
-    endsOf(parts, positions, 'earliest'),
-    endsOf(parts, positions),
+    endsOf(deps, positions, 'earliest'),
+    endsOf(deps, positions),
   ])
   const ofConsumers = positions.map(({ group, topic, topicId, partition, committed }) => {
     const key = partitionKey({ topicId, partition })
@@ -42,12 +42,12 @@ export async function groupProgress(
     if (logStart === undefined || highWatermark === undefined) return position
     return { ...position, lag: consumerLag({ committed, logStart, highWatermark }) }
   })
-  return [...ofConsumers, ...(await sharePositions(parts, groups))].slice(0, partitionCountMax)
+  return [...ofConsumers, ...(await sharePositions(deps, groups))].slice(0, partitionCountMax)
 }
 
 /** Omits share groups that do not respond in time. */
 async function sharePositions(
-  { metadata, ports }: Pick<BrokerParts, 'metadata' | 'ports'>,
+  { metadata, ports }: Pick<BrokerDeps, 'metadata' | 'ports'>,
   groups: GroupCoordinator,
 ): Promise<readonly GroupPosition[]> {
   if (!metadata.current().topicIds.has(shareStateTopic)) return []
@@ -83,11 +83,11 @@ async function sharePositions(
 
 /** Fetches the latest or earliest offsets, keyed by `partitionKey`. Omits partitions whose leader returns none. */
 export async function endsOf(
-  parts: Pick<BrokerParts, 'metadata' | 'peerLinks'>,
+  deps: Pick<BrokerDeps, 'metadata' | 'peerLinks'>,
   positions: readonly PartitionId[],
   type: 'earliest' | 'latest' = 'latest',
 ): Promise<ReadonlyMap<string, Offset>> {
-  const image = parts.metadata.current()
+  const image = deps.metadata.current()
   const asked = new Map<NodeId, Map<string, PartitionId>>()
   for (const { topicId, partition } of positions) {
     const leader = image.topics.get(topicId)?.partitions.at(partition)?.leader
@@ -102,7 +102,7 @@ export async function endsOf(
       question: { type },
     }))
     const call = { api: 'list-offsets', request: { partitions } } as const
-    const outcome = await parts.peerLinks.request(leader, call, { timeoutMs })
+    const outcome = await deps.peerLinks.request(leader, call, { timeoutMs })
     for (const each of outcome?.ok === true ? outcome.value.partitions : [])
       if (each.offset !== undefined) ends.set(partitionKey(each), each.offset)
   })

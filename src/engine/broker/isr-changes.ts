@@ -25,7 +25,7 @@ import { type Announcer } from '../partitions/announcer.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { type Standing } from './standing.ts'
 
-export interface IsrChangesParts {
+export interface AlterPartitionManagerDeps {
   readonly clock: Clock
   readonly entropy: Entropy
   readonly telemetry: Telemetry
@@ -54,7 +54,7 @@ const countMaxPerRequest = 1000
 const loggedCountMax = 20
 
 export class IsrChanges {
-  readonly #parts: IsrChangesParts
+  readonly #deps: AlterPartitionManagerDeps
   readonly #asking = new Map<string, HostedPartition>()
   readonly #resigning = new Map<
     string,
@@ -63,23 +63,23 @@ export class IsrChanges {
   readonly #added = new Notifier()
   readonly #refusals: RefusalWatch
 
-  constructor(parts: IsrChangesParts) {
-    this.#parts = parts
-    this.#refusals = new RefusalWatch(parts, 'alter-partition')
+  constructor(deps: AlterPartitionManagerDeps) {
+    this.#deps = deps
+    this.#refusals = new RefusalWatch(deps, 'alter-partition')
   }
 
   /** Proposes an ISR change if a follower may join or must leave. Resigns if no follower can fetch from this leader. */
   consider(hosted: HostedPartition): void {
     const leader = hosted.state.leader()
     if (leader === undefined || leader.proposal() !== undefined) return
-    const { brokers, lagMsMax, clock } = this.#parts
+    const { brokers, lagMsMax, clock } = this.#deps
     const inputs = { brokers, lagMsMax, nowMs: clock.nowMs() }
     const proposal = leader.decideIsr(inputs)
     // The leader of a corrupt log resigns through `storage-failure-handler.ts` instead, and never with `hasAll`.
     const isWhole = hosted.log.damagedFrom() === undefined
-    if (isWhole && this.#parts.mayHandOver() && leader.decideHandOver(inputs)) {
+    if (isWhole && this.#deps.mayHandOver() && leader.decideHandOver(inputs)) {
       const { topicName: topic, partition } = hosted
-      this.#parts.telemetry.log('warn', 'leader-hands-over', { topic, partition })
+      this.#deps.telemetry.log('warn', 'leader-hands-over', { topic, partition })
       this.resign(hosted, leader, true)
     }
     if (proposal === undefined) return
@@ -94,7 +94,7 @@ export class IsrChanges {
   resign(hosted: HostedPartition, leader: Leader, hasAll: boolean): void {
     const { leaderEpoch, partitionEpoch, isr } = leader.registration()
     const newIsr = isr.flatMap((brokerId) => {
-      const epoch = leader.follower(brokerId)?.brokerEpoch ?? this.#parts.brokers(brokerId)?.epoch
+      const epoch = leader.follower(brokerId)?.brokerEpoch ?? this.#deps.brokers(brokerId)?.epoch
       return epoch === undefined ? [] : [{ brokerId, brokerEpoch: epoch }]
     })
     const { topicId, partition } = hosted
@@ -106,10 +106,10 @@ export class IsrChanges {
 
   /** Sends proposals until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const backoff = new Backoff({ initialMs: 20, maxMs: 500 }, this.#parts.entropy)
+    const backoff = new Backoff({ initialMs: 20, maxMs: 500 }, this.#deps.entropy)
     while (!signal.aborted) {
       const alterations = this.#gather()
-      const brokerEpoch = this.#parts.standing.brokerEpoch()
+      const brokerEpoch = this.#deps.standing.brokerEpoch()
       if (alterations.length === 0) {
         await this.#added.wait({ signal })
         continue
@@ -118,7 +118,7 @@ export class IsrChanges {
         backoff.reset()
         continue
       }
-      await sleep(this.#parts.clock, backoff.nextMs(), signal)
+      await sleep(this.#deps.clock, backoff.nextMs(), signal)
     }
   }
 
@@ -148,7 +148,7 @@ export class IsrChanges {
 
   /** Returns true if no change needs a retry. */
   async #send(alterations: readonly PartitionAlteration[], signal: AbortSignal): Promise<boolean> {
-    const { link, standing, localId } = this.#parts
+    const { link, standing, localId } = this.#deps
     const brokerEpoch = standing.brokerEpoch()
     if (brokerEpoch === undefined) return false
     const request = { brokerId: localId, brokerEpoch, partitions: alterations }
@@ -163,7 +163,7 @@ export class IsrChanges {
       // A partition may be in the list twice, with a resignation and then a proposal. The map keeps the resignation.
       const byKey = new Map(alterations.toReversed().map((asked) => [partitionKey(asked), asked]))
       const isMany = alterations.length > loggedCountMax
-      if (isMany) this.#parts.telemetry.log('info', 'isrs-asked', { partitionCount: byKey.size })
+      if (isMany) this.#deps.telemetry.log('info', 'isrs-asked', { partitionCount: byKey.size })
       let isSettled = true
       for (const answer of outcome.value.partitions) {
         const [key, code] = [partitionKey(answer), answer.error?.code]
@@ -204,8 +204,8 @@ export class IsrChanges {
     this.#asking.delete(key)
     // The high watermark or a read may have been waiting only for the proposed replica.
     leader.proposalRefused(proposal)
-    this.#parts.announcer.moved(hosted)
-    this.#parts.announcer.flush()
+    this.#deps.announcer.moved(hosted)
+    this.#deps.announcer.flush()
     return true
   }
 
@@ -214,6 +214,6 @@ export class IsrChanges {
     const { topicId, partition, resigns, newIsr } = asked
     const isr = newIsr.map(({ brokerId }) => brokerId)
     const level = code === undefined && !isMany ? 'info' : 'debug'
-    this.#parts.telemetry.log(level, 'isr-asked', { topicId, partition, isr, resigns, code })
+    this.#deps.telemetry.log(level, 'isr-asked', { topicId, partition, isr, resigns, code })
   }
 }

@@ -17,7 +17,7 @@ export interface LogPlan {
   readonly config: TopicConfig
 }
 
-interface LogCreatorParts {
+interface LogCreatorDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
   readonly directories: LogDirectories
 }
@@ -25,12 +25,12 @@ interface LogCreatorParts {
 const retryMs = 1000
 
 export class LogCreator {
-  readonly #parts: LogCreatorParts
+  readonly #deps: LogCreatorDeps
   /** Directories in which the last attempt failed. */
   readonly #failing = new Set<DirectoryId>()
 
-  constructor(parts: LogCreatorParts) {
-    this.#parts = parts
+  constructor(deps: LogCreatorDeps) {
+    this.#deps = deps
   }
 
   /** Returns undefined if the log is no longer needed or its directory is not open. */
@@ -42,7 +42,7 @@ export class LogCreator {
     },
     signal: AbortSignal,
   ): Promise<PartitionLog | undefined> {
-    const { directories, ports } = this.#parts
+    const { directories, ports } = this.#deps
     const { topicName, id } = wanted
     while (!signal.aborted) {
       const plan = wanted.plan()

@@ -20,7 +20,7 @@ type AnswerHere = <A extends ApiName>(
   context: RequestContext,
 ) => Promise<Outcome<Apis[A]['response']>>
 
-export interface PeerLinksParts {
+export interface PeerConnectionsDeps {
   readonly clock: Clock
   readonly localId: NodeId
   readonly transport: Transport
@@ -29,14 +29,14 @@ export interface PeerLinksParts {
 }
 
 export class PeerLinks {
-  readonly #parts: PeerLinksParts
+  readonly #deps: PeerConnectionsDeps
   readonly #links = new Map<NodeId, ControllerLink>()
   #answerHere: AnswerHere | undefined
   /** One cancel function for each local request in flight. */
   readonly #waiting = new Set<() => void>()
 
-  constructor(parts: PeerLinksParts) {
-    this.#parts = parts
+  constructor(deps: PeerConnectionsDeps) {
+    this.#deps = deps
   }
 
   answerHere(answer: AnswerHere): void {
@@ -49,7 +49,7 @@ export class PeerLinks {
     call: { readonly api: A; readonly request: Apis[A]['request'] },
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']> | undefined> {
-    if (to === this.#parts.localId && this.#answerHere !== undefined)
+    if (to === this.#deps.localId && this.#answerHere !== undefined)
       return this.#ask(this.#answerHere(call.api, call.request, this.#context(options)))
     try {
       return await this.#linkTo(to).request(call.api, call.request, options)
@@ -65,7 +65,7 @@ export class PeerLinks {
   }
 
   #context({ timeoutMs, signal }: RequestOptions): RequestContext {
-    const { localId, hello, clock } = this.#parts
+    const { localId, hello, clock } = this.#deps
     const { clientId, broker } = hello()
     return {
       principal: ownNode,
@@ -97,7 +97,7 @@ export class PeerLinks {
   #linkTo(id: NodeId): ControllerLink {
     let link = this.#links.get(id)
     if (link === undefined) {
-      const { transport, peers, hello } = this.#parts
+      const { transport, peers, hello } = this.#deps
       link = new ControllerLink({ transport, hello, controller: () => peers.endpoint(id) })
       this.#links.set(id, link)
     }

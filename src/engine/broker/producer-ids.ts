@@ -16,7 +16,7 @@ import { RefusalWatch } from '../runtime/refusal-watch.ts'
 import { type ControllerLink } from './controller-link.ts'
 import { type Standing } from './standing.ts'
 
-export interface ProducerIdsParts {
+export interface ProducerIdManagerDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly link: ControllerLink
@@ -29,20 +29,20 @@ const retryMs = 100
 const requestTimeoutMs = 2000
 
 export class ProducerIds {
-  readonly #parts: ProducerIdsParts
+  readonly #deps: ProducerIdManagerDeps
   readonly #refusals: RefusalWatch
   #next = 0
   #end = 0
   #asking: Promise<void> | undefined
 
-  constructor(parts: ProducerIdsParts) {
-    this.#parts = parts
-    this.#refusals = new RefusalWatch(parts, 'allocate-producer-ids')
+  constructor(deps: ProducerIdManagerDeps) {
+    this.#deps = deps
+    this.#refusals = new RefusalWatch(deps, 'allocate-producer-ids')
   }
 
   /** Returns an unused producer ID. */
   async take(context: Pick<RequestContext, 'deadlineAtMs' | 'signal'>): Promise<Outcome<number>> {
-    const { clock, controllerMoved } = this.#parts
+    const { clock, controllerMoved } = this.#deps
     for (;;) {
       if (this.#next < this.#end) return { ok: true, value: this.#next++ }
       const leftMs = context.deadlineAtMs - clock.nowMs()
@@ -70,7 +70,7 @@ export class ProducerIds {
   }
 
   async #askOnce(): Promise<void> {
-    const { link, standing, brokerId, telemetry } = this.#parts
+    const { link, standing, brokerId, telemetry } = this.#deps
     const brokerEpoch = standing.brokerEpoch()
     if (brokerEpoch === undefined) return
     try {

@@ -6,17 +6,17 @@
  */
 import { type NodeId } from '../../base/id.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { ReplicaStream, type ReplicaStreamName, type ReplicaStreamParts } from './replica-stream.ts'
+import { ReplicaStream, type ReplicaStreamName, type ReplicaFetcherDeps } from './replica-stream.ts'
 
 /** The fetchers for one leader. */
 type Link = { readonly [K in ReplicaStreamName['kind']]: ReplicaStream }
 
 export class ReplicaLinks {
-  readonly #parts: ReplicaStreamParts
+  readonly #deps: ReplicaFetcherDeps
   readonly #links = new Map<NodeId, Link>()
 
-  constructor(parts: ReplicaStreamParts) {
-    this.#parts = parts
+  constructor(deps: ReplicaFetcherDeps) {
+    this.#deps = deps
   }
 
   /** Starts, moves or stops fetching a partition to match its current role and leader. */
@@ -58,16 +58,16 @@ export class ReplicaLinks {
       link['catching-up'].add(hosted)
     }
     const link: Link = {
-      synced: new ReplicaStream(this.#parts, { leaderId, kind: 'synced' }, fallBehind),
-      written: new ReplicaStream(this.#parts, { leaderId, kind: 'written' }, fallBehind),
-      'catching-up': new ReplicaStream(this.#parts, { leaderId, kind: 'catching-up' }, (hosted) => {
+      synced: new ReplicaStream(this.#deps, { leaderId, kind: 'synced' }, fallBehind),
+      written: new ReplicaStream(this.#deps, { leaderId, kind: 'written' }, fallBehind),
+      'catching-up': new ReplicaStream(this.#deps, { leaderId, kind: 'catching-up' }, (hosted) => {
         link['catching-up'].remove(hosted)
         keepUp(link, hosted)
       }),
     }
     this.#links.set(leaderId, link)
     for (const stream of Object.values(link))
-      this.#parts.background.spawn('replica-stream', async (signal) => stream.run(signal))
+      this.#deps.background.spawn('replica-stream', async (signal) => stream.run(signal))
     return link
   }
 }

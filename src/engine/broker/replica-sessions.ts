@@ -34,7 +34,7 @@ import { type StorageFailures } from '../partitions/storage-failures.ts'
 import { type CopyThrottle } from './copy-throttle.ts'
 import { type IsrChanges } from './isr-changes.ts'
 
-export interface ReplicaSessionsParts {
+export interface ReplicaFetchSessionsDeps {
   readonly clock: Clock
   readonly wheel: TimerWheel
   readonly purgatory: Purgatory
@@ -94,13 +94,13 @@ export interface FollowerContact {
 }
 
 export class ReplicaSessions {
-  readonly #parts: ReplicaSessionsParts
+  readonly #deps: ReplicaFetchSessionsDeps
   readonly #streams = new Map<string, Stream>()
   readonly #due = new Set<Stream>()
   #isFlushing = false
 
-  constructor(parts: ReplicaSessionsParts) {
-    this.#parts = parts
+  constructor(deps: ReplicaFetchSessionsDeps) {
+    this.#deps = deps
   }
 
   /** Responds as soon as a partition has an update, or with an empty response when the wait expires. */
@@ -112,7 +112,7 @@ export class ReplicaSessions {
     if (stream === undefined || !stream.session.accept(request)) {
       return refuse('INVALID_REQUEST', 'unknown fetch session: start a new one')
     }
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     stream.seenAtMs = nowMs
     stream.parked?.answer({ partitions: [] })
     const response = this.#park(stream, request, context)
@@ -199,7 +199,7 @@ export class ReplicaSessions {
     request: ReplicaFetchRequest,
     context: RequestContext,
   ): Promise<ReplicaFetchResponse> {
-    const { clock, wheel } = this.#parts
+    const { clock, wheel } = this.#deps
     const lateAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
     return new Promise((resolve) => {
       const answer = (response: ReplicaFetchResponse): void => {
@@ -223,22 +223,22 @@ export class ReplicaSessions {
 
   /** Records the follower's durable offset, if its position is valid for the leader's log. */
   #acknowledge(stream: Stream, position: ReplicaPosition): void {
-    const hosted = this.#parts.partitions.withKey(partitionKey(position))
+    const hosted = this.#deps.partitions.withKey(partitionKey(position))
     const leader = hosted?.state.leader()
     if (hosted === undefined || leader === undefined || position.isFull === true) return
     const { replicaId, brokerEpoch: epoch } = stream.session
     const fetcher = { replicaId, brokerEpoch: epoch }
     const verdict = checkReplicaFetch(hosted.state, hosted.log, { position, fetcher })
     const { durableOffset, logStartOffset } = position
-    const fetch = { brokerId: replicaId, brokerEpoch: epoch, nowMs: this.#parts.clock.nowMs() }
+    const fetch = { brokerId: replicaId, brokerEpoch: epoch, nowMs: this.#deps.clock.nowMs() }
     const hasMoved =
       verdict.type === 'serve' &&
       leader.followerFetched({ ...fetch, durableOffset, logStartOffset })
     if (isDamagedFor(verdict, position)) leader.followerDamaged(fetch)
     else if (verdict.type !== 'serve') return
-    this.#parts.isr.consider(hosted)
+    this.#deps.isr.consider(hosted)
     if (!hasMoved) return
-    this.#parts.purgatory.moved(hosted)
+    this.#deps.purgatory.moved(hosted)
     this.mark(hosted)
   }
 
@@ -248,11 +248,11 @@ export class ReplicaSessions {
     const asked = stream.asked.get(key)
     if (asked === undefined) return
     stream.asked.delete(key)
-    const hosted = this.#parts.partitions.withKey(key)
+    const hosted = this.#deps.partitions.withKey(key)
     if (hosted?.state.checkEpoch(position.leaderEpoch) !== 'right') return
     if (hosted.state.leader()?.confirmations !== asked.confirmations) return
     asked.confirmations.confirm(stream.session.replicaId, asked.round)
-    this.#parts.purgatory.moved(hosted)
+    this.#deps.purgatory.moved(hosted)
   }
 
   #answer(stream: Stream, tellsAll = false): void {
@@ -276,13 +276,13 @@ export class ReplicaSessions {
     }
     // The updates are no longer marked in the session, so this response must not expire without them.
     parked.timer.cancel()
-    this.#parts.background.spawn('replica-read', async () => {
+    this.#deps.background.spawn('replica-read', async () => {
       parked.answer({ partitions: [...told, await reading] })
     })
   }
 
   #tellSoon(stream: Stream): void {
-    const { clock, wheel } = this.#parts
+    const { clock, wheel } = this.#deps
     stream.telling ??= wheel.at(clock.nowMs() + tellAfterMs, () => {
       stream.telling = undefined
       this.#answer(stream, true)
@@ -296,7 +296,7 @@ export class ReplicaSessions {
     let bytesLeft = bytesMax
     for (const [key, position] of stream.session.candidates()) {
       if (bytesLeft <= 0) break
-      const hosted = this.#parts.partitions.withKey(key)
+      const hosted = this.#deps.partitions.withKey(key)
       // A partition that is not hosted yet is marked again once it is.
       const isHeld = hosted !== undefined && this.#hold(stream, hosted, { position, takesAtMs })
       const news =
@@ -321,7 +321,7 @@ export class ReplicaSessions {
     hosted: HostedPartition,
     fetch: { readonly position: ReplicaPosition; readonly takesAtMs: number },
   ): boolean {
-    const { clock, throttle, wheel } = this.#parts
+    const { clock, throttle, wheel } = this.#deps
     const holdMs = throttle.holdMs(hosted, { followerId: stream.session.replicaId, ...fetch })
     if (holdMs <= 0) return false
     stream.held.add(hosted.key)
@@ -419,13 +419,13 @@ export class ReplicaSessions {
   }
 
   #withRecords(hosted: HostedPartition, followerId: NodeId, read: LogRead): ReplicaFetched {
-    this.#parts.throttle.count('leader', hosted, { followerId, bytes: read.bytes })
+    this.#deps.throttle.count('leader', hosted, { followerId, bytes: read.bytes })
     return fetchedOf(hosted, { records: read.slices })
   }
 
   #unreadable(hosted: HostedPartition, cause: unknown): ReplicaFetched {
     if (!(cause instanceof StorageFault)) throw cause
-    this.#parts.storage.readFailed(hosted, cause)
+    this.#deps.storage.readFailed(hosted, cause)
     return fetchedOf(hosted, { error: { code: 'KAFKA_STORAGE_ERROR', message: cause.message } })
   }
 }

@@ -33,7 +33,7 @@ import { type Peers } from './peers.ts'
 import { type Standing } from './standing.ts'
 
 /** The dependencies that all fetchers of a broker share. */
-export interface ReplicaStreamParts {
+export interface ReplicaFetcherDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'telemetry' | 'transport'>
   readonly localId: NodeId
   readonly standing: Standing
@@ -65,7 +65,7 @@ const answerGraceMs = 5000
 const retryMs = 200
 
 export class ReplicaStream {
-  readonly #parts: ReplicaStreamParts
+  readonly #deps: ReplicaFetcherDeps
   readonly #name: ReplicaStreamName
   readonly #session = new FollowerSession()
   readonly #members = new Map<string, HostedPartition>()
@@ -82,13 +82,13 @@ export class ReplicaStream {
    * `switchFetcher` is called for a partition that has caught up or fallen behind, and so belongs to another fetcher.
    */
   constructor(
-    parts: ReplicaStreamParts,
+    deps: ReplicaFetcherDeps,
     name: ReplicaStreamName,
     moveOver: (hosted: HostedPartition) => void,
   ) {
-    this.#parts = parts
+    this.#deps = deps
     this.#name = name
-    this.#refusals = new RefusalWatch(parts.ports, 'replica-fetch')
+    this.#refusals = new RefusalWatch(deps.ports, 'replica-fetch')
     this.#moveOver = moveOver
   }
 
@@ -135,7 +135,7 @@ export class ReplicaStream {
 
   /** Fetches until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, entropy } = this.#parts.ports
+    const { clock, entropy } = this.#deps.ports
     const backoff = new Backoff({ initialMs: 25, maxMs: 500 }, entropy)
     while (!signal.aborted) {
       if (this.#members.size === 0) {
@@ -162,8 +162,8 @@ export class ReplicaStream {
 
   #canFetch(): boolean {
     return (
-      this.#parts.standing.brokerEpoch() !== undefined &&
-      this.#parts.peers.endpoint(this.#name.leaderId) !== undefined
+      this.#deps.standing.brokerEpoch() !== undefined &&
+      this.#deps.peers.endpoint(this.#name.leaderId) !== undefined
     )
   }
 
@@ -186,10 +186,10 @@ export class ReplicaStream {
     this.#hurry = () => {
       this.#hurry = undefined
       const empty = { ...request, ...this.#session.planEmpty(), waitMsMax: 0, bytesMax: 0 }
-      this.#parts.background.spawn('end-fetch', async () => this.#endFetch(channel, empty, waiting))
+      this.#deps.background.spawn('end-fetch', async () => this.#endFetch(channel, empty, waiting))
     }
     try {
-      const timeoutMs = this.#parts.waitMsMax + answerGraceMs
+      const timeoutMs = this.#deps.waitMsMax + answerGraceMs
       const outcome = await channel.request('replica-fetch', request, {
         timeoutMs,
         signal: waiting.signal,
@@ -226,7 +226,7 @@ export class ReplicaStream {
     parked: AbortController,
   ): Promise<void> {
     try {
-      const options = { timeoutMs: answerGraceMs, signal: this.#parts.background.signal }
+      const options = { timeoutMs: answerGraceMs, signal: this.#deps.background.signal }
       if ((await channel.request('replica-fetch', empty, options)).ok) return
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
@@ -235,22 +235,22 @@ export class ReplicaStream {
   }
 
   #channel(): Channel | undefined {
-    const endpoint = this.#parts.peers.endpoint(this.#name.leaderId)
+    const endpoint = this.#deps.peers.endpoint(this.#name.leaderId)
     if (endpoint === undefined) return undefined
-    const hello = this.#parts.hello()
+    const hello = this.#deps.hello()
     const key = `${endpoint.host}:${endpoint.port}/${hello.broker?.brokerEpoch ?? ''}`
     if (this.#open?.key === key) return this.#open.channel
     const before = this.#open?.channel
-    const channel = this.#parts.ports.transport.connect({ ...endpoint, hello, role: 'broker' })
+    const channel = this.#deps.ports.transport.connect({ ...endpoint, hello, role: 'broker' })
     this.#open = { key, channel }
     this.#session.restart()
     if (before !== undefined)
-      this.#parts.background.spawn('close-stream', async () => before.close())
+      this.#deps.background.spawn('close-stream', async () => before.close())
     return channel
   }
 
   #plan(): ReplicaFetchRequest | undefined {
-    const brokerEpoch = this.#parts.standing.brokerEpoch()
+    const brokerEpoch = this.#deps.standing.brokerEpoch()
     if (brokerEpoch === undefined) return undefined
     const planned = this.#session.plan((id) => {
       const hosted = this.#members.get(partitionKey(id))
@@ -262,12 +262,12 @@ export class ReplicaStream {
       return position
     })
     return {
-      replicaId: this.#parts.localId,
+      replicaId: this.#deps.localId,
       brokerEpoch,
       sessionId: sessionIds[this.#name.kind],
-      waitMsMax: this.#session.hasMore() ? 0 : this.#parts.waitMsMax,
-      bytesMax: this.#parts.bytesMax,
-      copyAfterMs: this.#parts.throttle.fetchAfterMs(),
+      waitMsMax: this.#session.hasMore() ? 0 : this.#deps.waitMsMax,
+      bytesMax: this.#deps.bytesMax,
+      copyAfterMs: this.#deps.throttle.fetchAfterMs(),
       ...planned,
     }
   }
@@ -315,7 +315,7 @@ export class ReplicaStream {
 
   /** Announces a completed write, so that the partition's current fetcher reports the new position. */
   #settled(hosted: HostedPartition): void {
-    const { announcer } = this.#parts
+    const { announcer } = this.#deps
     announcer.refresh(hosted)
     announcer.moved(hosted)
     announcer.flush()
@@ -327,7 +327,7 @@ export class ReplicaStream {
       await writing
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
-      this.#parts.storage.failed(hosted, cause)
+      this.#deps.storage.failed(hosted, cause)
       this.#retryLater(hosted)
     }
   }
@@ -339,7 +339,7 @@ export class ReplicaStream {
   ): Promise<void> {
     const { log, state } = hosted
     const bytes = fetched.records.reduce((sum, slice) => sum + slice.length, 0)
-    this.#parts.throttle.count('follower', hosted, { followerId: this.#parts.localId, bytes })
+    this.#deps.throttle.count('follower', hosted, { followerId: this.#deps.localId, bytes })
     const planned = planFollowerAppends(fetched.records, {
       startOffset: log.startOffset(),
       endOffset: log.endOffset(),
@@ -357,7 +357,7 @@ export class ReplicaStream {
       if (hosted.followedEpoch() !== sent.leaderEpoch) return
     }
     if (!hosted.producers.isCurrent()) {
-      this.#parts.upkeep.load(hosted)
+      this.#deps.upkeep.load(hosted)
       this.#retryLater(hosted)
       return
     }
@@ -366,13 +366,13 @@ export class ReplicaStream {
       log.noteSuperseded(fetched.highWatermark)
     const appends = planned.runs.map(async (run) => hosted.follow(run))
     // This may commit records that this broker appended when it was the leader.
-    if (state.leaderToldHighWatermark(fetched.highWatermark)) this.#parts.purgatory.moved(hosted)
+    if (state.leaderToldHighWatermark(fetched.highWatermark)) this.#deps.purgatory.moved(hosted)
     const isBehind = planned.endOffset < fetched.highWatermark
     await Promise.all(appends)
     // This replica may have become leader meanwhile, with its high watermark waiting only for this write.
     if (state.leader()?.advance() === true) {
-      this.#parts.announcer.moved(hosted)
-      this.#parts.announcer.flush()
+      this.#deps.announcer.moved(hosted)
+      this.#deps.announcer.flush()
     }
     // The log start offset is capped at the log end offset. If the leader's start is beyond that, the leader rejects
     // the next fetch as out of range.
@@ -394,7 +394,7 @@ export class ReplicaStream {
     const count = hosted.state.registration()?.uncleanElectionCount ?? 0
     if (hosted.uncleanElectionsMet >= count) return false
     const isWhole = hosted.log.endOffset() >= hosted.log.supersededBy()
-    if (isWhole && !hasUnprovenProducers(hosted, this.#parts.localId)) {
+    if (isWhole && !hasUnprovenProducers(hosted, this.#deps.localId)) {
       hosted.uncleanElectionsMet = count
       return false
     }
@@ -402,7 +402,7 @@ export class ReplicaStream {
       await log.restartAt(log.startOffset())
       hosted.uncleanElectionsMet = count
     }
-    this.#parts.background.spawn('start-anew', async () =>
+    this.#deps.background.spawn('start-anew', async () =>
       this.#orRetry(hosted, this.#cut(hosted, restart)),
     )
     return true
@@ -439,13 +439,13 @@ export class ReplicaStream {
     if (!this.has(hosted)) return
     this.#session.remove(hosted)
     this.#sent.delete(hosted.key)
-    this.#parts.wheel.at(this.#parts.ports.clock.nowMs() + retryMs, () => {
+    this.#deps.wheel.at(this.#deps.ports.clock.nowMs() + retryMs, () => {
       if (this.has(hosted)) this.add(hosted)
     })
   }
 
   #log(event: string, fields: Readonly<Record<string, unknown>>): void {
-    this.#parts.ports.telemetry.log('debug', event, { ...this.#name, ...fields })
+    this.#deps.ports.telemetry.log('debug', event, { ...this.#name, ...fields })
   }
 }
 

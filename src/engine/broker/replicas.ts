@@ -61,7 +61,7 @@ import { LogCreator, type LogPlan } from './log-creator.ts'
 import { type ProducerUpkeep } from '../partitions/producer-upkeep.ts'
 import { type ReplicaLinks } from './replica-links.ts'
 
-export interface ReplicasParts {
+export interface ReplicaManagerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
   readonly identity: BrokerIdentity
   readonly viewer: ConfigViewer
@@ -81,7 +81,7 @@ const sliceMsMax = 20
 const noConfigs = {}
 
 export class Replicas {
-  readonly #parts: ReplicasParts
+  readonly #deps: ReplicaManagerDeps
   readonly #partitions: Partitions
   readonly #absent: AbsentLogs
   readonly #creator: LogCreator
@@ -100,12 +100,12 @@ export class Replicas {
   /** Replicas that are in a different directory than the image says. */
   readonly #misplaced = new Set<HostedPartition>()
 
-  constructor(parts: ReplicasParts) {
-    this.#parts = parts
-    this.#partitions = parts.partitions
-    this.#absent = new AbsentLogs(parts)
-    this.#creator = new LogCreator(parts)
-    this.leaderless = new LeaderlessLogs(parts.identity.nodeId, (id) =>
+  constructor(deps: ReplicaManagerDeps) {
+    this.#deps = deps
+    this.#partitions = deps.partitions
+    this.#absent = new AbsentLogs(deps)
+    this.#creator = new LogCreator(deps)
+    this.leaderless = new LeaderlessLogs(deps.identity.nodeId, (id) =>
       this.#opening.has(partitionKey(id)) ? 'creating' : this.#partitions.find(id)?.log,
     )
   }
@@ -118,17 +118,17 @@ export class Replicas {
   /** Applies images until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     for (;;) {
-      const publication = await this.#parts.metadata.next(this.#image.offset, signal)
+      const publication = await this.#deps.metadata.next(this.#image.offset, signal)
       if (publication === undefined) return
-      const turns = new Turns(this.#parts.ports.clock, sliceMsMax)
+      const turns = new Turns(this.#deps.ports.clock, sliceMsMax)
       for (const _ of this.#replay(publication.image, publication.delta)) {
         if (!turns.isPauseDueAfterStep()) continue
-        this.#parts.announcer.flush()
+        this.#deps.announcer.flush()
         await turns.pause()
         if (signal.aborted) return
       }
       this.#appliedOffset = publication.image.offset
-      this.#parts.announcer.flush()
+      this.#deps.announcer.flush()
       this.applied.notify()
       this.#grown.notify()
     }
@@ -136,7 +136,7 @@ export class Replicas {
 
   /** Waits until `untilMs` at most for a log to be created. Clients can learn of a partition before its log exists. */
   async opened(id: PartitionId, untilMs: number): Promise<void> {
-    const { metadata, ports } = this.#parts
+    const { metadata, ports } = this.#deps
     const isSettled = (): boolean =>
       this.#partitions.find(id) !== undefined ||
       (this.#appliedOffset >= metadata.current().offset && !this.#opening.has(partitionKey(id)))
@@ -169,7 +169,7 @@ export class Replicas {
   /** True if this broker's replica is in the ISR or is no longer assigned to this broker. */
   isVouchedFor(place: PartitionId): boolean {
     const registration = this.#image.topics.get(place.topicId)?.partitions[place.partition]
-    const { nodeId } = this.#parts.identity
+    const { nodeId } = this.#deps.identity
     if (registration?.replicas.includes(nodeId) !== true) return true
     return registration.isr.includes(nodeId)
   }
@@ -191,21 +191,21 @@ export class Replicas {
    * offline when it was deleted.
    */
   async removeStrays(afterMs: number, signal: AbortSignal): Promise<void> {
-    await sleep(this.#parts.ports.clock, afterMs, signal)
+    await sleep(this.#deps.ports.clock, afterMs, signal)
     if (signal.aborted) return
     const image = this.#image
-    const { directories } = this.#parts
+    const { directories } = this.#deps
     const all = [...directories.logs(), ...directories.arriving()]
     for (const [key, log] of new Map(all.map((one) => [partitionKey(one), one]))) {
       if (this.#partitions.find(log) !== undefined) continue
       if (this.#opening.has(key) || this.#dropping.has(key)) continue
       if (this.#isReplica(image, log)) continue
       const { topicId, partition } = log
-      this.#parts.ports.telemetry.log('warn', 'stray-log-removed', { topicId, partition })
+      this.#deps.ports.telemetry.log('warn', 'stray-log-removed', { topicId, partition })
       await this.#dropLog(log, signal)
     }
     const fileCount = await directories.removeStrays()
-    if (fileCount > 0) this.#parts.ports.telemetry.log('warn', 'stray-files-removed', { fileCount })
+    if (fileCount > 0) this.#deps.ports.telemetry.log('warn', 'stray-files-removed', { fileCount })
   }
 
   /** Yields after each partition. */
@@ -233,7 +233,7 @@ export class Replicas {
    * Whether every replica may need a new role or configuration, because this broker's epoch or configuration changed.
    */
   #concernsAll(before: MetadataImage, delta: MetadataDelta): boolean {
-    const { nodeId } = this.#parts.identity
+    const { nodeId } = this.#deps.identity
     return (
       this.#image.brokers.get(nodeId)?.epoch !== before.brokers.get(nodeId)?.epoch ||
       delta.configsChanged.has(clusterResource) ||
@@ -244,17 +244,17 @@ export class Replicas {
   /** Called when a directory stops or resumes accepting writes, or a log has moved between directories. */
   directoriesChanged(): void {
     for (const hosted of this.#partitions.all()) {
-      this.#parts.links.refresh(hosted)
+      this.#deps.links.refresh(hosted)
       this.#notePlace(hosted)
       if (hosted.isPolicyDue())
-        this.#parts.background.spawn('configure-log', async () => hosted.applyPolicy())
+        this.#deps.background.spawn('configure-log', async () => hosted.applyPolicy())
       // A directory that reopens may bring records back: followers must fetch them, and coordinators wait for their commit.
       const leader = hosted.state.leader()
       if (leader === undefined) continue
       leader.advance()
-      this.#parts.announcer.moved(hosted)
+      this.#deps.announcer.moved(hosted)
     }
-    this.#parts.announcer.flush()
+    this.#deps.announcer.flush()
   }
 
   /** Applies the partitions that differ from `known`, or all of them if it is undefined. */
@@ -263,7 +263,7 @@ export class Replicas {
     topic: TopicImage,
     known: TopicImage | undefined,
   ): Generator<undefined> {
-    const { nodeId } = this.#parts.identity
+    const { nodeId } = this.#deps.identity
     for (const [index, registration] of topic.partitions.entries()) {
       if (registration === known?.partitions[index]) continue
       const id = { topicId: topic.id, partition: partitionIndex(index) }
@@ -290,7 +290,7 @@ export class Replicas {
 
   #configOf(topicName: string): TopicConfig {
     const own = this.#image.configs.get(topicResource(topicName)) ?? noConfigs
-    const config = this.#configs.get(own) ?? topicConfig(this.#image, this.#parts.viewer, topicName)
+    const config = this.#configs.get(own) ?? topicConfig(this.#image, this.#deps.viewer, topicName)
     this.#configs.set(own, config)
     return config
   }
@@ -304,7 +304,7 @@ export class Replicas {
   #replayPartition(image: MetadataImage, topic: TopicImage, hosted: HostedPartition): void {
     const registration = topic.partitions[hosted.partition]
     if (registration === undefined) return
-    const { ports, announcer, links, background } = this.#parts
+    const { ports, announcer, links, background } = this.#deps
     const config = this.#configOf(topic.name)
     // Compaction may have been enabled after the replica was reassigned away.
     const isCleaned = isCompacted(hosted.config()) || isCompacted(config)
@@ -330,7 +330,7 @@ export class Replicas {
   }
 
   *#replayBrokers(image: MetadataImage, brokerIds: readonly NodeId[]): Generator<undefined> {
-    const nowMs = this.#parts.ports.clock.nowMs()
+    const nowMs = this.#deps.ports.clock.nowMs()
     for (const hosted of this.#partitions.all()) {
       const leader = hosted.state.leader()
       if (leader === undefined) continue
@@ -338,23 +338,23 @@ export class Replicas {
         const broker = image.brokers.get(id)
         if (broker !== undefined) leader.brokerRegistered(id, broker.epoch, nowMs)
       }
-      this.#parts.isr.consider(hosted)
+      this.#deps.isr.consider(hosted)
       yield
     }
-    for (const id of brokerIds) this.#parts.links.leaderMoved(id)
+    for (const id of brokerIds) this.#deps.links.leaderMoved(id)
   }
 
   #open(topicName: string, id: PartitionId): void {
     const key = partitionKey(id)
     if (this.#dropping.has(key) || this.#absent.has(this.#image, id)) return
-    const found = this.#parts.directories.find(id.topicId, id.partition)
+    const found = this.#deps.directories.find(id.topicId, id.partition)
     if (found !== undefined) {
       this.#host(topicName, found)
       return
     }
     if (this.#opening.has(key)) return
     this.#opening.add(key)
-    this.#parts.background.spawn('open-log', async (signal) => {
+    this.#deps.background.spawn('open-log', async (signal) => {
       const plan = (): LogPlan | undefined =>
         this.#isReplica(this.#image, id)
           ? { directoryId: this.#directoryOf(this.#image, id), config: this.#configOf(topicName) }
@@ -373,21 +373,21 @@ export class Replicas {
     const image = this.#image
     const topic = image.topics.get(log.topicId)
     if (topic === undefined) return
-    const { identity } = this.#parts
+    const { identity } = this.#deps
     const config = this.#configOf(topicName)
-    const { clock } = this.#parts.ports
+    const { clock } = this.#deps.ports
     const hosted = new HostedPartition({
       localId: identity.nodeId,
       topicName,
       log,
       config,
       clock,
-      tiers: this.#parts.tiers,
+      tiers: this.#deps.tiers,
     })
-    this.#parts.upkeep.load(hosted)
+    this.#deps.upkeep.load(hosted)
     this.#partitions.add(hosted)
     this.#replayPartition(image, topic, hosted)
-    this.#parts.announcer.flush()
+    this.#deps.announcer.flush()
   }
 
   /** Handles a replica that this image assigns to other brokers. */
@@ -399,7 +399,7 @@ export class Replicas {
   #drop(hosted: HostedPartition): void {
     this.#release(hosted)
     this.#dropping.add(hosted.key)
-    this.#parts.background.spawn('drop-log', async (signal) => {
+    this.#deps.background.spawn('drop-log', async (signal) => {
       await hosted.isReleased()
       await this.#dropLog(hosted.log, signal)
     })
@@ -410,8 +410,8 @@ export class Replicas {
     this.#partitions.remove(hosted)
     this.#misplaced.delete(hosted)
     hosted.drop()
-    this.#parts.links.remove(hosted)
-    this.#parts.announcer.moved(hosted)
+    this.#deps.links.remove(hosted)
+    this.#deps.announcer.moved(hosted)
   }
 
   /**
@@ -419,7 +419,7 @@ export class Replicas {
    * stops first, the next start removes the log as a stray.
    */
   async #dropLog({ topicId, partition }: PartitionId, signal: AbortSignal): Promise<void> {
-    const { directories, ports } = this.#parts
+    const { directories, ports } = this.#deps
     const key = partitionKey({ topicId, partition })
     this.#dropping.add(key)
     for (let isTold = false, isDropped = false; !signal.aborted && !isDropped; isTold = true) {
@@ -453,27 +453,27 @@ export class Replicas {
   ): boolean {
     if (!this.#isPresent(this.#image)) return false
     const before = knowsPresent ? state.registration() : undefined
-    if (!mayHaveLeft(this.#parts.identity.nodeId, before, registration)) return false
+    if (!mayHaveLeft(this.#deps.identity.nodeId, before, registration)) return false
     if (this.#directoryOf(this.#image, log) !== log.home().directoryId) return true
     return log.home().state() === 'offline' || (isCleaned && log.endOffset() > log.startOffset())
   }
 
   #isPresent(image: MetadataImage): boolean {
-    return isPresentImage(image, this.#parts.identity)
+    return isPresentImage(image, this.#deps.identity)
   }
 
   #isReplica(image: MetadataImage, id: PartitionId): boolean {
     const registration = image.topics.get(id.topicId)?.partitions[id.partition]
-    return registration?.replicas.includes(this.#parts.identity.nodeId) === true
+    return registration?.replicas.includes(this.#deps.identity.nodeId) === true
   }
 
   #directoryOf(image: MetadataImage, id: PartitionId): DirectoryId | undefined {
-    return directoryOf(image, id, this.#parts.identity.nodeId)
+    return directoryOf(image, id, this.#deps.identity.nodeId)
   }
 
   #logRole(hosted: HostedPartition): void {
     const registration = hosted.state.registration()
-    this.#parts.ports.telemetry.log('debug', 'partition-role', {
+    this.#deps.ports.telemetry.log('debug', 'partition-role', {
       topic: hosted.topicName,
       partition: hosted.partition,
       isLeader: hosted.state.leader() !== undefined,

@@ -6,17 +6,17 @@ import { type Authorizer } from '../../core/access/authorizer.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { ownNode } from '../../core/api/request-context.ts'
 import { type GroupCoordinator } from '../coordinator/group-coordinator.ts'
-import { type MirrorParts } from '../mirror/mirror-parts.ts'
+import { type MirrorDeps } from '../mirror/mirror-parts.ts'
 import { Mirrors } from '../mirror/mirrors.ts'
 import { type Announcer } from '../partitions/announcer.ts'
-import { machineLog, type MachineLogParts } from '../partitions/machine-log.ts'
+import { machineLog, type StateMachineLogDeps } from '../partitions/machine-log.ts'
 import { type Partitions } from '../partitions/partitions.ts'
 import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
-import { type ScheduleParts } from '../schedule/schedule-parts.ts'
+import { type ScheduleDeps } from '../schedule/schedule-parts.ts'
 import { Schedules } from '../schedule/schedules.ts'
 import { inflatedLog } from '../schemas/inflated-log.ts'
 import { SchemaRegistry } from '../schemas/schema-registry.ts'
@@ -94,19 +94,16 @@ export function tierChores(
   }
 }
 
-interface SchedulingParts
-  extends MachineLogParts, Pick<ScheduleParts, 'ports' | 'background' | 'viewer' | 'metadata'> {
+interface SchedulingDeps
+  extends StateMachineLogDeps, Pick<ScheduleDeps, 'ports' | 'background' | 'viewer' | 'metadata'> {
   readonly identity: BrokerIdentity
   readonly partitions: Partitions
   readonly leaderCalls: LeaderCalls
   readonly producerIds: ProducerIds
 }
 
-export function makeSchedules(
-  parts: SchedulingParts,
-  authorizer: Authorizer | undefined,
-): Schedules {
-  const { ports, background, viewer, metadata, identity } = parts
+export function makeSchedules(deps: SchedulingDeps, authorizer: Authorizer | undefined): Schedules {
+  const { ports, background, viewer, metadata, identity } = deps
   const schedules = new Schedules({
     ports,
     background,
@@ -114,12 +111,12 @@ export function makeSchedules(
     metadata,
     authorizer,
     newProducerId: async (signal) =>
-      parts.producerIds.take({ deadlineAtMs: ports.clock.nowMs() + timeoutMs, signal }),
-    leaderCalls: parts.leaderCalls,
+      deps.producerIds.take({ deadlineAtMs: ports.clock.nowMs() + timeoutMs, signal }),
+    leaderCalls: deps.leaderCalls,
   })
-  parts.partitions.follow(scheduledTopic, (hosted) => {
+  deps.partitions.follow(scheduledTopic, (hosted) => {
     schedules.host({
-      ...machineLog(parts, hosted),
+      ...machineLog(deps, hosted),
       directory: () => hosted.log.home().path,
       partitionEpoch: () => hosted.state.registration()?.partitionEpoch ?? -1,
       isInSync: () => hosted.state.registration()?.isr.includes(identity.nodeId) === true,
@@ -128,7 +125,7 @@ export function makeSchedules(
   return schedules
 }
 
-interface RegistryParts extends MachineLogParts {
+interface RegistryDeps extends StateMachineLogDeps {
   readonly ports: Ports
   readonly identity: BrokerIdentity
   readonly metadata: MetadataPublisher
@@ -137,8 +134,8 @@ interface RegistryParts extends MachineLogParts {
   readonly leaderCalls: LeaderCalls
 }
 
-export function makeSchemaRegistry(parts: RegistryParts): SchemaRegistry {
-  const { ports, identity, metadata, background, partitions, leaderCalls } = parts
+export function makeSchemaRegistry(deps: RegistryDeps): SchemaRegistry {
+  const { ports, identity, metadata, background, partitions, leaderCalls } = deps
   return new SchemaRegistry({
     ports,
     metadata,
@@ -149,15 +146,15 @@ export function makeSchemaRegistry(parts: RegistryParts): SchemaRegistry {
       const { clock, telemetry } = ports
       const coordinator = new Coordinator({ plan, clock, telemetry, background })
       partitions.follow(plan.topic, (hosted) => {
-        coordinator.host(inflatedLog(machineLog(parts, hosted), ports))
+        coordinator.host(inflatedLog(machineLog(deps, hosted), ports))
       })
       return coordinator
     },
   })
 }
 
-interface MirroringParts extends Omit<
-  MirrorParts,
+interface MirroringDeps extends Omit<
+  MirrorDeps,
   'fenceOffsets' | 'applied' | 'askController' | 'askBroker'
 > {
   readonly replicas: Pick<Replicas, 'applied'>
@@ -165,17 +162,17 @@ interface MirroringParts extends Omit<
 }
 
 export function makeMirrors(
-  parts: MirroringParts,
+  deps: MirroringDeps,
   groups: GroupCoordinator,
-  askController: MirrorParts['askController'],
+  askController: MirrorDeps['askController'],
 ): Mirrors {
-  const { signal } = parts.background
+  const { signal } = deps.background
   return new Mirrors({
-    ...parts,
+    ...deps,
     fenceOffsets: async (sourceId, deadlineAtMs) => groups.fenceMirror(sourceId, deadlineAtMs),
-    applied: parts.replicas.applied,
+    applied: deps.replicas.applied,
     askController,
     askBroker: async (to, call, timeoutMs) =>
-      parts.peerLinks.request(to, call, { timeoutMs, signal }),
+      deps.peerLinks.request(to, call, { timeoutMs, signal }),
   })
 }

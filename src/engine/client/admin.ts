@@ -41,7 +41,7 @@ import { CoordinatorCalls } from './coordinator-calls.ts'
 import { errorOfRefusal, SluiceError } from './errors.ts'
 import { DeadLetterAdmin } from './dead-letter-admin.ts'
 import { checkDeletions, deleteRecords } from './delete-records.ts'
-import { GroupAdmin, type GroupAdminParts } from './group/group-admin.ts'
+import { GroupAdmin, type GroupAdminDeps } from './group/group-admin.ts'
 import { askOffsets } from './list-offsets.ts'
 import { throwItem, unlessDoneBefore } from './lost-answer.ts'
 import { MirrorAdmin } from './mirror-admin.ts'
@@ -103,7 +103,7 @@ export class Admin {
     this.scheduled = new ScheduledAdmin(scheduled)
     this.deadLetters = new DeadLetterAdmin(cluster, scheduled, timeoutMs)
     this.transactions = new TransactionAdmin(cluster, timeoutMs)
-    const listOffsets: GroupAdminParts['listOffsets'] = async (...call) => this.listOffsets(...call)
+    const listOffsets: GroupAdminDeps['listOffsets'] = async (...call) => this.listOffsets(...call)
     this.groups = new GroupAdmin({ cluster, timeoutMs, listOffsets })
   }
 

@@ -158,11 +158,11 @@ export class ClusterClient {
   }
 
   async #closeAll(options: CallOptions): Promise<void> {
-    const parts = await Promise.allSettled(
+    const results = await Promise.allSettled(
       Array.from(this.#open, async (part) => part.close(options)),
     )
     await this.#cluster.close()
-    const failed = parts.find((part) => part.status === 'rejected')
+    const failed = results.find((part) => part.status === 'rejected')
     if (failed !== undefined) throw sluiceErrorOf(failed.reason, 'closing the client')
   }
 

@@ -234,9 +234,9 @@ export type RecordAgain<K, V> = (record: ConsumedRecord<K, V>) => ConsumedRecord
 /** Backs up batches before any serde sees them. One copy per batch is cheaper than one per record. */
 export function spareOf<K, V>(
   source: RecordSource<K, V>,
-  parts: readonly OpenedBatch[],
+  batches: readonly OpenedBatch[],
 ): RecordAgain<K, V> {
-  const spares = parts.map(copyOfBatch)
+  const spares = batches.map(copyOfBatch)
   return (record) => {
     const holding = spares.filter(({ stored }) => stored.nextOffset > record.offset)
     const only = { from: record.offset, to: record.offset + 1 }
@@ -264,23 +264,23 @@ export class RecordBatch<K, V> {
   /** Like `ConsumedRecord.fingerprint`: distinguishes batches with different content. */
   readonly fingerprint: number
   readonly #source: RecordSource<K, V>
-  readonly #parts: readonly OpenedBatch[]
+  readonly #batches: readonly OpenedBatch[]
 
   constructor(
     source: RecordSource<K, V>,
-    parts: readonly OpenedBatch[],
+    batches: readonly OpenedBatch[],
     range: { readonly from: Offset; readonly to: Offset },
   ) {
     this.#source = source
-    this.#parts = parts
-    this.fingerprint = parts.reduce((sum, part) => sum ^ fingerprintOf(source, part.stored), 0)
+    this.#batches = batches
+    this.fingerprint = batches.reduce((sum, part) => sum ^ fingerprintOf(source, part.stored), 0)
     this.baseOffset = range.from
     this.nextOffset = range.to
   }
 
   /** @internal Like `restorerOf`, for the records of `batch`. */
   static spareOf<K, V>(batch: RecordBatch<K, V>): RecordAgain<K, V> {
-    return spareOf(batch.#source, batch.#parts)
+    return spareOf(batch.#source, batch.#batches)
   }
 
   /** Name of the topic. */
@@ -314,7 +314,7 @@ export class RecordBatch<K, V> {
 
   #records(owner: RecordOwner | undefined): BatchIterator<K, V> {
     const range = { from: this.baseOffset, to: this.nextOffset }
-    return new BatchIterator({ ...this.#source, owner }, this.#parts, range)
+    return new BatchIterator({ ...this.#source, owner }, this.#batches, range)
   }
 
   /**
@@ -350,7 +350,7 @@ export class RecordBatch<K, V> {
 /** Iterates over the records of several batches within an offset range. */
 export class BatchIterator<K, V> implements Iterator<ConsumedRecord<K, V>> {
   readonly #source: RecordSource<K, V>
-  readonly #parts: readonly OpenedBatch[]
+  readonly #batches: readonly OpenedBatch[]
   readonly #from: number
   readonly #to: number
   readonly #cursor = new RecordCursor()
@@ -359,11 +359,11 @@ export class BatchIterator<K, V> implements Iterator<ConsumedRecord<K, V>> {
 
   constructor(
     source: RecordSource<K, V>,
-    parts: readonly OpenedBatch[],
+    batches: readonly OpenedBatch[],
     range: { readonly from: number; readonly to: number },
   ) {
     this.#source = source
-    this.#parts = parts
+    this.#batches = batches
     this.#from = range.from
     this.#to = range.to
   }
@@ -397,7 +397,7 @@ export class BatchIterator<K, V> implements Iterator<ConsumedRecord<K, V>> {
   }
 
   #openNext(): boolean {
-    const part = this.#parts[this.#part++]
+    const part = this.#batches[this.#part++]
     if (part === undefined) return false
     const { bytes, at } = part.stored
     if (part.plain === undefined) this.#cursor.open(bytes, at)

@@ -33,28 +33,28 @@ type Range = [from: number, to: number]
 
 export type LetterAction = 'list' | 'retry' | 'cancel'
 
-export interface LetterTopicParts {
+export interface DeadLetterTopicDeps {
   readonly cluster: ClusterView
   /** Returns the deadline for one request. */
   readonly deadline: () => Deadline
 }
 
 export class LetterTopic {
-  readonly #parts: LetterTopicParts
+  readonly #deps: DeadLetterTopicDeps
   readonly #topic: TopicDescription
   readonly #settledName: string
   #hasSettled = false
 
-  private constructor(parts: LetterTopicParts, topic: TopicDescription) {
-    this.#parts = parts
+  private constructor(deps: DeadLetterTopicDeps, topic: TopicDescription) {
+    this.#deps = deps
     this.#topic = topic
     this.#settledName = `${topic.name}.settled`
   }
 
   /** Resolves with undefined if the topic does not exist. */
-  static async open(parts: LetterTopicParts, name: string): Promise<LetterTopic | undefined> {
-    const topic = await existingTopic(parts.cluster, name, parts.deadline())
-    return topic && new LetterTopic(parts, topic)
+  static async open(deps: DeadLetterTopicDeps, name: string): Promise<LetterTopic | undefined> {
+    const topic = await existingTopic(deps.cluster, name, deps.deadline())
+    return topic && new LetterTopic(deps, topic)
   }
 
   /** The topic ID, which distinguishes this topic from an earlier one with the same name. */
@@ -119,7 +119,7 @@ export class LetterTopic {
     if (this.#hasSettled) return
     const configs = { 'retention.ms': '-1', 'retention.bytes': '-1', 'cleanup.policy': 'delete' }
     const topics = [{ name: this.#settledName, partitionCount: 1, configs }]
-    const { cluster, deadline } = this.#parts
+    const { cluster, deadline } = this.#deps
     const request = { topics, validateOnly: false }
     const made = await askAnyBroker(cluster, 'create-topics', request, { deadline: deadline() })
     const error = made.topics[0]?.error
@@ -147,7 +147,7 @@ export class LetterTopic {
 
   /** The handled offset ranges of each partition, in descending order. */
   async #settled(): Promise<Map<number, Range[]>> {
-    const { cluster, deadline } = this.#parts
+    const { cluster, deadline } = this.#deps
     const byPartition = new Map<number, Range[]>()
     this.#hasSettled = (await existingTopic(cluster, this.#settledName, deadline())) !== undefined
     if (!this.#hasSettled) return byPartition
@@ -164,7 +164,7 @@ export class LetterTopic {
 
   /** Reads a topic to its end. Rejects with `TIMED_OUT` if no record arrives within the request timeout. */
   async *#read(name: string): AsyncGenerator<TopicLetter['record']> {
-    const { cluster, deadline } = this.#parts
+    const { cluster, deadline } = this.#deps
     const { clock } = cluster.ports
     const consumer = new Consumer(cluster, { ...consumerDefaults, from: 'earliest' })
     const batches = consumer.batches(name, { until: 'end' })

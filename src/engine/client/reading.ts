@@ -186,10 +186,10 @@ export class Reading {
       const { generation, position } = reader
       const given = handles.get(reader.topic)
       if (position === undefined || given === undefined) continue
-      const parts = await this.#openSome(reader.ahead(countMax))
-      const last = parts.at(-1)?.stored
+      const opened = await this.#openSome(reader.ahead(countMax))
+      const last = opened.at(-1)?.stored
       if (last === undefined) continue
-      const topic = hasSchemas(given) ? await this.schemas.topicFor(given, parts) : given
+      const topic = hasSchemas(given) ? await this.schemas.topicFor(given, opened) : given
       if (topic === undefined || reader.generation !== generation || reader.isPaused) continue
       // The consumer may have been stopped during one of the waits above.
       if (cut.signal?.aborted === true || this.#isOver()) continue
@@ -198,13 +198,13 @@ export class Reading {
       const whole = { from: position, to: last.nextOffset }
       // After compaction, the next record may be far beyond the position, so the limit is counted from that record.
       const first = Number.isFinite(countMax)
-        ? new BatchIterator(source, parts, whole).nextRecord()?.offset
+        ? new BatchIterator(source, opened, whole).nextRecord()?.offset
         : position
       const to = offset(Math.min((first ?? last.nextOffset) + countMax, last.nextOffset))
       reader.advance(to)
       if (first !== undefined) owner?.batchHandedOver(position)
       this.fetcher.reconsider()
-      if (first !== undefined) return new RecordBatch(source, parts, { from: position, to })
+      if (first !== undefined) return new RecordBatch(source, opened, { from: position, to })
     }
   }
 
@@ -230,15 +230,15 @@ export class Reading {
     if (batches.every((batch) => batch.compression === 'none')) {
       return batches.map((stored) => ({ stored, plain: undefined }))
     }
-    const parts: OpenedBatch[] = []
+    const opened: OpenedBatch[] = []
     let inflatedBytes = 0
     for (const batch of batches) {
       const part = await this.open(batch)
-      parts.push(part)
+      opened.push(part)
       inflatedBytes += part.plain?.length ?? 0
       if (inflatedBytes >= this.#bufferBytesMax) break
     }
-    return parts
+    return opened
   }
 }
 

@@ -25,7 +25,7 @@ export interface TopicLine {
   readonly waiting: Set<WaitingCall>
 }
 
-interface TopicLinesParts {
+interface ProducerTopicsDeps {
   readonly sender: ProduceSender
   readonly waiting: WaitingCalls
   readonly lifecycle: Lifecycle
@@ -40,14 +40,14 @@ export class TopicLines {
   /** Calls also wait in their topic's queue for schema IDs. */
   readonly schemas: WritingSchemas
   readonly #cluster: ClusterView
-  readonly #parts: TopicLinesParts
+  readonly #deps: ProducerTopicsDeps
   readonly #lines = new Map<string, TopicLine>()
 
-  constructor(cluster: ClusterView, parts: TopicLinesParts) {
+  constructor(cluster: ClusterView, deps: ProducerTopicsDeps) {
     this.#cluster = cluster
-    this.#parts = parts
-    this.schemas = new WritingSchemas(cluster, parts)
-    parts.lifecycle.spawn('follow-metadata', async (signal) => this.#followMetadata(signal))
+    this.#deps = deps
+    this.schemas = new WritingSchemas(cluster, deps)
+    deps.lifecycle.spawn('follow-metadata', async (signal) => this.#followMetadata(signal))
   }
 
   all(): Iterable<TopicLine> {
@@ -68,7 +68,7 @@ export class TopicLines {
 
   /** Removes a call from its wait queue. */
   leave(line: TopicLine, call: WaitingCall): void {
-    const { waiting, sender } = this.#parts
+    const { waiting, sender } = this.#deps
     // A flush may be waiting for this call.
     if (waiting.remove(line.waiting, call)) sender.progressed.notify()
   }
@@ -88,7 +88,7 @@ export class TopicLines {
 
   /** Fails calls that have made no progress for the whole delivery timeout. */
   failLate(): void {
-    const limitMs = this.#parts.timeoutMs
+    const limitMs = this.#deps.timeoutMs
     const lateMs = this.#cluster.ports.clock.nowMs() - limitMs
     for (const line of this.#lines.values()) {
       for (const call of line.waiting) {
@@ -112,7 +112,7 @@ export class TopicLines {
 
   #startResolving(line: TopicLine): void {
     line.isResolving = true
-    this.#parts.lifecycle.spawn('resolve-topic', async (signal) => {
+    this.#deps.lifecycle.spawn('resolve-topic', async (signal) => {
       try {
         await this.#resolve(line, signal)
       } catch (cause) {
@@ -123,12 +123,12 @@ export class TopicLines {
       } finally {
         line.isResolving = false
       }
-      this.#parts.onKnown()
+      this.#deps.onKnown()
     })
   }
 
   async #resolve(line: TopicLine, signal: AbortSignal): Promise<void> {
-    const { sender, timeoutMs } = this.#parts
+    const { sender, timeoutMs } = this.#deps
     const deadline = { atMs: this.#cluster.ports.clock.nowMs() + timeoutMs, signal }
     try {
       await awaitTopic(this.#cluster, line.name, deadline)
@@ -149,7 +149,7 @@ export class TopicLines {
   }
 
   async #followMetadata(signal: AbortSignal): Promise<void> {
-    const { sender } = this.#parts
+    const { sender } = this.#deps
     while (!signal.aborted) {
       await this.#cluster.learned.wait({ signal })
       for (const line of this.#lines.values()) {

@@ -41,16 +41,16 @@ export interface ClassicGroupServiceDeps {
 }
 
 export class ClassicGroupService {
-  readonly #parts: ClassicGroupServiceDeps
+  readonly #deps: ClassicGroupServiceDeps
   readonly #served = new Map<string, ClassicGroup>()
   readonly #wakes = new Map<string, { readonly atMs: number; readonly entry: WheelEntry }>()
   readonly #joins: Parking<JoinGroupResponse>
   readonly #syncs: Parking<SyncGroupResponse>
 
-  constructor(parts: ClassicGroupServiceDeps) {
-    this.#parts = parts
-    this.#joins = new Parking(parts.wheel)
-    this.#syncs = new Parking(parts.wheel)
+  constructor(deps: ClassicGroupServiceDeps) {
+    this.#deps = deps
+    this.#joins = new Parking(deps.wheel)
+    this.#syncs = new Parking(deps.wheel)
   }
 
   /** The groups that are active in memory. */
@@ -62,7 +62,7 @@ export class ClassicGroupService {
   serve(groupId: string, stored: StoredClassicGroup | undefined): ClassicGroup {
     const before = this.#served.get(groupId)
     if (before !== undefined) return before
-    const group = new ClassicGroup(groupId, this.#parts.settings)
+    const group = new ClassicGroup(groupId, this.#deps.settings)
     this.#served.set(groupId, group)
     if (stored !== undefined) group.restore(stored, this.#nowMs())
     this.#follow(group)
@@ -86,9 +86,9 @@ export class ClassicGroupService {
     request: JoinGroupRequest,
     context: RequestContext,
   ): Promise<Outcome<JoinGroupResponse>> {
-    const newMemberId = `${truncateUtf8(context.clientId, memberIdPrefixBytesMax)}-${this.#parts.ports.entropy.uuid()}`
+    const newMemberId = `${truncateUtf8(context.clientId, memberIdPrefixBytesMax)}-${this.#deps.ports.entropy.uuid()}`
     const { clientId, peer: host, principal } = context
-    const lack = this.#parts.topics().refuseNames({ principal, host }, topicsNamedIn(request))
+    const lack = this.#deps.topics().refuseNames({ principal, host }, topicsNamedIn(request))
     return this.#joins.park(context, (ticket) => {
       group.join({ request, clientId, host, principal, lack, ticket }, newMemberId, this.#nowMs())
       this.#follow(group)
@@ -136,7 +136,7 @@ export class ClassicGroupService {
   }
 
   #nowMs(): number {
-    return this.#parts.ports.clock.nowMs()
+    return this.#deps.ports.clock.nowMs()
   }
 
   /** Sends the group's ready responses, starts its pending writes and schedules its next `tick`. */
@@ -145,8 +145,8 @@ export class ClassicGroupService {
     for (const [ticket, outcome] of joins) this.#joins.call(ticket, outcome)
     for (const [ticket, outcome] of syncs) this.#syncs.call(ticket, outcome)
     for (const { id, group: state } of stores) {
-      this.#parts.background.spawn('store-group', async () => {
-        const refusal = await this.#parts.store(group.id, state)
+      this.#deps.background.spawn('store-group', async () => {
+        const refusal = await this.#deps.store(group.id, state)
         group.stored(id, refusal, this.#nowMs())
         this.#follow(group)
       })
@@ -160,7 +160,7 @@ export class ClassicGroupService {
     // An earlier timer can stay: if it fires too soon, `tick` does nothing and the timer is set again.
     if (atMs === Infinity || (armed !== undefined && armed.atMs <= atMs)) return
     armed?.entry.cancel()
-    const entry = this.#parts.wheel.at(atMs, () => {
+    const entry = this.#deps.wheel.at(atMs, () => {
       this.#wakes.delete(group.id)
       group.tick(this.#nowMs())
       this.#follow(group)

@@ -86,7 +86,7 @@ const endings: Readonly<Record<SessionEnd, string>> = {
 export class GroupShardService {
   readonly #shard: CoordinatorShard<Groups, GroupRecord>
   readonly #groups: Groups
-  readonly #parts: GroupServiceDeps
+  readonly #deps: GroupServiceDeps
   readonly #classic: ClassicGroupService
   readonly #sessions: Sessions
   readonly #ended: EndedTransactions
@@ -99,26 +99,26 @@ export class GroupShardService {
   private constructor(
     shard: CoordinatorShard<Groups, GroupRecord>,
     groups: Groups,
-    parts: GroupServiceDeps,
+    deps: GroupServiceDeps,
   ) {
     this.#shard = shard
     this.#groups = groups
-    this.#parts = parts
-    this.#ended = new EndedTransactions(parts.ports.clock)
+    this.#deps = deps
+    this.#ended = new EndedTransactions(deps.ports.clock)
     this.#classic = new ClassicGroupService({
-      ...parts,
+      ...deps,
       store: async (groupId, group) => this.#store(groupId, group),
     })
-    const { background } = parts
+    const { background } = deps
     this.#sessions = new Sessions({
-      clock: parts.ports.clock,
-      wheel: parts.wheel,
+      clock: deps.ports.clock,
+      wheel: deps.wheel,
       ended: (groupId, memberId, why) => {
         background.spawn('end-session', async () => this.#remove(groupId, memberId, why))
       },
     })
     this.#heartbeats = new Heartbeats({
-      ...parts,
+      ...deps,
       groups,
       sessions: this.#sessions,
       epoch: shard.epoch,
@@ -133,15 +133,15 @@ export class GroupShardService {
   /** Starts serving a shard. Every member gets a full session timeout to contact the new coordinator. */
   static async open(
     shard: CoordinatorShard<Groups, GroupRecord>,
-    parts: GroupServiceDeps,
+    deps: GroupServiceDeps,
   ): Promise<Outcome<GroupShardService>> {
-    const deadlineAtMs = parts.ports.clock.nowMs() + storeTimeoutMs
+    const deadlineAtMs = deps.ports.clock.nowMs() + storeTimeoutMs
     const loaded = await shard.ask((groups) => decided([], groups), {
       deadlineAtMs,
       mayBeOld: true,
     })
     if (!loaded.ok) return loaded
-    const service = new GroupShardService(shard, loaded.value, parts)
+    const service = new GroupShardService(shard, loaded.value, deps)
     shard.signal.addEventListener(
       'abort',
       () => {
@@ -199,7 +199,7 @@ export class GroupShardService {
     deadlineAtMs: number,
   ): Promise<Outcome<Omit<OffsetShard, 'partition'>>> {
     return this.ask((view) => {
-      const fence = this.#parts.ports.entropy.uuid()
+      const fence = this.#deps.ports.entropy.uuid()
       this.#mirrorFences.set(sourceId, fence)
       return decided([], { fence, offsets: offsetsOnMirrorTopics(view, sourceId) })
     }, deadlineAtMs)
@@ -297,7 +297,7 @@ export class GroupShardService {
   ): Promise<Outcome<LeaveGroupResponse>> {
     const { groupId } = request
     for (const { memberId } of request.members)
-      this.#parts.history.leaves(groupId, memberId, 'it left')
+      this.#deps.history.leaves(groupId, memberId, 'it left')
     const inMemory = this.#inMemory(groupId)
     if (inMemory !== undefined) return this.#classic.leave(inMemory, request)
     const outcome = await this.#askConsumers(groupId, context, (view, group) =>
@@ -320,9 +320,9 @@ export class GroupShardService {
     for (const groupId of this.#classic.served.keys()) {
       if (!hasGroup(this.#view(this.#groups), groupId)) this.#classic.end(groupId)
     }
-    const ageOf = this.#ages.at(this.#parts.time.now())
+    const ageOf = this.#ages.at(this.#deps.time.now())
     for (const groupId of this.#groups.ids()) {
-      const deadlineAtMs = this.#parts.ports.clock.nowMs() + storeTimeoutMs
+      const deadlineAtMs = this.#deps.ports.clock.nowMs() + storeTimeoutMs
       const outcome = await this.askUnconfirmed(
         (view) => decideExpireOffsets(view, groupId, ageOf),
         deadlineAtMs,
@@ -331,21 +331,21 @@ export class GroupShardService {
       const { expiredCount } = outcome.value
       if (expiredCount === 0) continue
       const why = 'it had no members for offsets.retention.minutes, or the topics were deleted'
-      this.#parts.history.note(groupId, `${expiredCount} committed offsets expired`, why)
-      this.#parts.ports.telemetry.log('info', 'group-offsets-expired', { groupId, expiredCount })
+      this.#deps.history.note(groupId, `${expiredCount} committed offsets expired`, why)
+      this.#deps.ports.telemetry.log('info', 'group-offsets-expired', { groupId, expiredCount })
     }
     this.#ages.sweep()
   }
 
   #view(groups: Groups): GroupsView {
-    const { ports, settings, topics } = this.#parts
+    const { ports, settings, topics } = this.#deps
     const time = { nowMs: ports.clock.nowMs(), timeMs: ports.clock.wallMs() }
     const inMemory = { classic: this.#classic.served, storeReports: this.#heartbeats.storeReports }
     return { groups, ...inMemory, topics: topics(), settings, ...time }
   }
 
   #callerOf({ clientId, peer, principal }: RequestContext): Caller {
-    const { ports, authorizer } = this.#parts
+    const { ports, authorizer } = this.#deps
     const caller = { clientId, host: peer, newMemberId: ports.entropy.uuid() }
     return authorizer === undefined ? caller : { ...caller, principal }
   }
@@ -396,7 +396,7 @@ export class GroupShardService {
       return decide(view)
     }, deadlineAtMs)
     const now = this.#groups.group(groupId)
-    this.#parts.history.saw(groupId, before, now)
+    this.#deps.history.saw(groupId, before, now)
     if (!outcome.ok && outcome.code === 'REQUEST_TIMED_OUT' && now?.type !== 'classic')
       for (const id of now?.members.keys() ?? [])
         if (!this.#sessions.isKnown(groupId, id)) this.#follow(groupId, id)
@@ -404,7 +404,7 @@ export class GroupShardService {
   }
 
   async #store(groupId: string, group: ClassicStore['group']): Promise<Refusal | undefined> {
-    const { clock } = this.#parts.ports
+    const { clock } = this.#deps.ports
     const decide = ({ groups, timeMs }: GroupsView): GroupDecision<undefined> => {
       const before = groups.group(groupId)
       const isOther = before !== undefined && before.type !== 'classic'
@@ -446,7 +446,7 @@ export class GroupShardService {
   }
 
   #seeSharing({ id: groupId, members }: ShareGroup, memberId: string): void {
-    const sessionTimeoutMs = this.#parts.configOf(groupId)['share.session.timeout.ms']
+    const sessionTimeoutMs = this.#deps.configOf(groupId)['share.session.timeout.ms']
     const session = { sessionTimeoutMs, owedSinceEpoch: undefined, rebalanceTimeoutMs: 0 }
     if (members.has(memberId)) this.#sessions.seen({ groupId, memberId, ...session })
     else this.#sessions.forget(groupId, memberId)
@@ -470,7 +470,7 @@ export class GroupShardService {
       group.type === 'consumer' && consumer !== undefined && classic !== undefined
         ? mustJoinAgain(group, consumer)
         : state === 'unrevoked'
-    const sessionMsOfGroup = this.#parts.configOf(group.id)['consumer.session.timeout.ms']
+    const sessionMsOfGroup = this.#deps.configOf(group.id)['consumer.session.timeout.ms']
     this.#sessions.seen({
       groupId: group.id,
       memberId,
@@ -482,9 +482,9 @@ export class GroupShardService {
 
   /** Removes a member, unless its session expired and it sends a heartbeat before the removal is decided. */
   async #remove(groupId: string, memberId: string, why: SessionEnd): Promise<void> {
-    const { clock, telemetry } = this.#parts.ports
+    const { clock, telemetry } = this.#deps.ports
     const mayStay = (): boolean => why === 'silent' && !this.#sessions.isSilent(groupId, memberId)
-    this.#parts.history.leaves(groupId, memberId, endings[why])
+    this.#deps.history.leaves(groupId, memberId, endings[why])
     while (!this.#shard.signal.aborted) {
       const deadlineAtMs = clock.nowMs() + storeTimeoutMs
       const outcome = await this.#change(

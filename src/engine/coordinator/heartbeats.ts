@@ -61,7 +61,7 @@ interface GroupHeartbeatAnswer extends Omit<Bare, 'groupId'> {
   readonly statuses?: readonly unknown[]
 }
 
-interface HeartbeatParts extends GroupServiceDeps {
+interface HeartbeatDeps extends GroupServiceDeps {
   readonly groups: Groups
   readonly sessions: Sessions
   /** The coordinator epoch. */
@@ -81,14 +81,14 @@ interface HeartbeatParts extends GroupServiceDeps {
 export class Heartbeats {
   /** The changelog offsets that members of streams groups have reported. */
   readonly storeReports = new StoreReports()
-  readonly #parts: HeartbeatParts
+  readonly #deps: HeartbeatDeps
   /** One notifier per group that has long-polling heartbeats. It fires after each change to the group. */
   readonly #changed = new Map<string, Notifier>()
   /** Streams groups whose internal topics are being created. */
   readonly #makingTopics = new Set<string>()
 
-  constructor(parts: HeartbeatParts) {
-    this.#parts = parts
+  constructor(deps: HeartbeatDeps) {
+    this.#deps = deps
   }
 
   /** Wakes the long-polling heartbeats of a group. */
@@ -142,7 +142,7 @@ export class Heartbeats {
     caller: Caller,
     context: RequestContext,
   ): Promise<Outcome<ShareGroupHeartbeatResponse>> {
-    const config = this.#parts.configOf(request.groupId)
+    const config = this.#deps.configOf(request.groupId)
     const silentMsMax = Math.floor(config['share.session.timeout.ms'] / 3)
     const heartbeatIntervalMs = Math.min(config['share.heartbeat.interval.ms'], silentMsMax)
     const report = { ...request, waitMsMax: Math.min(request.waitMsMax ?? 0, silentMsMax) }
@@ -156,7 +156,7 @@ export class Heartbeats {
    * from an earlier coordinator. A heartbeat that carries this coordinator's epoch was sent after any such assignment.
    */
   #doubt(report: Report): Omit<ConsumerGroupHeartbeatResponse, 'assignment'> | undefined {
-    const { sessions, epoch } = this.#parts
+    const { sessions, epoch } = this.#deps
     const { groupId, memberId, memberEpoch, owned, coordinatorEpoch = epoch } = report
     if (owned === undefined || coordinatorEpoch === epoch) return undefined
     if (!sessions.isInherited(groupId, memberId)) return undefined
@@ -165,7 +165,7 @@ export class Heartbeats {
   }
 
   #withSession<A>(groupId: string, outcome: Outcome<A>): Outcome<A> {
-    const sessionTimeoutMs = this.#parts.configOf(groupId)['consumer.session.timeout.ms']
+    const sessionTimeoutMs = this.#deps.configOf(groupId)['consumer.session.timeout.ms']
     return outcome.ok ? { ok: true, value: { ...outcome.value, sessionTimeoutMs } } : outcome
   }
 
@@ -179,9 +179,8 @@ export class Heartbeats {
     decide: (view: GroupsView, again: Bare | undefined) => GroupDecision<A>,
   ): Promise<Outcome<A>> {
     const { groupId, memberEpoch, reportNumber, waitMsMax = 0 } = report
-    const { sessions } = this.#parts
-    if (memberEpoch === leavingEpoch)
-      this.#parts.history.leaves(groupId, report.memberId, 'it left')
+    const { sessions } = this.#deps
+    if (memberEpoch === leavingEpoch) this.#deps.history.leaves(groupId, report.memberId, 'it left')
     const ask = async (again?: Bare): Promise<Outcome<A>> => {
       const decideHeard = (view: GroupsView): GroupDecision<A> => {
         const memberId = again?.memberId ?? report.memberId
@@ -190,8 +189,8 @@ export class Heartbeats {
         sessions.heard(groupId, memberId)
         return decide(view, again)
       }
-      const outcome = await this.#parts.change(groupId, decideHeard, context.deadlineAtMs)
-      if (outcome.ok) this.#parts.follow(groupId, outcome.value.memberId)
+      const outcome = await this.#deps.change(groupId, decideHeard, context.deadlineAtMs)
+      if (outcome.ok) this.#deps.follow(groupId, outcome.value.memberId)
       sessions.answered(groupId, again?.memberId ?? report.memberId)
       return outcome
     }
@@ -203,7 +202,7 @@ export class Heartbeats {
     const answer = { ...outcome.value, heartbeatIntervalMs: 0 }
     const again = { groupId, memberId, memberEpoch: epoch }
     // A long-polling member sends no heartbeats, so respond well before its session expires.
-    const sessionMs = this.#parts.configOf(groupId)['consumer.session.timeout.ms']
+    const sessionMs = this.#deps.configOf(groupId)['consumer.session.timeout.ms']
     const silentMs = Math.min(waitMsMax, sessionMs / 2)
     // Nothing notifies the group when a missing topic is created, so poll for it.
     const waitMs = statuses.length > 0 ? Math.min(silentMs, topicsPauseMs) : silentMs
@@ -222,13 +221,13 @@ export class Heartbeats {
     waitMsMax: number,
     { deadlineAtMs, signal: gone }: RequestContext,
   ): Promise<boolean> {
-    const { clock } = this.#parts.ports
+    const { clock } = this.#deps.ports
     const ms = Math.min(waitMsMax, deadlineAtMs - clock.nowMs() - answerMs)
     const changed = this.#changed.get(groupId) ?? new Notifier()
     this.#changed.set(groupId, changed)
     const isNews = (): boolean => {
-      const group = this.#parts.groups.group(groupId)
-      return this.#parts.signal.aborted || group === undefined || hasNewsFor(group, memberId)
+      const group = this.#deps.groups.group(groupId)
+      return this.#deps.signal.aborted || group === undefined || hasNewsFor(group, memberId)
     }
     const isChanged = await changed.until(isNews, {
       ...(gone && { signal: gone }),
@@ -242,19 +241,19 @@ export class Heartbeats {
    * Creates a streams group's internal topics in the background. Members learn of them through their next heartbeats.
    */
   #makeTopics(groupId: string, context: RequestContext): void {
-    const group = this.#parts.groups.group(groupId)
+    const group = this.#deps.groups.group(groupId)
     if (group?.type !== 'streams' || group.topology === undefined) return
     if (this.#makingTopics.has(groupId)) return
     this.#makingTopics.add(groupId)
-    const { missingTopics } = planTopology(group.topology, this.#parts.topics())
-    this.#parts.background.spawn('make-topics', async () => {
-      const refusal = await this.#parts.makeTopics(missingTopics, context)
+    const { missingTopics } = planTopology(group.topology, this.#deps.topics())
+    this.#deps.background.spawn('make-topics', async () => {
+      const refusal = await this.#deps.makeTopics(missingTopics, context)
       this.#makingTopics.delete(groupId)
       if (refusal === undefined) return
       const what = 'its internal topics could not be created'
       const topics = missingTopics.map(({ name }) => name)
-      this.#parts.history.note(groupId, what, refusal.message, { topics, what, why: refusal.code })
-      this.#parts.ports.telemetry.log('warn', 'group-topics-not-made', { groupId, ...refusal })
+      this.#deps.history.note(groupId, what, refusal.message, { topics, what, why: refusal.code })
+      this.#deps.ports.telemetry.log('warn', 'group-topics-not-made', { groupId, ...refusal })
     })
   }
 }

@@ -18,7 +18,7 @@ import { type LeaderCalls, type LeaderLookup } from '../term/leader-calls.ts'
 
 const timeoutMs = 10_000
 
-export interface MarkersParts {
+export interface MarkerWriterDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly image: () => MetadataImage
@@ -46,13 +46,13 @@ interface MarkedPartition {
 export type MarkersEnd = 'written' | 'followed' | 'stopped'
 
 export class Markers {
-  readonly #parts: MarkersParts
+  readonly #deps: MarkerWriterDeps
   readonly #leaving = new Map<NodeId, Leaving>()
   readonly #refusals: RefusalWatch
 
-  constructor(parts: MarkersParts) {
-    this.#parts = parts
-    this.#refusals = new RefusalWatch(parts, 'write-transaction-markers')
+  constructor(deps: MarkerWriterDeps) {
+    this.#deps = deps
+    this.#refusals = new RefusalWatch(deps, 'write-transaction-markers')
   }
 
   /** Resolves once every partition has its marker, or with `stopped` if `signal` aborts first. */
@@ -65,7 +65,7 @@ export class Markers {
       partitions.map((partition) => ({ topic, partition })),
     )
     const leaders = (): string => [...this.#byLeader(left).keys()].join()
-    const retries = this.#parts.leaderCalls.retries(leaders, by)
+    const retries = this.#deps.leaderCalls.retries(leaders, by)
     while (!by.signal.aborted) {
       const byLeader = this.#byLeader(left)
       const failed = [...byLeader].map(async ([leader, places]) =>
@@ -123,7 +123,7 @@ export class Markers {
       // A broker that still leads one of the partitions is alive, and reports the others in its response.
       const leader: LeaderLookup = () => (this.#leadsAny(to, markers) ? to : undefined)
       const call = { api: 'write-transaction-markers', request: { markers } } as const
-      return this.#parts.leaderCalls.attempt(leader, call, { timeoutMs })
+      return this.#deps.leaderCalls.attempt(leader, call, { timeoutMs })
     })
     this.#leaving.set(to, { markers, outcome })
     return outcome
@@ -140,7 +140,7 @@ export class Markers {
   #byLeader(
     places: readonly MarkedPartition[],
   ): ReadonlyMap<NodeId | undefined, readonly MarkedPartition[]> {
-    const { topicIds, topics } = this.#parts.image()
+    const { topicIds, topics } = this.#deps.image()
     const byLeader = new Map<NodeId | undefined, MarkedPartition[]>()
     for (const place of places) {
       const topicId = topicIds.get(place.topic)

@@ -42,7 +42,7 @@ export interface ShareStorage {
   ) => Promise<ReadonlyMap<string, Offset>>
 }
 
-interface ShareOffsetsParts {
+interface ShareOffsetsDeps {
   readonly topics: () => Topics
   readonly history: GroupHistory
   readonly storage: ShareStorage
@@ -57,12 +57,12 @@ interface ShareOffsetsParts {
 const resetAttemptCountMax = 3
 
 export class ShareOffsets {
-  readonly #parts: ShareOffsetsParts
+  readonly #deps: ShareOffsetsDeps
   /** Groups whose offsets are being changed. */
   readonly #busy = new Set<string>()
 
-  constructor(parts: ShareOffsetsParts) {
-    this.#parts = parts
+  constructor(deps: ShareOffsetsDeps) {
+    this.#deps = deps
   }
 
   /** Rejects a join until the share state topic exists. */
@@ -70,7 +70,7 @@ export class ShareOffsets {
     { memberEpoch }: ShareGroupHeartbeatRequest,
     context: RequestContext,
   ): Promise<Refusal | undefined> {
-    return memberEpoch === joiningEpoch ? this.#parts.storage.prepare(context) : undefined
+    return memberEpoch === joiningEpoch ? this.#deps.storage.prepare(context) : undefined
   }
 
   /** Rejects a request while the group's offsets are being changed. */
@@ -85,7 +85,7 @@ export class ShareOffsets {
     { groupId, isTokenOnly }: DescribeShareOffsetsRequest,
     context: RequestContext,
   ): Promise<Outcome<DescribeShareOffsetsResponse>> {
-    const { storage, topics } = this.#parts
+    const { storage, topics } = this.#deps
     const isShare = await this.#isShareGroup(groupId, context)
     if (!isShare.ok) return isShare
     if (!isShare.value) return { ok: true, value: { partitions: [] } }
@@ -110,7 +110,7 @@ export class ShareOffsets {
     { groupId, partitions: asked, token }: AlterShareOffsetsRequest,
     context: RequestContext,
   ): Promise<Outcome<AlterShareOffsetsResponse>> {
-    const { storage, history } = this.#parts
+    const { storage, history } = this.#deps
     const partitions = asked.map(({ topicId, partition }) => {
       const error = this.#refusePlace({ topicId, partition })
       return { topicId, partition, ...(error && { error }) }
@@ -176,7 +176,7 @@ export class ShareOffsets {
     how: { readonly makesIt: boolean },
     context: RequestContext,
   ): Promise<Outcome<ResetShareStateResponse>> {
-    const { storage, decide } = this.#parts
+    const { storage, decide } = this.#deps
     const { groupId } = request
     for (let attempt = 0; attempt < resetAttemptCountMax; attempt++) {
       const read = await storage.reset({ groupId, partitions: [] }, context)
@@ -203,7 +203,7 @@ export class ShareOffsets {
   }
 
   async #isShareGroup(groupId: string, context: RequestContext): Promise<Outcome<boolean>> {
-    return this.#parts.decide(groupId, context, ({ groups }) =>
+    return this.#deps.decide(groupId, context, ({ groups }) =>
       decided([], groups.group(groupId)?.type === 'share'),
     )
   }
@@ -221,7 +221,7 @@ export class ShareOffsets {
   }
 
   #refusePlace({ topicId, partition }: ShareStart): ItemError | undefined {
-    if (this.#parts.topics().byId(topicId)?.partitions[partition] !== undefined) return undefined
+    if (this.#deps.topics().byId(topicId)?.partitions[partition] !== undefined) return undefined
     const message = `There is no partition ${partition} of a topic with the ID ${topicId}.`
     return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
   }

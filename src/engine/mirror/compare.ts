@@ -7,7 +7,7 @@ import { judgeHistory, lastSourceEpoch } from '../../core/mirror/history.ts'
 import { errorName } from '../../core/wire/as-client.ts'
 import { offsetForLeaderEpochApi } from '../../core/wire/schemas/log.ts'
 import { haltNote, type LedCopy, type Note, storeNotes } from './led-copy.ts'
-import { type MirrorParts } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-parts.ts'
 import { byTopic, listEnds, nameOf, type SourcePartition } from './source-cluster.ts'
 import { type SourceLink } from './source-link.ts'
 
@@ -21,7 +21,7 @@ export interface PlacedCopy extends SourcePartition {
  * the source's metadata appears to be stale. Rejects with `TransportFault`.
  */
 export async function compareCopies(
-  parts: MirrorParts,
+  deps: MirrorDeps,
   over: { readonly link: SourceLink; readonly connection: string },
   copies: readonly PlacedCopy[],
 ): Promise<boolean> {
@@ -54,7 +54,7 @@ export async function compareCopies(
         notes.push({ led, copy: { ...led.planNote(), beginsAt: offset(startOffset) } })
     }
   }
-  await storeNotes(parts, notes)
+  await storeNotes(deps, notes)
   return isCurrent
 }
 

@@ -24,12 +24,12 @@ import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { compareCopies, type PlacedCopy, refusedSentence } from './compare.ts'
 import { haltNote, type LedCopy, type Note, progressTime, storeNotes } from './led-copy.ts'
-import { type MirrorParts } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-parts.ts'
 import { byTopic, nameOf } from './source-cluster.ts'
 import { orFault, type SourceLink } from './source-link.ts'
 
 /** The dependencies shared by all fetchers of one mirror on one broker. */
-export interface FetcherParts extends MirrorParts {
+export interface FetcherDeps extends MirrorDeps {
   readonly budget: Budget
   /** This broker's share of the mirror's bandwidth limit, or `Infinity` if there is none. */
   readonly bytesPerSecond: () => number
@@ -72,15 +72,15 @@ const idsVersion = 13
 const nothing = new Uint8Array(0)
 
 export class Fetcher {
-  readonly #parts: FetcherParts
+  readonly #deps: FetcherDeps
   readonly #link: SourceLink
   readonly #changed = new Notifier()
   #copies: readonly LedCopy[] = []
   #waitingBytes = 0
   #roundCount = 0
 
-  constructor(parts: FetcherParts, link: SourceLink) {
-    this.#parts = parts
+  constructor(deps: FetcherDeps, link: SourceLink) {
+    this.#deps = deps
     this.#link = link
   }
 
@@ -92,7 +92,7 @@ export class Fetcher {
 
   /** Fetches until `signal` aborts. The owner of the link then closes it. */
   async run(signal: AbortSignal): Promise<void> {
-    const { ports, budget } = this.#parts
+    const { ports, budget } = this.#deps
     const { clock } = ports
     while (!signal.aborted) {
       const due = this.#due()
@@ -116,7 +116,7 @@ export class Fetcher {
     const fault = await orFault(this.#round(due, signal))
     if (!(fault instanceof TransportFault) || signal.aborted) return
     for (const { led } of due) if (this.#copies.includes(led)) led.rest(fault.message)
-    this.#parts.doubt()
+    this.#deps.doubt()
   }
 
   async #round(due: readonly PlacedCopy[], signal: AbortSignal): Promise<void> {
@@ -126,8 +126,8 @@ export class Fetcher {
     const isCompared = ({ led: { compared }, leaderEpoch }: PlacedCopy): boolean =>
       compared?.connection === this.#connection() && compared.sourceEpoch === leaderEpoch
     const unsure = due.filter((copy) => !isCompared(copy))
-    if (unsure.length > 0 && !(await compareCopies(this.#parts, { link, connection }, unsure)))
-      this.#parts.doubt()
+    if (unsure.length > 0 && !(await compareCopies(this.#deps, { link, connection }, unsure)))
+      this.#deps.doubt()
     const ready = due.filter((copy) => isCompared(copy) && hasRoom(copy) && copy.led.isCopying())
     if (ready.length === 0) return
     const mayAppend = (copy: AskedCopy): boolean =>
@@ -139,7 +139,7 @@ export class Fetcher {
     const asked = this.#inTurn(ready, this.#roundCount++, ({ led }) => led.hosted.log.endOffset())
     const answer = await this.#fetch(asked, due.every(hasRoom) ? waitMsMax : shortWaitMs)
     const { throttleMs } = await this.#takeRow(answer, mayAppend)
-    const { clock } = this.#parts.ports
+    const { clock } = this.#deps.ports
     if (throttleMs > 0) await sleep(clock, Math.min(throttleMs, silenceMsMax), signal)
   }
 
@@ -152,7 +152,7 @@ export class Fetcher {
     for (let answer = first; ;) {
       const following = answer.asked.every(mayAppend) ? this.#planAhead(answer) : undefined
       const coming = following && orFault(this.#fetch(following, shortWaitMs))
-      if (coming !== undefined) await sleep(this.#parts.ports.clock, 0) // lets the request go out first
+      if (coming !== undefined) await sleep(this.#deps.ports.clock, 0) // lets the request go out first
       const [next] = await Promise.all([coming, this.#take(answer, mayAppend)])
       if (next === undefined) return answer
       if (next instanceof TransportFault) throw next
@@ -165,7 +165,7 @@ export class Fetcher {
    * next fetch.
    */
   #planAhead({ asked, partitions, bytes, throttleMs }: Answer): readonly AskedCopy[] | undefined {
-    const isLimited = throttleMs > 0 || this.#parts.bytesPerSecond() < Infinity
+    const isLimited = throttleMs > 0 || this.#deps.bytesPerSecond() < Infinity
     const isFull = this.#waitingBytes + bytes >= waitingBytesMax || !asked.every(hasRoom)
     if (isLimited || isFull || bytes === 0) return undefined
     const due = new Set(this.#due().map(({ led }) => led))
@@ -189,7 +189,7 @@ export class Fetcher {
     turnCount: number,
     endOf: (copy: C) => Offset,
   ): AskedCopy[] {
-    const askedAt = progressTime(this.#parts)
+    const askedAt = progressTime(this.#deps)
     const first = turnCount % copies.length
     const turned = [...copies.slice(first), ...copies.slice(0, first)]
     return turned.map((copy) => ({ ...copy, endOffset: endOf(copy), askedAt }))
@@ -200,7 +200,7 @@ export class Fetcher {
   }
 
   async #fetch(asked: readonly AskedCopy[], maxWaitMs: number): Promise<Answer> {
-    const { budget, bytesPerSecond, ports } = this.#parts
+    const { budget, bytesPerSecond, ports } = this.#deps
     const maxBytes = Math.ceil(Math.min(answerBytesMax, bytesPerSecond() / 4))
     const topics = byTopic(asked).map(([topic, copies]) => ({
       topic,
@@ -254,10 +254,10 @@ export class Fetcher {
         later.push({ asked, checked })
       }
     }
-    this.#parts.announcer.flush()
-    await storeNotes(this.#parts, notes)
+    this.#deps.announcer.flush()
+    await storeNotes(this.#deps, notes)
     for (const arrived of later) if (mayAppend(arrived.asked)) this.#append(arrived)
-    this.#parts.announcer.flush()
+    this.#deps.announcer.flush()
   }
 
   /**
@@ -269,7 +269,7 @@ export class Fetcher {
     const { hosted, progress } = led
     if (fetched.errorCode !== 0) {
       led.rest(refusedSentence(fetched.errorCode))
-      this.#parts.doubt()
+      this.#deps.doubt()
       return undefined
     }
     const checked = checkCopied(fetched.records ?? nothing, endOffset)
@@ -277,7 +277,7 @@ export class Fetcher {
       led.goOn()
       const source = { endOffset: fetched.highWatermark, at: askedAt }
       progress.heard(source, { highWatermark: hosted.state.highWatermark(), endOffset })
-      const arrived = { ...checked, endOffset, now: progressTime(this.#parts) }
+      const arrived = { ...checked, endOffset, now: progressTime(this.#deps) }
       const halt = progress.judge(led.noted(), hosted.config(), arrived)
       if (halt !== undefined) return haltNote(led, halt)
       const next = led.nextOffset()
@@ -297,7 +297,7 @@ export class Fetcher {
   /** Returns false if the source epochs of the batches are not stored yet. */
   #append({ asked, checked: { batches, stretches } }: Arrived): boolean {
     const { led } = asked
-    const { appender, announcer, background, ports } = this.#parts
+    const { appender, announcer, background, ports } = this.#deps
     const bytes = batches.length
     if (bytes === 0) return true
     const noted = led.noted()
@@ -330,7 +330,7 @@ export class Fetcher {
    * purge.
    */
   #followStart({ hosted }: LedCopy, sourceStart: number): void {
-    const { background, announcer } = this.#parts
+    const { background, announcer } = this.#deps
     const start = Math.min(sourceStart, hosted.state.highWatermark())
     // With tiered storage, the local start offset may advance only over uploaded records.
     if (start <= hosted.log.startOffset() || hosted.old() !== undefined) return

@@ -17,7 +17,7 @@ import { placeKey } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { createOffsetsTopic, LocalOffsets, noCoordinator } from './local-offsets.ts'
-import { type MirrorParts } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-parts.ts'
 import { type Reports } from './reports.ts'
 import { nameOf, type SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault } from './source-link.ts'
@@ -55,7 +55,7 @@ const ofMembers: readonly ErrorCode[] = [
 
 /** Each instance runs once. */
 export class GroupSyncRound {
-  readonly #parts: MirrorParts
+  readonly #deps: MirrorDeps
   readonly #sourceId: string
   readonly #request: SyncRequest
   /** The mirror topics whose source topic still exists, by name. */
@@ -68,8 +68,8 @@ export class GroupSyncRound {
   readonly #rejections = new Map<string, ItemError>()
   readonly #unreadable: MirrorDifference[] = []
 
-  constructor(parts: MirrorParts, sourceId: string, request: SyncRequest) {
-    this.#parts = parts
+  constructor(deps: MirrorDeps, sourceId: string, request: SyncRequest) {
+    this.#deps = deps
     this.#sourceId = sourceId
     this.#request = request
   }
@@ -79,7 +79,7 @@ export class GroupSyncRound {
     let [local, groups] = await this.#readBoth()
     const hasOffsets = [...groups.offsets.values()].some((offsets) => offsets.length > 0)
     if (hasOffsets && !local.hasOffsetsTopic()) {
-      await createOffsetsTopic(this.#parts)
+      await createOffsetsTopic(this.#deps)
       ;[local, groups] = await this.#readBoth()
     }
     for (const { message } of groups.faults)
@@ -90,7 +90,7 @@ export class GroupSyncRound {
     )
     const differences: MirrorDifference[] = []
     if (this.#request.sealed.size > 0 && this.#failures.length === 0) {
-      local = await LocalOffsets.read(this.#parts, this.#sourceId)
+      local = await LocalOffsets.read(this.#deps, this.#sourceId)
       differences.push(...(await this.#compare(groups, local)))
     }
     const shares = `Share groups commit no offsets, so their positions are not copied: ${someOf(groups.shareGroups)}.`
@@ -107,7 +107,7 @@ export class GroupSyncRound {
 
   async #readBoth(): Promise<readonly [LocalOffsets, SourceGroups]> {
     const { source, layout, takes } = this.#request
-    const local = await LocalOffsets.read(this.#parts, this.#sourceId)
+    const local = await LocalOffsets.read(this.#deps, this.#sourceId)
     return [local, await readSourceGroups(source, layout, { takes, known: local.mirroredGroups() })]
   }
 
@@ -121,7 +121,7 @@ export class GroupSyncRound {
       this.#failures.push(`Offsets are not copied: ${layout.message}.`)
       return
     }
-    const { mirrors, topics } = this.#parts.metadata.current()
+    const { mirrors, topics } = this.#deps.metadata.current()
     for (const mirrored of topicsOfMirror(mirrors, this.#sourceId)) {
       const name = topics.get(mirrored.topicId)?.name ?? ''
       const there = layout.topics.get(name)
@@ -156,7 +156,7 @@ export class GroupSyncRound {
     local: readonly LocalOffset[],
     reports: Reports['reports'],
   ): readonly OffsetPair[] {
-    const { mirrors, topics } = this.#parts.metadata.current()
+    const { mirrors, topics } = this.#deps.metadata.current()
     const named = local.map((one) => ({ ...one, topic: topics.get(one.topicId)?.name ?? '' }))
     const localByName = new Map(named.map((one) => [nameOf(one), one]))
     const sourceByName = new Map(source.map((one) => [nameOf(one), one]))

@@ -11,7 +11,7 @@ import { type CopyEnd, nextOffsetOf } from '../../core/mirror/history.ts'
 import { CopyProgress } from '../../core/mirror/progress.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
-import { type MirrorParts } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-parts.ts'
 import { type SourcePartition } from './source-cluster.ts'
 
 const noteTimeoutMs = 3000
@@ -40,29 +40,29 @@ export class LedCopy {
   commitsFirst = offset(0)
   /** Whether the batches that end the mirrored data are in the log. */
   isTakenOver = false
-  readonly #parts: MirrorParts
+  readonly #deps: MirrorDeps
   #problem: string | undefined
   #restsUntilMs = 0
   #restCount = 0
 
-  constructor(parts: MirrorParts, hosted: HostedPartition, leader: Leader) {
-    this.#parts = parts
+  constructor(deps: MirrorDeps, hosted: HostedPartition, leader: Leader) {
+    this.#deps = deps
     this.hosted = hosted
     this.leader = leader
     this.leaderEpoch = leader.registration().leaderEpoch
   }
 
   noted(): PartitionCopy {
-    return copyAt(this.#parts.metadata.current().mirrors, this.hosted)
+    return copyAt(this.#deps.metadata.current().mirrors, this.hosted)
   }
 
   /** Returns `stored()`, or an update of it with a newer caught-up time. */
   planNote(): PartitionCopy {
-    return this.progress.planNote(this.noted(), this.hosted.config(), progressTime(this.#parts))
+    return this.progress.planNote(this.noted(), this.hosted.config(), progressTime(this.#deps))
   }
 
   topic(): MirroredTopicRecord | undefined {
-    return this.#parts.metadata.current().mirrors.topics.get(this.hosted.topicId)
+    return this.#deps.metadata.current().mirrors.topics.get(this.hosted.topicId)
   }
 
   isLed(): boolean {
@@ -85,7 +85,7 @@ export class LedCopy {
 
   /** Returns the reason why this broker cannot append to the partition right now, if any. */
   hindrance(): string | undefined {
-    const refused = this.#parts.appender.copyRefusal(this.hosted)
+    const refused = this.#deps.appender.copyRefusal(this.hosted)
     if (refused !== undefined || this.leader.hasEnoughInSync()) return refused?.message
     return `only ${this.leader.registration().isr.length} of its replicas here are in sync`
   }
@@ -96,12 +96,12 @@ export class LedCopy {
   }
 
   isResting(): boolean {
-    return this.#parts.ports.clock.nowMs() < this.#restsUntilMs
+    return this.#deps.ports.clock.nowMs() < this.#restsUntilMs
   }
 
   /** Pauses the partition after a problem. Its history is compared with the source's again before it resumes. */
   rest(problem: string): void {
-    const { clock, telemetry } = this.#parts.ports
+    const { clock, telemetry } = this.#deps.ports
     // Every leader change causes one backoff, so only the second in a row is logged.
     if (++this.#restCount === 2)
       telemetry.log('warn', 'mirror-waits', { ...this.where(), reason: problem })
@@ -125,7 +125,7 @@ export class LedCopy {
  * mirroring. A larger jump counts immediately, because the host may have been suspended while the source removed
  * tombstones.
  */
-export function progressTime({ time, ports }: MirrorParts): Moment {
+export function progressTime({ time, ports }: MirrorDeps): Moment {
   const steady = time.now()
   const wallMs = ports.clock.wallMs()
   return wallMs - steady.wallMs > jumpMsMax ? { nowMs: steady.nowMs, wallMs } : steady
@@ -146,9 +146,9 @@ export function haltNote(led: LedCopy, halt: Halt): Note {
  * Sends updates to the controller and waits until they are in this broker's metadata image. Only the image shows
  * whether an update was stored, so callers must read `stored()` again.
  */
-export async function storeNotes(parts: MirrorParts, notes: readonly Note[]): Promise<void> {
+export async function storeNotes(deps: MirrorDeps, notes: readonly Note[]): Promise<void> {
   if (notes.length === 0) return
-  const { clock, telemetry } = parts.ports
+  const { clock, telemetry } = deps.ports
   const partitions = notes.map(({ led: { hosted, leaderEpoch }, copy }) => ({
     topicId: hosted.topicId,
     partition: hosted.partition,
@@ -156,15 +156,15 @@ export async function storeNotes(parts: MirrorParts, notes: readonly Note[]): Pr
     copy: { ...copy, version: copy.version + 1 },
   }))
   const deadlineAtMs = clock.nowMs() + noteTimeoutMs
-  const outcome = await parts.askController(
+  const outcome = await deps.askController(
     'note-copies',
     { partitions, promoted: [] },
     deadlineAtMs,
   )
   const isStored = ({ led, copy }: Note): boolean => led.noted().version > copy.version
   const isOver = (): boolean => notes.every((note) => isStored(note) || !note.led.isLed())
-  const wait = { signal: parts.background.signal, timeout: { clock, ms: noteTimeoutMs } }
-  if (outcome.ok) await parts.applied.until(isOver, wait)
+  const wait = { signal: deps.background.signal, timeout: { clock, ms: noteTimeoutMs } }
+  if (outcome.ok) await deps.applied.until(isOver, wait)
   for (const note of notes) {
     const { led, copy } = note
     if (!isStored(note))

@@ -9,7 +9,7 @@ import { offsetsTopic } from '../../core/api/internal-topics.ts'
 import { type LocalOffset } from '../../core/api/mirrors.ts'
 import { coordinatorPartition } from '../../core/coordinator/coordinator-partition.ts'
 import { type TopicImage } from '../../core/metadata/image/image.ts'
-import { type MirrorParts } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-parts.ts'
 import { gatherReports, type Reports } from './reports.ts'
 
 const timeoutMs = 3000
@@ -28,17 +28,17 @@ interface Coordinator {
 export class LocalOffsets {
   /** The leaders' reports, which arrive in the same responses. */
   readonly reports: Reports['reports']
-  readonly #parts: MirrorParts
+  readonly #deps: MirrorDeps
   readonly #sourceId: string
   readonly #shardCount: number
   readonly #coordinators = new Map<number, Coordinator>()
   readonly #byGroup = new Map<string, LocalOffset[]>()
 
-  private constructor(parts: MirrorParts, sourceId: string, { reports, shards }: Reports) {
-    this.#parts = parts
+  private constructor(deps: MirrorDeps, sourceId: string, { reports, shards }: Reports) {
+    this.#deps = deps
     this.#sourceId = sourceId
     this.reports = reports
-    const { partitions = [] } = offsetsTopicOf(parts) ?? {}
+    const { partitions = [] } = offsetsTopicOf(deps) ?? {}
     this.#shardCount = partitions.length
     for (const [index, { leader: nodeId }] of partitions.entries()) {
       if (nodeId === undefined || !shards.has(nodeId)) continue
@@ -53,9 +53,9 @@ export class LocalOffsets {
     }
   }
 
-  static async read(parts: MirrorParts, sourceId: string): Promise<LocalOffsets> {
+  static async read(deps: MirrorDeps, sourceId: string): Promise<LocalOffsets> {
     const request = { sourceId, aborted: [], fencesOffsets: true } as const
-    return new LocalOffsets(parts, sourceId, await gatherReports(parts, request, timeoutMs))
+    return new LocalOffsets(deps, sourceId, await gatherReports(deps, request, timeoutMs))
   }
 
   /** False until the first group in this cluster triggers the creation of `__consumer_offsets`. */
@@ -82,7 +82,7 @@ export class LocalOffsets {
     if (coordinator.fence !== undefined) return this.#byGroup.get(groupId) ?? []
     const request = { groupId, partitions: 'all', isStableRequired: false } as const
     const call = { api: 'fetch-offsets', request } as const
-    const fetched = await this.#parts.askBroker(coordinator.nodeId, call, timeoutMs)
+    const fetched = await this.#deps.askBroker(coordinator.nodeId, call, timeoutMs)
     if (fetched?.ok !== true) return undefined
     return fetched.value.partitions.flatMap(({ topicId, partition, committed }) =>
       committed === undefined ? [] : [{ groupId, topicId, partition, ...committed }],
@@ -93,7 +93,7 @@ export class LocalOffsets {
     groupId: string,
     partitions: CommitOffsetsRequest['partitions'],
   ): Promise<ItemError | undefined> {
-    const { askBroker, standing, ports } = this.#parts
+    const { askBroker, standing, ports } = this.#deps
     const coordinator = this.#coordinatorOf(groupId)
     // A broker that was paused may not know that a topic is promoted, and that its groups have resumed.
     if (coordinator === undefined || !standing.isCertain(ports.clock.nowMs())) return noCoordinator
@@ -116,15 +116,15 @@ export class LocalOffsets {
 }
 
 /** Looking up any group's coordinator creates `__consumer_offsets`. */
-export async function createOffsetsTopic(parts: MirrorParts): Promise<void> {
-  const { askBroker, identity, applied, ports, background } = parts
+export async function createOffsetsTopic(deps: MirrorDeps): Promise<void> {
+  const { askBroker, identity, applied, ports, background } = deps
   const request = { type: 'group', keys: ['sluice-mirror'] } as const
   await askBroker(identity.nodeId, { api: 'find-coordinator', request }, timeoutMs)
   const wait = { signal: background.signal, timeout: { clock: ports.clock, ms: timeoutMs } }
-  await applied.until(() => offsetsTopicOf(parts) !== undefined, wait)
+  await applied.until(() => offsetsTopicOf(deps) !== undefined, wait)
 }
 
-function offsetsTopicOf({ metadata }: MirrorParts): TopicImage | undefined {
+function offsetsTopicOf({ metadata }: MirrorDeps): TopicImage | undefined {
   const { topicIds, topics } = metadata.current()
   const id = topicIds.get(offsetsTopic)
   return id === undefined ? undefined : topics.get(id)

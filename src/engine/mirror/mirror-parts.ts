@@ -13,7 +13,7 @@ import { type Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 
-export interface MirrorParts {
+export interface MirrorDeps {
   readonly ports: Ports
   readonly time: SteadyTime
   readonly identity: { readonly nodeId: NodeId; readonly clusterId: ClusterId }

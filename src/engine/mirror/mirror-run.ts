@@ -12,9 +12,9 @@ import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { Fetcher, type FetcherParts } from './fetcher.ts'
+import { Fetcher, type FetcherDeps } from './fetcher.ts'
 import { haltNote, LedCopy, type Note, storeNotes } from './led-copy.ts'
-import { type MirrorParts } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-parts.ts'
 import { sealSome } from './seal.ts'
 import { SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault } from './source-link.ts'
@@ -27,7 +27,7 @@ const sealPauseMs = 20
 
 export class MirrorRun {
   readonly steward: Steward
-  readonly #parts: FetcherParts
+  readonly #deps: FetcherDeps
   readonly #mirror: MirrorRecord
   readonly #source: SourceCluster
   /** Fetch requests long-poll at the source, so they use separate connections. */
@@ -40,15 +40,15 @@ export class MirrorRun {
   #isInDoubt = false
   #bytesPerSecond = Infinity
 
-  constructor(parts: MirrorParts, mirror: MirrorRecord) {
-    const { ports } = parts
+  constructor(deps: MirrorDeps, mirror: MirrorRecord) {
+    const { ports } = deps
     const { settings, sourceId } = mirror
     this.#mirror = mirror
     this.#source = new SourceCluster(ports, settings, sourceId)
     this.#fetching = new SourceCluster(ports, settings, sourceId)
-    this.steward = new Steward(parts, mirror)
-    this.#parts = {
-      ...parts,
+    this.steward = new Steward(deps, mirror)
+    this.#deps = {
+      ...deps,
       budget: new Budget({ spareMs: 250, waitMsMax: 600_000 }),
       bytesPerSecond: () => this.#bytesPerSecond,
       doubt: () => {
@@ -65,7 +65,7 @@ export class MirrorRun {
   }
 
   start(): void {
-    const { background } = this.#parts
+    const { background } = this.#deps
     const { signal } = this.#abort
     background.spawn('mirror-seals', async () => this.#seal(signal))
     background.spawn('mirror-steward', async () => this.steward.run(signal))
@@ -87,7 +87,7 @@ export class MirrorRun {
 
   /** Must be called whenever partition leadership may have changed. */
   look(): void {
-    const { metadata, partitions, budget } = this.#parts
+    const { metadata, partitions, budget } = this.#deps
     const { mirrors, topics } = metadata.current()
     const { sourceId, settings } = this.#mirror
     const before = this.#copies
@@ -97,7 +97,7 @@ export class MirrorRun {
       if (leader === undefined || mirrors.topics.get(hosted.topicId)?.sourceId !== sourceId)
         continue
       const known = before.get(hosted.key)
-      const led = known?.leader === leader ? known : new LedCopy(this.#parts, hosted, leader)
+      const led = known?.leader === leader ? known : new LedCopy(this.#deps, hosted, leader)
       this.#copies.set(hosted.key, led)
     }
     this.#changed.notify()
@@ -111,7 +111,7 @@ export class MirrorRun {
   }
 
   async #follow(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#parts.ports
+    const { clock } = this.#deps.ports
     const isDue = (): boolean =>
       this.#isInDoubt || this.copies().some((led) => led.place === undefined && led.isCopying())
     while (!signal.aborted) {
@@ -145,7 +145,7 @@ export class MirrorRun {
       if (assigned.get(fetcher)?.push(led) === undefined) assigned.set(fetcher, [led])
     }
     for (const fetcher of this.#fetchers.values()) fetcher.assign(assigned.get(fetcher) ?? [])
-    await storeNotes(this.#parts, notes)
+    await storeNotes(this.#deps, notes)
     const isPlaced = copies.every(({ place }) => place !== undefined)
     this.#isInDoubt ||= !isPlaced
     return isPlaced
@@ -154,9 +154,9 @@ export class MirrorRun {
   #fetcherFor(address: Address): Fetcher {
     const known = this.#fetchers.get(addressText(address))
     if (known !== undefined) return known
-    const fetcher = new Fetcher(this.#parts, this.#fetching.link(address))
+    const fetcher = new Fetcher(this.#deps, this.#fetching.link(address))
     this.#fetchers.set(addressText(address), fetcher)
-    this.#parts.background.spawn('mirror-fetch', async () => fetcher.run(this.#abort.signal))
+    this.#deps.background.spawn('mirror-fetch', async () => fetcher.run(this.#abort.signal))
     return fetcher
   }
 
@@ -165,8 +165,8 @@ export class MirrorRun {
       this.copies().filter((led) => led.topic()?.phase === 'promoting' && !led.noted().isSealed)
     while (await this.#changed.until(() => due().length > 0, { signal })) {
       if (signal.aborted) return
-      await sealSome(this.#parts, due())
-      await sleep(this.#parts.ports.clock, sealPauseMs, signal)
+      await sealSome(this.#deps, due())
+      await sleep(this.#deps.ports.clock, sealPauseMs, signal)
     }
   }
 }

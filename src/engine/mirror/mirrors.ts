@@ -30,7 +30,7 @@ import { TransportFault } from '../ports/fault.ts'
 import { type Metric } from '../ports/telemetry.ts'
 import { copyMetrics } from './copy-metrics.ts'
 import { type LedCopy } from './led-copy.ts'
-import { type MirrorParts } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-parts.ts'
 import { MirrorRun } from './mirror-run.ts'
 import { gatherReports } from './reports.ts'
 import { findCommits } from './seal.ts'
@@ -47,18 +47,18 @@ const syncMsMin = 100
 const syncMsMax = 3_600_000
 
 export class Mirrors {
-  readonly #parts: MirrorParts
+  readonly #deps: MirrorDeps
   readonly #runs = new Map<string, MirrorRun>()
   /** The source clients opened on behalf of requests in flight. */
   readonly #asking = new Set<SourceCluster>()
 
-  constructor(parts: MirrorParts) {
-    this.#parts = parts
+  constructor(deps: MirrorDeps) {
+    this.#deps = deps
   }
 
   /** Reconciles the runners with each new metadata image until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { metadata, applied, ports } = this.#parts
+    const { metadata, applied, ports } = this.#deps
     while (!signal.aborted) {
       this.#look()
       // A replica whose log is being opened or truncated takes its role some time after the image, so poll for it.
@@ -77,7 +77,7 @@ export class Mirrors {
     settings: MirrorSettings,
     { deadlineAtMs }: RequestContext,
   ): Promise<Outcome<StartMirrorResponse>> {
-    const { metadata, ports, askController } = this.#parts
+    const { metadata, ports, askController } = this.#deps
     const chosen =
       refuseExtension(metadata.current(), 'A mirror') ??
       refuseNumbers(settings) ??
@@ -115,7 +115,7 @@ export class Mirrors {
     findsTorn: boolean,
     { deadlineAtMs }: RequestContext,
   ): Promise<Outcome<DescribeMirrorsResponse>> {
-    const all = [...this.#parts.metadata.current().mirrors.sources.values()]
+    const all = [...this.#deps.metadata.current().mirrors.sources.values()]
     const msMax = this.#shareOf(deadlineAtMs)
     const mirrors = await Promise.all(all.map(async (one) => this.#status(one, findsTorn, msMax)))
     const sorted = mirrors.toSorted((one, other) => (one.sourceId < other.sourceId ? -1 : 1))
@@ -126,10 +126,10 @@ export class Mirrors {
     { sourceId, aborted, fencesOffsets }: ReportMirrorRequest,
     context: RequestContext,
   ): Promise<Outcome<ReportMirrorResponse>> {
-    const { clock } = this.#parts.ports
+    const { clock } = this.#deps.ports
     const run = this.#runs.get(sourceId)
     const until = { clock, deadlineAtMs: clock.nowMs() + this.#shareOf(context.deadlineAtMs) }
-    const shards = fencesOffsets && (await this.#parts.fenceOffsets(sourceId, until.deadlineAtMs))
+    const shards = fencesOffsets && (await this.#deps.fenceOffsets(sourceId, until.deadlineAtMs))
     const copies: CopyReport[] = []
     const unread: string[] = []
     for (const led of run?.copies() ?? []) {
@@ -144,11 +144,11 @@ export class Mirrors {
 
   metrics(): readonly Metric[] {
     const copies = [...this.#runs.values()].flatMap((run) => run.copies())
-    return copyMetrics(copies, this.#parts.metadata.current().mirrors)
+    return copyMetrics(copies, this.#deps.metadata.current().mirrors)
   }
 
   #look(): void {
-    const { sources } = this.#parts.metadata.current().mirrors
+    const { sources } = this.#deps.metadata.current().mirrors
     for (const [sourceId, run] of this.#runs) {
       const mirror = sources.get(sourceId)
       if (mirror !== undefined && run.isFor(mirror)) continue
@@ -157,7 +157,7 @@ export class Mirrors {
     }
     for (const mirror of sources.values()) {
       const known = this.#runs.get(mirror.sourceId)
-      const run = known ?? new MirrorRun(this.#parts, mirror)
+      const run = known ?? new MirrorRun(this.#deps, mirror)
       this.#runs.set(mirror.sourceId, run)
       run.look()
       if (known === undefined) run.start()
@@ -170,7 +170,7 @@ export class Mirrors {
     chosen: Chosen,
   ): Promise<Survey | Refusal> {
     const layout = await source.layout()
-    if (layout.clusterId === this.#parts.identity.clusterId)
+    if (layout.clusterId === this.#deps.identity.clusterId)
       return refuse(
         'INVALID_CONFIG',
         `${settings.from} is this cluster itself: specify the address of the source cluster.`,
@@ -204,7 +204,7 @@ export class Mirrors {
   }
 
   async #status(mirror: MirrorRecord, findsTorn: boolean, msMax: number): Promise<MirrorStatus> {
-    const { metadata, viewer, ports } = this.#parts
+    const { metadata, viewer, ports } = this.#deps
     const { sourceId, settings, phase } = mirror
     const image = metadata.current()
     const aborted = findsTorn ? abortedOf(image, sourceId).map(({ cut }) => cut) : []
@@ -217,7 +217,7 @@ export class Mirrors {
     const ends = async (): Promise<ReadonlyMap<string, SourceEnds>> =>
       client.ends(await client.layout(), takes, lookMs / 2)
     const [{ reports, problems }, source] = await Promise.all([
-      gatherReports(this.#parts, { sourceId, aborted }, aborted.length > 0 ? msMax : lookMs),
+      gatherReports(this.#deps, { sourceId, aborted }, aborted.length > 0 ? msMax : lookMs),
       phase === 'stopped' ? undefined : this.#ask(client, lookMs, ends),
     ])
     const facts = { image, viewer, mirror, reports }
@@ -236,7 +236,7 @@ export class Mirrors {
     work: () => Promise<T>,
   ): Promise<T | TransportFault> {
     let late: TransportFault | undefined
-    const timer = this.#parts.ports.clock.after(msMax, () => {
+    const timer = this.#deps.ports.clock.after(msMax, () => {
       late = new TransportFault('timeout', `it did not respond within ${Math.round(msMax)} ms`)
       source.close()
     })
@@ -252,7 +252,7 @@ export class Mirrors {
   }
 
   #shareOf(deadlineAtMs: number): number {
-    return Math.max(1, Math.floor(askingShare * (deadlineAtMs - this.#parts.ports.clock.nowMs())))
+    return Math.max(1, Math.floor(askingShare * (deadlineAtMs - this.#deps.ports.clock.nowMs())))
   }
 }
 

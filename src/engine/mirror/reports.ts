@@ -7,7 +7,7 @@ import {
 } from '../../core/api/mirrors.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { placeKey } from '../../core/mirror/status.ts'
-import { type MirrorParts } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-parts.ts'
 
 export interface Reports {
   /** Keyed by `partitionKey`. Includes only reports whose leader epoch matches this broker's metadata image. */
@@ -27,7 +27,7 @@ export function liveBrokers({ brokers }: MetadataImage): readonly NodeId[] {
 }
 
 export async function gatherReports(
-  { metadata, askBroker }: MirrorParts,
+  { metadata, askBroker }: MirrorDeps,
   request: ReportMirrorRequest,
   timeoutMs: number,
 ): Promise<Reports> {

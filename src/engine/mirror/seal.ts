@@ -13,14 +13,14 @@ import { StorageFault } from '../ports/fault.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type LedCopy, type Note, storeNotes } from './led-copy.ts'
-import { type MirrorParts } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-parts.ts'
 
 const readBytesMax = 1024 * 1024
 /** A read of remote data only starts the download, so it is retried after this time. */
 const downloadPauseMs = 10
 
 /** Performs the next sealing step for each partition that is ready for one. */
-export async function sealSome(parts: MirrorParts, copies: readonly LedCopy[]): Promise<void> {
+export async function sealSome(deps: MirrorDeps, copies: readonly LedCopy[]): Promise<void> {
   const notes: Note[] = []
   for (const led of copies) {
     if (!led.isLed() || led.isResting() || led.hindrance() !== undefined) continue
@@ -37,12 +37,12 @@ export async function sealSome(parts: MirrorParts, copies: readonly LedCopy[]): 
     } else if (led.isTakenOver) notes.push({ led, copy: { ...copy, isSealed: true } })
     else {
       led.isTakenOver = true
-      parts.appender.takeOver(hosted, led.leader)
-      parts.announcer.moved(hosted)
-      parts.announcer.flush()
+      deps.appender.takeOver(hosted, led.leader)
+      deps.announcer.moved(hosted)
+      deps.announcer.flush()
     }
   }
-  await storeNotes(parts, notes)
+  await storeNotes(deps, notes)
 }
 
 /**

@@ -15,7 +15,7 @@ import { TransportFault } from '../ports/fault.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { finishPromotion } from './final-check.ts'
 import { type GroupsSynced, GroupSyncRound } from './group-sync.ts'
-import { type MirrorParts } from './mirror-parts.ts'
+import { type MirrorDeps } from './mirror-parts.ts'
 import { liveBrokers } from './reports.ts'
 import { SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault, unreachedSentence } from './source-link.ts'
@@ -34,16 +34,16 @@ const retryMs = 500
 const promotedAtOnceMax = 20
 
 export class Steward {
-  readonly #parts: MirrorParts
+  readonly #deps: MirrorDeps
   readonly #mirror: MirrorRecord
   readonly #source: SourceCluster
   #problems: readonly string[] = []
   #quotas: SourceQuotas | undefined
 
-  constructor(parts: MirrorParts, mirror: MirrorRecord) {
-    this.#parts = parts
+  constructor(deps: MirrorDeps, mirror: MirrorRecord) {
+    this.#deps = deps
     this.#mirror = mirror
-    this.#source = new SourceCluster(parts.ports, mirror.settings, mirror.sourceId)
+    this.#source = new SourceCluster(deps.ports, mirror.settings, mirror.sourceId)
   }
 
   /** Returns a message for each item that the last round could not copy. */
@@ -52,7 +52,7 @@ export class Steward {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { metadata, ports } = this.#parts
+    const { metadata, ports } = this.#deps
     const { clock } = ports
     const { settings, phase } = this.#mirror
     const timeout = phase !== 'stopped' && { timeout: { clock, ms: settings.syncMs } }
@@ -72,17 +72,17 @@ export class Steward {
     if (signal.aborted) return
     const { from } = this.#mirror.settings
     for (const reason of problems.filter((one) => !this.#problems.includes(one)))
-      this.#parts.ports.telemetry.log('warn', 'mirror-leaves-out', { from, reason })
+      this.#deps.ports.telemetry.log('warn', 'mirror-leaves-out', { from, reason })
     this.#problems = problems
   }
 
   #isInCharge(): boolean {
-    const { metadata, identity, standing } = this.#parts
+    const { metadata, identity, standing } = this.#deps
     return standing.isServing() && liveBrokers(metadata.current())[0] === identity.nodeId
   }
 
   #sealed(): readonly MirroredTopicRecord[] {
-    const image = this.#parts.metadata.current()
+    const image = this.#deps.metadata.current()
     return topicsOfMirror(image.mirrors, this.#mirror.sourceId).filter((one) =>
       isSealed(image, one),
     )
@@ -114,10 +114,10 @@ export class Steward {
       result instanceof TransportFault
         ? [unreachedSentence(result)]
         : await this.#syncTopics(result)
-    const { topics } = this.#parts.metadata.current()
+    const { topics } = this.#deps.metadata.current()
     const names = new Set(sealed.map(({ topicId }) => topics.get(topicId)?.name ?? ''))
     const round = { source: this.#source, layout, takes: chosen.groups, sealed: names }
-    const groups = await new GroupSyncRound(this.#parts, sourceId, round).run()
+    const groups = await new GroupSyncRound(this.#deps, sourceId, round).run()
     // Report before the promotion is stored, so that its caller does not see the problems of an earlier scan.
     this.#tell([...problems, ...groups.problems], signal)
     if (sealed.length > 0) await this.#finish(sealed, { layout, names, surveyed, groups }, signal)
@@ -125,7 +125,7 @@ export class Steward {
   }
 
   async #survey(layout: SourceLayout, chosen: Chosen, isFinal: boolean): Promise<Survey> {
-    const { metadata } = this.#parts
+    const { metadata } = this.#deps
     const { sourceId, settings } = this.#mirror
     // An existing mirror topic stays selected even if a changed pattern no longer matches it.
     const topics = (name: string): boolean =>
@@ -151,7 +151,7 @@ export class Steward {
    * Sends the scan to the controller if it would change anything. Returns a message for each item that is not copied.
    */
   async #syncTopics(surveyed: Survey): Promise<readonly string[]> {
-    const { metadata, viewer, ports, askController } = this.#parts
+    const { metadata, viewer, ports, askController } = this.#deps
     const [{ problems }, request] = [surveyed, syncRequestOf(surveyed)]
     const image = metadata.current()
     const facts = { newTopicId: () => topicId(ports.entropy.uuid()) }
@@ -171,7 +171,7 @@ export class Steward {
     const isSealedName = (name: string): boolean => names.has(name)
     const starts = await this.#source.ends(layout, isSealedName, timeoutMs, 'earliest')
     const ends = await this.#source.ends(layout, isSealedName, timeoutMs)
-    const facts = { image: this.#parts.metadata.current(), survey: surveyed, groups, starts, ends }
+    const facts = { image: this.#deps.metadata.current(), survey: surveyed, groups, starts, ends }
     const promoted = sealed.flatMap((topic) => finishPromotion(topic, facts) ?? [])
     await this.#promote({ promoted, ...(surveyed && { survey: syncRequestOf(surveyed) }) }, signal)
   }
@@ -180,7 +180,7 @@ export class Steward {
     { promoted: all, ...rest }: Omit<NoteCopiesRequest, 'partitions'>,
     signal: AbortSignal,
   ): Promise<void> {
-    const { askController, ports } = this.#parts
+    const { askController, ports } = this.#deps
     for (let from = 0; from < all.length && !signal.aborted; from += promotedAtOnceMax) {
       const request = {
         ...rest,

@@ -12,7 +12,7 @@ import { type RequestHandler } from '../ports/request-handler.ts'
 import { type Quorum } from '../quorum/raft-driver.ts'
 
 /** The components that handle requests. Each is undefined while it is not open. */
-export interface AnsweringParts {
+export interface RequestTargets {
   readonly quorum: () => Quorum | undefined
   readonly controller: () => ControllerRuntime | undefined
   readonly broker: () => Broker | undefined
@@ -34,20 +34,20 @@ type Handlers = {
 const notReady = refuse('NOT_READY', 'this node is starting or stopping')
 
 /** The service of controller listeners: the APIs of voters, the quorum leader and the active controller. */
-export function controllerService(parts: AnsweringParts): ListenerService {
+export function controllerService(targets: RequestTargets): ListenerService {
   return serviceOf({
-    ...answering(apisAnsweredBy('voter', 'quorum-leader'), parts.quorum),
-    ...answering(apisAnsweredBy('active-controller'), parts.controller),
+    ...answering(apisAnsweredBy('voter', 'quorum-leader'), targets.quorum),
+    ...answering(apisAnsweredBy('active-controller'), targets.controller),
   })
 }
 
 /** The service of all other listeners: the APIs that brokers handle or forward. */
-export function brokerService(parts: AnsweringParts): ListenerService {
+export function brokerService(targets: RequestTargets): ListenerService {
   return {
     apis: apisOfBrokers(),
     handler: {
       handle: async (api, request, context) =>
-        parts.broker()?.handle(api, request, context) ?? notReady,
+        targets.broker()?.handle(api, request, context) ?? notReady,
     },
   }
 }

@@ -18,11 +18,11 @@ import { withRequestLimits } from './limited-handler.ts'
 import { advertise, firstAdvertised, type PlannedListener, type Role } from './listener-plan.ts'
 import { type NodeAudit } from './node-audit.ts'
 import { type NodeCounters } from './node-counters.ts'
-import { type AnsweringParts, brokerService, controllerService } from './node-handlers.ts'
+import { type RequestTargets, brokerService, controllerService } from './node-handlers.ts'
 import { type NodeSecurity } from './node-security.ts'
 import { StartFailure } from './start-failure.ts'
 
-export interface NodeListenersParts {
+export interface NodeListenersDeps {
   readonly ports: Ports
   readonly settings: Settings
   readonly identity: NodeIdentity
@@ -30,7 +30,7 @@ export interface NodeListenersParts {
   readonly security: NodeSecurity
   readonly audit: NodeAudit
   readonly counters: NodeCounters
-  readonly answering: AnsweringParts
+  readonly answering: RequestTargets
 }
 
 interface OpenListener {
@@ -39,13 +39,13 @@ interface OpenListener {
 }
 
 export class NodeListeners {
-  readonly #parts: NodeListenersParts
+  readonly #deps: NodeListenersDeps
   readonly #quotas: ClientQuotas
   readonly #open: OpenListener[] = []
 
-  constructor(parts: NodeListenersParts) {
-    const { ports, settings, identity, images, security } = parts
-    this.#parts = parts
+  constructor(deps: NodeListenersDeps) {
+    const { ports, settings, identity, images, security } = deps
+    this.#deps = deps
     this.#quotas = new ClientQuotas({
       clock: ports.clock,
       image: () => images.current(),
@@ -58,7 +58,7 @@ export class NodeListeners {
 
   /** Opens a listener. Throws `StartFailure` if its address cannot be bound. */
   async open(planned: PlannedListener): Promise<void> {
-    const { ports, settings, identity, images, security, audit, counters, answering } = this.#parts
+    const { ports, settings, identity, images, security, audit, counters, answering } = this.#deps
     const isOfBroker = planned.role === 'broker'
     const service = isOfBroker ? brokerService(answering) : controllerService(answering)
     const { endpoint, protocol } = planned
@@ -112,7 +112,7 @@ export class NodeListeners {
    * `controller.listener.names`.
    */
   controllerEndpoint(): Endpoint | undefined {
-    return firstAdvertised(this.#parts.settings['controller.listener.names'], this.#open)
+    return firstAdvertised(this.#deps.settings['controller.listener.names'], this.#open)
   }
 
   /** Closes all listeners. Requests in flight get `graceMs` to finish. */

@@ -24,7 +24,7 @@ export interface NodeSecurity {
   readonly logins: Logins | undefined
 }
 
-export interface SecurityParts {
+export interface SecurityDeps {
   readonly settings: Settings
   readonly ports: Pick<Ports, 'clock' | 'passwords' | 'telemetry' | 'tokens'>
   readonly images: MetadataPublisher
@@ -36,7 +36,7 @@ export interface SecurityParts {
 const startMsMax = 10_000
 
 /** Throws `StartFailure` when the settings contradict each other. */
-export function nodeSecurity({ settings, ports, images, isPresent }: SecurityParts): NodeSecurity {
+export function nodeSecurity({ settings, ports, images, isPresent }: SecurityDeps): NodeSecurity {
   const nodes = readNodeLogin(settings['sasl.jaas.config'])
   checkLogins(settings, nodes)
   const mechanisms = settings['sasl.enabled.mechanisms']

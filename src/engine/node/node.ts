@@ -86,7 +86,7 @@ export interface NodeStatus {
 }
 
 /** A node's components, exposed for inspection by the simulator's checkers and by tools. */
-export interface NodeParts {
+export interface NodeInternals {
   readonly quorum: Quorum
   readonly metadataLog: PartitionLog
   readonly metadata: MetadataPublisher
@@ -177,7 +177,7 @@ export class Node {
     try {
       await node.#openDirectories()
       for (const listener of planned) await node.#listeners.open(listener)
-      await node.#openParts()
+      await node.#openComponents()
       return node
     } catch (cause) {
       await node.close()
@@ -238,7 +238,7 @@ export class Node {
     return this.#listeners.endpoints()
   }
 
-  parts(): NodeParts {
+  internals(): NodeInternals {
     const broker = this.#broker
     return {
       quorum: this.#quorumOpen(),
@@ -360,7 +360,7 @@ export class Node {
     })
   }
 
-  async #openParts(): Promise<void> {
+  async #openComponents(): Promise<void> {
     const { ports, settings } = this.#options
     const directory = this.#metadataDirectory
     const election = this.#election

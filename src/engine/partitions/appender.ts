@@ -36,7 +36,7 @@ export interface BrokerStanding {
   readonly isCertain: (nowMs: number) => boolean
 }
 
-export interface AppenderParts {
+export interface AppenderDeps {
   readonly clock: Clock
   readonly localId: NodeId
   readonly background: Lifecycle
@@ -60,10 +60,10 @@ export interface Landed {
 }
 
 export class Appender {
-  readonly #parts: AppenderParts
+  readonly #deps: AppenderDeps
 
-  constructor(parts: AppenderParts) {
-    this.#parts = parts
+  constructor(deps: AppenderDeps) {
+    this.#deps = deps
   }
 
   /** Returns a rejection if the partition cannot accept appends now, regardless of the sender and of `acks`. */
@@ -73,14 +73,14 @@ export class Appender {
 
   /** Returns a rejection if the partition accepts only imported batches, whose offsets any other batch would take. */
   readOnly(hosted: HostedPartition): Refusal | undefined {
-    if (!hosted.isRestoring) return this.#parts.readOnly?.(hosted)
+    if (!hosted.isRestoring) return this.#deps.readOnly?.(hosted)
     const message = `Topic ${hosted.topicName} is being restored from a backup, and accepts records once sluice backup restore has finished`
     return refuse('POLICY_VIOLATION', message)
   }
 
   /** Like `checkAppend`, for `appendImported` and `finishImport`. */
   copyRefusal(hosted: HostedPartition): Refusal | undefined {
-    const isLed = hosted.state.leader() !== undefined && this.#parts.standing.isServing()
+    const isLed = hosted.state.leader() !== undefined && this.#deps.standing.isServing()
     const isReady = hosted.hasRoom() && !hosted.isHeld() && hosted.producers.isCurrent()
     return isLed && isReady ? undefined : this.#why(hosted, isLed)
   }
@@ -90,7 +90,7 @@ export class Appender {
    * must notify the `Announcer`.
    */
   append(hosted: HostedPartition, leader: Leader, records: Uint8Array): Landed {
-    const { clock, background } = this.#parts
+    const { clock, background } = this.#deps
     const { leaderEpoch } = leader.registration()
     const baseOffset = hosted.log.endOffset()
     let endOffset = baseOffset
@@ -108,7 +108,7 @@ export class Appender {
    * that their CRC covers. Only the leader epoch is replaced.
    */
   appendCopy(hosted: HostedPartition, leader: Leader, batches: Uint8Array): Landed {
-    const { clock, background } = this.#parts
+    const { clock, background } = this.#deps
     const { leaderEpoch } = leader.registration()
     const baseOffset = hosted.log.endOffset()
     let endOffset = baseOffset
@@ -126,7 +126,7 @@ export class Appender {
    * reset. Idempotent. Requires `metadata.version` 4.
    */
   takeOver(hosted: HostedPartition, leader: Leader): Landed {
-    const timestampMs = this.#parts.clock.wallMs()
+    const timestampMs = this.#deps.clock.wallMs()
     const aborts = hosted.producers
       .openTransactions()
       .map((open) => encodeMarker({ ...open, isCommit: false, coordinatorEpoch: 0 }, timestampMs))
@@ -140,7 +140,7 @@ export class Appender {
     deadlineAtMs: number,
   ): Promise<boolean> {
     return new Promise((resolve) => {
-      this.#parts.purgatory.parkAppend(hosted, {
+      this.#deps.purgatory.parkAppend(hosted, {
         leaderEpoch,
         endOffset,
         until: 'committed',
@@ -159,7 +159,7 @@ export class Appender {
   leadership(hosted: HostedPartition): LedLog | undefined {
     const leader = hosted.state.leader()
     if (leader === undefined) return undefined
-    const { standing, clock } = this.#parts
+    const { standing, clock } = this.#deps
     // If the log is reopened in the same epoch, it may contain records whose writes appeared to fail. The state machine
     // has not seen them, and an unexpected log end offset reveals that.
     let endOffset = hosted.log.endOffset()
@@ -188,7 +188,7 @@ export class Appender {
     leader: Leader,
     deadlineAtMs: number,
   ): Promise<Refusal | undefined> {
-    const { clock, announcer, purgatory } = this.#parts
+    const { clock, announcer, purgatory } = this.#deps
     const { confirmations } = leader
     const round = confirmations.begin(clock.nowMs())
     const isLed = (): boolean => hosted.state.leader() === leader && !hosted.isDropped()
@@ -214,7 +214,7 @@ export class Appender {
   }
 
   #why(hosted: HostedPartition, isLed: boolean): Refusal {
-    const { localId, upkeep } = this.#parts
+    const { localId, upkeep } = this.#deps
     const name = `${hosted.topicName}-${hosted.partition}`
     if (!isLed) return refuse('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
     if (!hosted.hasRoom())
@@ -234,7 +234,7 @@ export class Appender {
       const name = `${hosted.topicName}-${hosted.partition}`
       return refuse('COORDINATOR_NOT_AVAILABLE', `${name} has ${isrCount} in-sync replicas`)
     }
-    if (!this.#parts.purgatory.hasRoom('append'))
+    if (!this.#deps.purgatory.hasRoom('append'))
       return refuse(
         'THROTTLED',
         'too many requests are pending on this broker; nothing was appended',
@@ -243,7 +243,7 @@ export class Appender {
   }
 
   #propose(hosted: HostedPartition, leader: Leader, records: readonly KeyedRecord[]): Proposed {
-    const { clock, announcer, purgatory } = this.#parts
+    const { clock, announcer, purgatory } = this.#deps
     const timestampMs = clock.wallMs()
     const bytes = encodeBatch({
       records: records.map((record) => ({ ...record, timestampMs })),
@@ -268,7 +268,7 @@ export class Appender {
   }
 
   async #becomeDurable(hosted: HostedPartition, durable: Promise<Offset>): Promise<void> {
-    const { storage, upkeep, announcer } = this.#parts
+    const { storage, upkeep, announcer } = this.#deps
     try {
       await durable
     } catch (cause) {

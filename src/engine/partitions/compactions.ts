@@ -19,7 +19,7 @@ import { Throttle } from '../runtime/throttle.ts'
 import { type LogHome, type PartitionLog } from '../storage/partition-log.ts'
 import { type HostedPartition, logPolicy } from './hosted-partition.ts'
 
-export interface CompactionsParts {
+export interface LogCleanerDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'compressor' | 'entropy'>
   /** The clock that determines record ages. */
   readonly time: SteadyTime
@@ -39,7 +39,7 @@ interface DueCompaction {
 const reserveShareMin = 1 / 4
 
 export class Compactions {
-  readonly #parts: CompactionsParts
+  readonly #deps: LogCleanerDeps
   readonly #ages = new Ages()
   /** Directories are compacted concurrently and share the memory for offset maps. */
   #homeCount = 1
@@ -48,9 +48,9 @@ export class Compactions {
   /** The range end at which compaction failed for each corrupt log. It is not retried until that range grows. */
   readonly #damaged = new WeakMap<HostedPartition, number>()
 
-  constructor(parts: CompactionsParts) {
-    this.#parts = parts
-    this.#throttle = new Throttle(parts.ports.clock, () => {
+  constructor(deps: LogCleanerDeps) {
+    this.#deps = deps
+    this.#throttle = new Throttle(deps.ports.clock, () => {
       const bytes = this.#setting('log.cleaner.io.max.bytes.per.second')
       return bytes < 0 ? Infinity : bytes
     })
@@ -59,9 +59,9 @@ export class Compactions {
   /** Compacts the due logs every `log.cleaner.backoff.ms`, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await sleep(this.#parts.ports.clock, this.#setting('log.cleaner.backoff.ms'), signal)
+      await sleep(this.#deps.ports.clock, this.#setting('log.cleaner.backoff.ms'), signal)
       const homes = new Set<LogHome>()
-      for (const hosted of this.#parts.hosted()) {
+      for (const hosted of this.#deps.hosted()) {
         homes.add(hosted.log.home())
         if (isCompacted(hosted.config())) this.#endOldSegment(hosted)
       }
@@ -101,7 +101,7 @@ export class Compactions {
 
   #dirtiestFirst(home: LogHome, failed: ReadonlySet<HostedPartition>): readonly DueCompaction[] {
     const all: DueCompaction[] = []
-    for (const hosted of this.#parts.hosted()) {
+    for (const hosted of this.#deps.hosted()) {
       const due = failed.has(hosted) ? undefined : this.#dueOf(hosted, home)
       if (due !== undefined) all.push(due)
     }
@@ -135,7 +135,7 @@ export class Compactions {
     home: LogHome,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { ports } = this.#parts
+    const { ports } = this.#deps
     const config = hosted.config()
     const cutCount = hosted.producers.cutCount()
     if (!(await hasRoom(home, hosted.log, config['segment.bytes']))) return false
@@ -147,7 +147,7 @@ export class Compactions {
       const result = await hosted.log.compact({
         from: plan.from,
         upTo: plan.upTo,
-        nowMs: this.#parts.time.now().wallMs,
+        nowMs: this.#deps.time.now().wallMs,
         deleteRetentionMs: config['delete.retention.ms'],
         keepsTombstones: this.#isAwaited(hosted) || isBehind(hosted, plan),
         segmentBytes: config['segment.bytes'],
@@ -178,13 +178,13 @@ export class Compactions {
    */
   #isAwaited(hosted: HostedPartition): boolean {
     const registration = hosted.state.registration()
-    if (registration === undefined || this.#parts.isMoving(hosted)) return true
+    if (registration === undefined || this.#deps.isMoving(hosted)) return true
     return registration.isr.length < registration.replicas.length
   }
 
   /** Returns the age function for a log's segments. */
   #agesOf({ key }: HostedPartition): AgeOf {
-    const ageOf = this.#ages.at(this.#parts.time.now())
+    const ageOf = this.#ages.at(this.#deps.time.now())
     return (segment, storedAtMs) => ageOf(`${key}/${segment}`, storedAtMs)
   }
 
@@ -194,7 +194,7 @@ export class Compactions {
       | 'log.cleaner.dedupe.buffer.size'
       | 'log.cleaner.io.max.bytes.per.second',
   ): number {
-    return dynamicSetting(this.#parts.layers(), this.#parts.viewer, key)
+    return dynamicSetting(this.#deps.layers(), this.#deps.viewer, key)
   }
 }
 

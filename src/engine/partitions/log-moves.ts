@@ -13,7 +13,7 @@ import { partitionKey } from '../../core/replica/fetch-plan.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 import { moveLog } from './log-move.ts'
 
-export interface LogMovesParts {
+export interface LogMoveManagerDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly directories: LogDirectories
@@ -32,15 +32,15 @@ export interface LogMovesParts {
 const retryMs = 1000
 
 export class LogMoves {
-  readonly #parts: LogMovesParts
+  readonly #deps: LogMoveManagerDeps
   readonly #wanted = new Map<string, DirectoryId>()
   readonly #changed = new Notifier()
   /** Partitions that have been hosted here. If one of them disappears, its move is cancelled. */
   readonly #met = new Set<string>()
 
-  constructor(parts: LogMovesParts) {
-    this.#parts = parts
-    for (const { to, ...id } of parts.directories.arriving())
+  constructor(deps: LogMoveManagerDeps) {
+    this.#deps = deps
+    for (const { to, ...id } of deps.directories.arriving())
       this.#wanted.set(partitionKey(id), to.directoryId)
   }
 
@@ -63,7 +63,7 @@ export class LogMoves {
    * that end up staying.
    */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     await this.#dropHandedOver(signal)
     while (!signal.aborted) {
       let hasFailed = false
@@ -77,7 +77,7 @@ export class LogMoves {
 
   /** Returns false if the move must be retried later. */
   async #tryOne(key: string, id: DirectoryId, signal: AbortSignal): Promise<boolean> {
-    const { clock, directories, telemetry, find, placed, moved, bytesPerSecondMax } = this.#parts
+    const { clock, directories, telemetry, find, placed, moved, bytesPerSecondMax } = this.#deps
     const hosted = find(key)
     const to = directories.withId(id)
     const hasCopy = (): boolean => directories.arriving().some((copy) => partitionKey(copy) === key)
@@ -122,7 +122,7 @@ export class LogMoves {
    * strays.
    */
   async #dropHandedOver(signal: AbortSignal): Promise<void> {
-    const { directories, telemetry, find, placed } = this.#parts
+    const { directories, telemetry, find, placed } = this.#deps
     for (const { topicId, partition } of directories.handedOver()) {
       const hosted = find(partitionKey({ topicId, partition }))
       if (hosted === undefined || !(await placed(hosted, signal))) continue
@@ -137,7 +137,7 @@ export class LogMoves {
 
   /** Deletes the future logs of cancelled moves. */
   async #dropUnwanted(): Promise<void> {
-    const { directories, telemetry } = this.#parts
+    const { directories, telemetry } = this.#deps
     for (const { to, copy, ...id } of directories.arriving()) {
       if (this.#wanted.get(partitionKey(id)) === to.directoryId) continue
       try {

@@ -12,7 +12,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
-export interface LogUpkeepParts {
+export interface LogRetentionDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
   /** The clock that determines record ages. */
   readonly time: SteadyTime
@@ -22,19 +22,19 @@ export interface LogUpkeepParts {
 }
 
 /** Runs until `signal` aborts. */
-export async function keepUp(parts: LogUpkeepParts, signal: AbortSignal): Promise<void> {
+export async function keepUp(deps: LogRetentionDeps, signal: AbortSignal): Promise<void> {
   const ages = new Ages()
   for (;;) {
-    await sleep(parts.ports.clock, parts.intervalMs, signal)
+    await sleep(deps.ports.clock, deps.intervalMs, signal)
     if (signal.aborted) return
-    const ageOf = ages.at(parts.time.now())
-    for (const hosted of [...parts.hosted()]) await keepUpOne(parts, hosted, ageOf)
+    const ageOf = ages.at(deps.time.now())
+    for (const hosted of [...deps.hosted()]) await keepUpOne(deps, hosted, ageOf)
     ages.sweep()
   }
 }
 
 async function keepUpOne(
-  parts: LogUpkeepParts,
+  deps: LogRetentionDeps,
   hosted: HostedPartition,
   ageOf: AgeOf,
 ): Promise<void> {
@@ -44,7 +44,7 @@ async function keepUpOne(
   const [oldest] = log.segments()
   if (planned <= start && (oldest === undefined || oldest.next > start)) return
   const where = { topic: hosted.topicName, partition: hosted.partition, from: start, to: planned }
-  if (planned > start) parts.ports.telemetry.log('debug', 'log-start-due', where)
+  if (planned > start) deps.ports.telemetry.log('debug', 'log-start-due', where)
   try {
     if (!(await hosted.startAt(planned))) return
   } catch (cause) {
@@ -52,8 +52,8 @@ async function keepUpOne(
     return // The directory reports the fault and accepts no writes now.
   }
   if (planned <= start) return
-  parts.ports.telemetry.log('info', 'log-start-moved', where)
-  parts.moved(hosted)
+  deps.ports.telemetry.log('info', 'log-start-moved', where)
+  deps.moved(hosted)
 }
 
 function startOf(hosted: HostedPartition, ageOf: AgeOf): Offset | undefined {

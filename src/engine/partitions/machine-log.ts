@@ -9,14 +9,14 @@ import { type StorageFailures } from './storage-failures.ts'
 
 const readBytesMax = 1024 * 1024
 
-export interface MachineLogParts {
+export interface StateMachineLogDeps {
   readonly appender: Appender
   readonly purgatory: Purgatory
   readonly storage: StorageFailures
 }
 
-export function machineLog(parts: MachineLogParts, hosted: HostedPartition): ReplicaLog {
-  const { appender, purgatory, storage } = parts
+export function machineLog(deps: StateMachineLogDeps, hosted: HostedPartition): ReplicaLog {
+  const { appender, purgatory, storage } = deps
   const { log, state, partition } = hosted
   const read = async (from: Offset, upTo: Offset): Promise<readonly Uint8Array[]> => {
     try {

@@ -9,7 +9,7 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { sweep } from '../runtime/sweep.ts'
 import { type HostedPartition } from './hosted-partition.ts'
 
-export interface ProducerUpkeepParts {
+export interface ProducerMaintenanceDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>
   readonly background: Lifecycle
   readonly hosted: () => Iterable<HostedPartition>
@@ -22,24 +22,24 @@ const snapshotEveryMs = 1000
 const expireEvery = 10
 
 export class ProducerUpkeep {
-  readonly #parts: ProducerUpkeepParts
+  readonly #deps: ProducerMaintenanceDeps
   readonly #loading = new Set<HostedPartition>()
 
-  constructor(parts: ProducerUpkeepParts) {
-    this.#parts = parts
+  constructor(deps: ProducerMaintenanceDeps) {
+    this.#deps = deps
   }
 
   /** Starts loading a partition's producer state, unless it is current. */
   load(hosted: HostedPartition): void {
     if (hosted.producers.isCurrent() || hosted.isBusy() || this.#loading.has(hosted)) return
     this.#loading.add(hosted)
-    this.#parts.background.spawn('load-producers', async () => {
+    this.#deps.background.spawn('load-producers', async () => {
       try {
         await hosted.producers.load()
       } catch (cause) {
         if (!(cause instanceof StorageFault)) throw cause
         const { topicName: topic, partition } = hosted
-        this.#parts.ports.telemetry.log('warn', 'producers-not-loaded', { topic, partition, cause })
+        this.#deps.ports.telemetry.log('warn', 'producers-not-loaded', { topic, partition, cause })
       } finally {
         this.#loading.delete(hosted)
       }
@@ -50,18 +50,18 @@ export class ProducerUpkeep {
   async run(signal: AbortSignal): Promise<void> {
     for (let turn = 1; !signal.aborted; turn++) {
       // A reopened directory may contain records whose writes appeared to fail.
-      const timeout = { clock: this.#parts.ports.clock, ms: snapshotEveryMs }
-      await this.#parts.directoryChanged.wait({ signal, timeout })
+      const timeout = { clock: this.#deps.ports.clock, ms: snapshotEveryMs }
+      await this.#deps.directoryChanged.wait({ signal, timeout })
       const look = (hosted: HostedPartition): void => {
         // An old image may have a shorter expiration than the effective one.
         if (turn % expireEvery === 0 && hosted.knowsPresent)
-          hosted.producers.expire(this.#parts.expirationMs())
+          hosted.producers.expire(this.#deps.expirationMs())
         // Called for its side effect of pruning ended transactions, since no consumer triggers that on a follower.
         hosted.lastStableOffset()
         hosted.producers.saveIfWorth()
         this.load(hosted)
       }
-      await sweep(this.#parts.hosted(), look, { clock: timeout.clock, signal })
+      await sweep(this.#deps.hosted(), look, { clock: timeout.clock, signal })
     }
   }
 }

@@ -28,7 +28,7 @@ type ChangeHandlers = {
 
 type AnswerTo<A extends PeerApi> = Extract<RaftAnswer, { readonly api: A }>
 
-export interface IncomingParts {
+export interface IncomingDeps {
   readonly step: (requestId: number, request: RaftRequest) => void
   readonly change: (requestId: number, change: VoterChange) => void
   readonly leads: (epoch: Epoch) => boolean
@@ -41,14 +41,14 @@ export interface IncomingParts {
 const waitingCountMax = 10_000
 
 export class IncomingRequests {
-  readonly #parts: IncomingParts
+  readonly #deps: IncomingDeps
   readonly #waiting = new Map<number, (answer: RaftAnswer | undefined) => void>()
   readonly #changes = new Map<number, (outcome: Outcome<ChangeVotersResponse>) => void>()
   #nextRequest = 1
   #isClosed = false
 
-  constructor(parts: IncomingParts) {
-    this.#parts = parts
+  constructor(deps: IncomingDeps) {
+    this.#deps = deps
   }
 
   handlers(): PeerHandlers & ChangeHandlers {
@@ -121,7 +121,7 @@ export class IncomingRequests {
     const answered = new Promise<RaftAnswer | undefined>((resolve) => {
       this.#waiting.set(requestId, resolve)
     })
-    this.#parts.step(requestId, request)
+    this.#deps.step(requestId, request)
     const answer = await answered
     this.#waiting.delete(requestId)
     if (answer === undefined) return notReady
@@ -135,7 +135,7 @@ export class IncomingRequests {
     const answered = new Promise<Outcome<ChangeVotersResponse>>((resolve) => {
       this.#changes.set(requestId, resolve)
     })
-    this.#parts.change(requestId, change)
+    this.#deps.change(requestId, change)
     const outcome = await answered
     this.#changes.delete(requestId)
     return outcome
@@ -150,8 +150,8 @@ export class IncomingRequests {
       return { ...found, ...(snapshot && { snapshot }), leader, ...place, records: [] }
     }
     const { epoch } = leader
-    const found = this.#parts.leads(epoch) ? await this.#parts.read(read) : undefined
-    if (found !== undefined && this.#parts.leads(epoch)) {
+    const found = this.#deps.leads(epoch) ? await this.#deps.read(read) : undefined
+    if (found !== undefined && this.#deps.leads(epoch)) {
       return { leader, ...place, records: found.slices }
     }
     return { error: 'NOT_LEADER_OR_FOLLOWER', leader: { epoch }, ...place, records: [] }
@@ -162,7 +162,7 @@ export class IncomingRequests {
     error = 'SNAPSHOT_NOT_FOUND',
     leader,
   }: AnswerTo<'fetch-snapshot'>): Promise<Apis['fetch-snapshot']['response']> {
-    const piece = read && (await this.#parts.readSnapshot(read))
+    const piece = read && (await this.#deps.readSnapshot(read))
     return piece ? { leader, ...piece } : { error, leader, sizeBytes: 0, bytes: new Uint8Array(0) }
   }
 }

@@ -21,7 +21,7 @@ import { type ElectionStore } from '../storage/election-store.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
 import { type SnapshotFiles } from './snapshot-files.ts'
 
-export interface PerformerParts {
+export interface PerformerDeps {
   readonly clock: Clock
   readonly election: ElectionStore
   readonly log: PartitionLog
@@ -40,13 +40,13 @@ export interface PerformerParts {
 
 /** The caller must wait for each `perform` call before it makes the next. */
 export class ReadyPerformer {
-  readonly #parts: PerformerParts
+  readonly #deps: PerformerDeps
   readonly #pieces = new Map<number, readonly Uint8Array[]>()
   #appended: Promise<void> = Promise.resolve()
   #hasFailed = false
 
-  constructor(parts: PerformerParts) {
-    this.#parts = parts
+  constructor(deps: PerformerDeps) {
+    this.#deps = deps
   }
 
   /** Holds the bytes of an append until its operation is performed. */
@@ -63,17 +63,17 @@ export class ReadyPerformer {
   /** Rejects with the storage fault, in which case the rest of `ready` has not been performed. */
   async perform(ready: Ready): Promise<void> {
     if (!this.#hasFailed) {
-      if (ready.save !== undefined) await this.#parts.election.save(ready.save)
+      if (ready.save !== undefined) await this.#deps.election.save(ready.save)
       for (const operation of ready.log) await this.#change(operation)
     }
-    for (const answer of ready.answers) this.#parts.onAnswer(answer)
-    for (const answer of ready.changeAnswers) this.#parts.onChangeAnswer(answer)
-    for (const send of ready.sends) this.#parts.onSend(send)
+    for (const answer of ready.answers) this.#deps.onAnswer(answer)
+    for (const answer of ready.changeAnswers) this.#deps.onChangeAnswer(answer)
+    for (const send of ready.sends) this.#deps.onSend(send)
   }
 
   async #change(operation: LogOperation): Promise<void> {
     if (this.#hasFailed) return
-    const { log, snapshots, onSynced } = this.#parts
+    const { log, snapshots, onSynced } = this.#deps
     if (operation.type === 'truncate') {
       await this.#appended
       await log.truncateTo(operation.endOffset)
@@ -86,7 +86,7 @@ export class ReadyPerformer {
       await this.#appended
       await log.restartAt(endOffset)
       await snapshots.deleteBefore(endOffset)
-      await this.#parts.onInstalled(operation.snapshot)
+      await this.#deps.onInstalled(operation.snapshot)
       onSynced(operation.number)
       return
     }
@@ -109,13 +109,13 @@ export class ReadyPerformer {
   }
 
   #mustEndAt(offset: Offset): void {
-    const end = this.#parts.log.endOffset()
+    const end = this.#deps.log.endOffset()
     assert(end === offset, `the metadata log ends at ${end}, but the quorum expects ${offset}`)
   }
 
   /** Runs `work` after all earlier operations have finished, without blocking the caller, then reports it as synced. */
   #inOrder(number: number, work: () => Promise<void>): void {
-    const { lifecycle, onSynced, onFault } = this.#parts
+    const { lifecycle, onSynced, onFault } = this.#deps
     const before = this.#appended
     this.#appended = (async () => {
       await before
@@ -139,14 +139,14 @@ export class ReadyPerformer {
         const { leaderId, voters, grantingVoters, baseOffset, epoch } = operation
         const record = encodeControlRecord(
           { type: 'leader-change', leaderId, voters, grantingVoters },
-          this.#parts.clock.wallMs(),
+          this.#deps.clock.wallMs(),
         )
         const records = [record]
         return [encodeBatch({ records, baseOffset, leaderEpoch: epoch, isControl: true })]
       }
       case 'append-voters': {
         const { voters, baseOffset, epoch } = operation
-        const record = encodeControlRecord({ type: 'voters', voters }, this.#parts.clock.wallMs())
+        const record = encodeControlRecord({ type: 'voters', voters }, this.#deps.clock.wallMs())
         const records = [record]
         return [encodeBatch({ records, baseOffset, leaderEpoch: epoch, isControl: true })]
       }

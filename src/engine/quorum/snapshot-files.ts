@@ -31,7 +31,7 @@ const pieceBytesMax = 256 * 1024
 const unfinished = '.part'
 const namePattern = /^(\d{20})-(\d{10})\.snapshot$/
 
-export interface SnapshotFilesParts {
+export interface SnapshotFilesDeps {
   readonly files: FileStore
   readonly clock: Clock
   readonly telemetry: Telemetry
@@ -103,31 +103,31 @@ export class SnapshotWriter {
 export class SnapshotFiles {
   /** Notified when a corrupt snapshot is found, so that the node writes a new one from its image. */
   readonly damaged = new Notifier()
-  readonly #parts: SnapshotFilesParts
+  readonly #deps: SnapshotFilesDeps
   readonly #files: FileStore
   readonly #directory: string
   #damagedCount = 0
 
-  private constructor(parts: SnapshotFilesParts, path: string) {
-    this.#parts = parts
-    this.#files = parts.files
+  private constructor(deps: SnapshotFilesDeps, path: string) {
+    this.#deps = deps
+    this.#files = deps.files
     this.#directory = path
   }
 
   /** Opens or creates the snapshot directory, and removes partial files left by a crash. */
-  static async open(parts: SnapshotFilesParts, metadataDirectory: string): Promise<SnapshotFiles> {
-    const { files } = parts
+  static async open(deps: SnapshotFilesDeps, metadataDirectory: string): Promise<SnapshotFiles> {
+    const { files } = deps
     const path = `${metadataDirectory}/${snapshotFolder}`
     await files.makeDirectory(path)
     for (const name of await files.list(path)) {
       if (name.endsWith(unfinished)) await files.remove(`${path}/${name}`)
     }
-    return new SnapshotFiles(parts, path)
+    return new SnapshotFiles(deps, path)
   }
 
   /** Opens an existing snapshot directory without changing it, for read-only tools. */
-  static at(parts: SnapshotFilesParts, folder: string): SnapshotFiles {
-    return new SnapshotFiles(parts, folder)
+  static at(deps: SnapshotFilesDeps, folder: string): SnapshotFiles {
+    return new SnapshotFiles(deps, folder)
   }
 
   /** Lists all snapshots, oldest first. */
@@ -142,7 +142,7 @@ export class SnapshotFiles {
   /** Reads a whole snapshot. If it is corrupt, rejects with a `StorageFault('corrupt')` that names the file. */
   async read(id: SnapshotId): Promise<SnapshotContents> {
     const reader = new SnapshotReader(id)
-    const turns = new Turns(this.#parts.clock)
+    const turns = new Turns(this.#deps.clock)
     for (let position = 0; ;) {
       const { bytes, sizeBytes } = await this.piece(id, { position, bytesMax: pieceBytesMax })
       try {
@@ -181,7 +181,7 @@ export class SnapshotFiles {
       return await this.piece(read.snapshot, read)
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
-      this.#parts.telemetry.log('error', 'snapshot-damaged', { cause })
+      this.#deps.telemetry.log('error', 'snapshot-damaged', { cause })
       return undefined
     }
   }

@@ -28,7 +28,7 @@ import { type MetadataPublisher } from './metadata-publisher.ts'
 import { type Quorum } from './raft-driver.ts'
 import { type SnapshotFiles } from './snapshot-files.ts'
 
-export interface KeeperParts {
+export interface SnapshotGeneratorDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   readonly quorum: Pick<Quorum, 'votersAt' | 'snapshotTaken'>
@@ -50,16 +50,16 @@ const retryMs = 60_000
 const waitMsMax = 300_000
 
 export class SnapshotKeeper {
-  readonly #parts: KeeperParts
+  readonly #deps: SnapshotGeneratorDeps
   readonly #limits: SnapshotLimits
   readonly #ages = new Ages()
   readonly #time: SteadyTime
   #latest: TakenSnapshot | undefined
 
-  constructor(parts: KeeperParts) {
-    this.#parts = parts
-    this.#time = new SteadyTime(parts.clock)
-    this.#limits = limitsIn(parts.settings)
+  constructor(deps: SnapshotGeneratorDeps) {
+    this.#deps = deps
+    this.#time = new SteadyTime(deps.clock)
+    this.#limits = limitsIn(deps.settings)
   }
 
   latest(): TakenSnapshot | undefined {
@@ -68,7 +68,7 @@ export class SnapshotKeeper {
 
   /** Writes snapshots until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, metadata, files } = this.#parts
+    const { clock, metadata, files } = this.#deps
     let last = { bytes: 0, atMs: clock.nowMs(), damagedCount: files.damagedCount() }
     while (!signal.aborted) {
       const ms = this.#time.now().nowMs - last.atMs
@@ -89,7 +89,7 @@ export class SnapshotKeeper {
   }
 
   async #wait(since: SinceSnapshot, signal: AbortSignal): Promise<void> {
-    const { clock, metadata, files } = this.#parts
+    const { clock, metadata, files } = this.#deps
     const ms = since.bytes > 0 ? msToSnapshot(since, this.#limits) : Infinity
     const timeout = { clock, ms: Math.min(ms, waitMsMax) }
     await Notifier.any([metadata.published, files.damaged], { signal, timeout })
@@ -97,7 +97,7 @@ export class SnapshotKeeper {
 
   /** Returns false if the write failed. The quorum continues without the snapshot. */
   async #take(image: MetadataImage): Promise<boolean> {
-    const { clock, telemetry, quorum } = this.#parts
+    const { clock, telemetry, quorum } = this.#deps
     const id = { endOffset: image.offset, epoch: image.epoch }
     const fromMs = clock.nowMs()
     try {
@@ -116,7 +116,7 @@ export class SnapshotKeeper {
 
   /** Writes the snapshot and returns its size. */
   async #write(id: SnapshotId, image: MetadataImage): Promise<number> {
-    const { quorum, files } = this.#parts
+    const { quorum, files } = this.#deps
     const writer = await files.write(id)
     try {
       const voters = quorum.votersAt(image.offset)
@@ -130,7 +130,7 @@ export class SnapshotKeeper {
   }
 
   async #isCutDue(snapshotBytes: number): Promise<boolean> {
-    const { log } = this.#parts
+    const { log } = this.#deps
     const bytes = log.segments().reduce((sum, segment) => sum + segment.bytes, snapshotBytes)
     const oldestAtMs = await this.#oldestTimestampMs()
     const ageOf = this.#ages.at(this.#time.now())
@@ -143,7 +143,7 @@ export class SnapshotKeeper {
    * writes has timestamp 0, and the first segment may begin below the log start offset.
    */
   async #oldestTimestampMs(): Promise<number | undefined> {
-    const { log, metadata } = this.#parts
+    const { log, metadata } = this.#deps
     try {
       const query = { timestampMs: 1, from: log.startOffset(), upTo: metadata.current().offset }
       const batch = await log.batchAtTime(query)

@@ -26,21 +26,21 @@ interface Gathering {
   readonly reader: SnapshotReader
 }
 
-export interface ReceiverParts {
+export interface ReceiverDeps {
   readonly files: SnapshotFiles
   readonly clock: Clock
   readonly telemetry: Telemetry
 }
 
 export class SnapshotReceiver {
-  readonly #parts: ReceiverParts
+  readonly #deps: ReceiverDeps
   /** Serializes chunks, because the state machine may time out on one response and request a chunk again. */
   readonly #turns = new Gate({ widthMax: 1, queueCountMax: 100 })
   #gathering: Gathering | undefined
   #last: { readonly id: SnapshotId; readonly image: MetadataImage } | undefined
 
-  constructor(parts: ReceiverParts) {
-    this.#parts = parts
+  constructor(deps: ReceiverDeps) {
+    this.#deps = deps
   }
 
   /** Handles one FetchSnapshot response. */
@@ -60,7 +60,7 @@ export class SnapshotReceiver {
       const gathering = await this.#at(snapshot, position)
       if (gathering === undefined) return { leader, position: 0 }
       const { writer, reader } = gathering
-      await new Turns(this.#parts.clock).walk(reader.add(bytes))
+      await new Turns(this.#deps.clock).walk(reader.add(bytes))
       await writer.append(bytes)
       if (writer.length() < sizeBytes) return { leader, position: writer.length() }
       const { image, voters } = reader.finish()
@@ -71,7 +71,7 @@ export class SnapshotReceiver {
     } catch (cause) {
       const isExpected = cause instanceof MalformedBytesError || cause instanceof StorageFault
       if (!isExpected) throw cause
-      this.#parts.telemetry.log('warn', 'snapshot-not-taken', { ...snapshot, cause })
+      this.#deps.telemetry.log('warn', 'snapshot-not-taken', { ...snapshot, cause })
       await this.close()
       const code = cause instanceof StorageFault ? 'KAFKA_STORAGE_ERROR' : 'CORRUPT_MESSAGE'
       return { error: code, leader, position: 0 }
@@ -86,7 +86,7 @@ export class SnapshotReceiver {
     const last = this.#last
     this.#last = undefined
     if (last !== undefined && isSameSnapshot(last.id, id)) return last.image
-    return (await this.#parts.files.read(id)).image
+    return (await this.#deps.files.read(id)).image
   }
 
   /** Discards any partial download. */
@@ -104,7 +104,7 @@ export class SnapshotReceiver {
     if (isNext) return open
     await this.close()
     if (position > 0) return undefined
-    const writer = await this.#parts.files.write(id)
+    const writer = await this.#deps.files.write(id)
     this.#gathering = { id, writer, reader: new SnapshotReader(id) }
     return this.#gathering
   }

@@ -16,7 +16,7 @@ import { goneReason } from '../../core/schedule/judge.ts'
 import { type Shipment } from '../../core/schedule/records.ts'
 import { type Kept } from '../../core/schedule/round.ts'
 import { type LeaderLookup } from '../term/leader-calls.ts'
-import { type ScheduleParts } from './schedule-parts.ts'
+import { type ScheduleDeps } from './schedule-parts.ts'
 
 export interface Cargo {
   readonly shipment: Shipment
@@ -46,25 +46,25 @@ const patienceMs = 10_000
 
 /** Returns undefined if `signal` aborts first. */
 export async function deliver(
-  parts: ScheduleParts,
+  deps: ScheduleDeps,
   cargo: Cargo,
   signal: AbortSignal,
 ): Promise<ShipmentEnd | undefined> {
-  const { clock, telemetry } = parts.ports
+  const { clock, telemetry } = deps.ports
   const topic = cargo.entries[0]?.entry.topic
   // After an unclean election, a compacted log may contain a delivery batch but neither its tombstone nor its entries.
   if (topic === undefined) return {}
   const { topicId, partition, ids } = cargo.shipment
   const leader: LeaderLookup = () =>
-    parts.metadata.current().topics.get(topicId)?.partitions.at(partition)?.leader
-  const retries = parts.leaderCalls.retries(leader, { signal })
+    deps.metadata.current().topics.get(topicId)?.partitions.at(partition)?.leader
+  const retries = deps.leaderCalls.retries(leader, { signal })
   let tellAtMs = clock.nowMs() + patienceMs
   let mayHaveArrived = cargo.isInherited
   while (!signal.aborted) {
-    const image = parts.metadata.current()
+    const image = deps.metadata.current()
     if (!image.topics.has(topicId))
       return { reason: withDoubt(goneReason(image, topic), mayHaveArrived) }
-    const error = await sendOnce(parts, cargo, leader, signal)
+    const error = await sendOnce(deps, cargo, leader, signal)
     // A newer epoch at the target belongs to a later batch, which is created only after this one has finished.
     if (error === undefined || error.code === 'INVALID_PRODUCER_EPOCH') return {}
     if (isFinal(error, cargo)) {
@@ -93,7 +93,7 @@ function isFinal({ code }: ItemError, { entries }: Cargo): boolean {
 
 /** Returns undefined if the target accepted the records. */
 async function sendOnce(
-  { leaderCalls }: ScheduleParts,
+  { leaderCalls }: ScheduleDeps,
   cargo: Cargo,
   leader: LeaderLookup,
   signal: AbortSignal,

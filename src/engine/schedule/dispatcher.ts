@@ -26,10 +26,10 @@ import { StorageFault } from '../ports/fault.ts'
 import { type LedLog } from '../term/led-log.ts'
 import { deliver, type ShipmentEnd } from './deliver.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
-import { newJudge, type ScheduleLog, type ScheduleParts } from './schedule-parts.ts'
+import { newJudge, type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
 
 export interface DispatcherOptions {
-  readonly parts: ScheduleParts
+  readonly deps: ScheduleDeps
   readonly log: ScheduleLog
   /** Must have replayed the entire log. */
   readonly index: ScheduleIndex
@@ -135,7 +135,7 @@ export class Dispatcher {
       return pauseMs
     }
     const now = this.#options.now()
-    const round = new Round(this.index.schedule, newJudge(this.#options.parts), now)
+    const round = new Round(this.index.schedule, newJudge(this.#options.deps), now)
     for (const { shipment, entries, end } of this.#sendings.values()) {
       if (end === undefined || round.isFull()) continue
       // The entries of a batch that can be split stay in their lane, and are resent in smaller batches.
@@ -157,7 +157,7 @@ export class Dispatcher {
 
   /** Starts sending the delivery batches in the index, and drops those that it no longer contains. */
   async #send(): Promise<void> {
-    const { parts, now, wake } = this.#options
+    const { deps, now, wake } = this.#options
     const { shipments } = this.index.schedule
     for (const [key, { shipment }] of this.#sendings)
       if (shipments.get(key) !== shipment) this.#sendings.delete(key)
@@ -167,8 +167,8 @@ export class Dispatcher {
       this.#sendings.set(key, sending)
       const isInherited = this.#inherited.has(shipment)
       const cargo = { ...sending, isInherited, timeOfDayMs: () => now().timeOfDayMs }
-      parts.background.spawn('shipment', async () => {
-        sending.end = await deliver(parts, cargo, this.#abort.signal)
+      deps.background.spawn('shipment', async () => {
+        sending.end = await deliver(deps, cargo, this.#abort.signal)
         if (sending.end !== undefined) this.#resize(key, shipment.ids.length, sending.end)
         wake()
       })
@@ -183,7 +183,7 @@ export class Dispatcher {
   }
 
   async #decideChanges(round: Round): Promise<void> {
-    const { clock } = this.#options.parts.ports
+    const { clock } = this.#options.deps.ports
     for (;;) {
       const [change] = this.#changes
       const isBlocked = (id: Offset | undefined): boolean =>
@@ -226,10 +226,10 @@ export class Dispatcher {
     const producer = this.#producer
     if (producer === 'asked') return undefined
     if (producer !== undefined && producer.producerEpoch < producerEpochMax) return producer
-    const { parts, wake } = this.#options
+    const { deps, wake } = this.#options
     this.#producer = 'asked'
-    parts.background.spawn('schedule-producer', async () => {
-      const taken = await parts.newProducerId(this.#abort.signal)
+    deps.background.spawn('schedule-producer', async () => {
+      const taken = await deps.newProducerId(this.#abort.signal)
       this.#producer = taken.ok ? { producerId: taken.value, producerEpoch: 0 } : undefined
       wake()
     })
@@ -250,7 +250,7 @@ export class Dispatcher {
 
   /** Returns false if the log rejects the round, in which case none of it takes effect. */
   #append(round: Round): boolean {
-    const { parts, log: replica } = this.#options
+    const { deps, log: replica } = this.#options
     const records = round.records.map(scheduleCodec.encode)
     const proposed = this.#log()?.propose({ records }) ?? this.#notLed()
     if (!proposed.ok) {
@@ -262,7 +262,7 @@ export class Dispatcher {
       this.#producer.producerEpoch += 1
     const decided = this.#decided
     this.#decided = new Map()
-    parts.background.spawn('schedule-round', async (signal) => {
+    deps.background.spawn('schedule-round', async (signal) => {
       const isCommitted = await unlessAborted(proposed.committed, signal)
       for (const [{ answer }, changes] of decided)
         answer(isCommitted ? { ok: true, value: { changes } } : unknownOutcome(replica))
@@ -272,7 +272,7 @@ export class Dispatcher {
         return
       }
       for (const [reason, deaths] of round.deaths)
-        parts.ports.telemetry.log('warn', 'scheduled-records-dead', { ...deaths, reason })
+        deps.ports.telemetry.log('warn', 'scheduled-records-dead', { ...deaths, reason })
     })
     return true
   }

@@ -10,7 +10,7 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type LeaderCalls } from '../term/leader-calls.ts'
 import { type ReplicaLog } from '../term/replica-log.ts'
 
-export interface ScheduleParts {
+export interface ScheduleDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy' | 'files' | 'stores' | 'telemetry'>
   readonly background: Lifecycle
   readonly viewer: ConfigViewer
@@ -32,6 +32,6 @@ export interface ScheduleLog extends ReplicaLog {
 }
 
 /** Creates a validator for the latest metadata image. */
-export function newJudge({ metadata, viewer, authorizer }: ScheduleParts): Judge {
+export function newJudge({ metadata, viewer, authorizer }: ScheduleDeps): Judge {
   return new Judge({ image: metadata.current(), viewer, authorizer })
 }

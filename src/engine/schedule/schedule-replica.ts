@@ -16,7 +16,7 @@ import { Backoff } from '../runtime/retry.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Dispatcher, notLed } from './dispatcher.ts'
 import { ScheduleIndex } from './schedule-index.ts'
-import { type ScheduleLog, type ScheduleParts } from './schedule-parts.ts'
+import { type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
 
 /** The subdirectory of a log directory that holds the indexes, each named after its partition number. */
 export const indexFolder = 'scheduled'
@@ -29,7 +29,7 @@ const faultPauses = { initialMs: 100, maxMs: 10_000 }
 
 export class ScheduleReplica {
   readonly log: ScheduleLog
-  readonly #parts: ScheduleParts
+  readonly #deps: ScheduleDeps
   readonly #clock: ScheduleClock
   readonly #woken = new Notifier()
   /** Notified after each iteration of the loop. */
@@ -46,9 +46,9 @@ export class ScheduleReplica {
   /** The path of an index that must be deleted before another is opened. */
   #condemned: string | undefined
 
-  constructor(parts: ScheduleParts, log: ScheduleLog) {
+  constructor(deps: ScheduleDeps, log: ScheduleLog) {
     this.log = log
-    this.#parts = parts
+    this.#deps = deps
     this.#clock = new ScheduleClock(this.#moment())
     this.#firstEnd = log.endOffset()
     this.#freshFrom = log.endOffset()
@@ -75,20 +75,20 @@ export class ScheduleReplica {
 
   /** Like `dispatcher`, but first waits until the index has replayed the log up to `end` or the deadline passes. */
   async caughtUp(end: number, deadlineAtMs: number): Promise<Outcome<Dispatcher>> {
-    const { clock } = this.#parts.ports
+    const { clock } = this.#deps.ports
     const isOver = (): boolean => {
       const found = this.dispatcher()
       return found.ok ? found.value.index.position().end >= end : found.code !== 'NOT_READY'
     }
     const timeout = { clock, ms: deadlineAtMs - clock.nowMs() }
-    if (await this.#progressed.until(isOver, { timeout, signal: this.#parts.background.signal }))
+    if (await this.#progressed.until(isOver, { timeout, signal: this.#deps.background.signal }))
       return this.dispatcher()
     return refuse('NOT_READY', `__scheduled-${this.log.partition} is being loaded`)
   }
 
   /** Follows the log until `signal` aborts or the replica is removed from this broker. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, entropy, telemetry } = this.#parts.ports
+    const { clock, entropy, telemetry } = this.#deps.ports
     const backoff = new Backoff(faultPauses, entropy)
     while (!signal.aborted && !this.log.isDropped()) {
       this.#isWoken = false
@@ -144,7 +144,7 @@ export class ScheduleReplica {
     if (Math.max(index.position().end, log.startOffset()) < log.endOffset()) return
     this.#clock.lead(epoch)
     this.#dispatcher = new Dispatcher({
-      parts: this.#parts,
+      deps: this.#deps,
       log,
       index,
       epoch,
@@ -155,7 +155,7 @@ export class ScheduleReplica {
       },
     })
     const where = { partition: log.partition, epoch, offset: log.endOffset() }
-    this.#parts.ports.telemetry.log('info', 'schedule-active', where)
+    this.#deps.ports.telemetry.log('info', 'schedule-active', where)
   }
 
   #leave(): void {
@@ -167,7 +167,7 @@ export class ScheduleReplica {
     await this.#deleteCondemned()
     await this.log.isKept()
     this.#index = await ScheduleIndex.open({
-      ports: this.#parts.ports,
+      ports: this.#deps.ports,
       path: this.#path(),
       onStamp: (stamp, place) => {
         const isFresh = place !== undefined && place.at >= this.#freshFrom
@@ -189,7 +189,7 @@ export class ScheduleReplica {
   async #deleteCondemned(): Promise<void> {
     const path = this.#condemned
     if (path === undefined) return
-    const removed = this.#parts.ports.files.remove(path)
+    const removed = this.#deps.ports.files.remove(path)
     // Ignore faults in a log directory that the replica has left: the stale index is harmless there, and that disk may
     // have failed.
     await (path === this.#path() ? removed : removed.catch(ignoreFault))
@@ -206,7 +206,7 @@ export class ScheduleReplica {
   }
 
   #moment(): Moment {
-    const { clock } = this.#parts.ports
+    const { clock } = this.#deps.ports
     return { nowMs: clock.nowMs(), wallMs: clock.wallMs() }
   }
 }

@@ -19,7 +19,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { type Metric, metric } from '../ports/telemetry.ts'
 import { notLed, type Dispatcher } from './dispatcher.ts'
 import { countsOf, listEntries } from './listing.ts'
-import { newJudge, type ScheduleLog, type ScheduleParts } from './schedule-parts.ts'
+import { newJudge, type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
 import { ignoreFault, indexFolder, ScheduleReplica } from './schedule-replica.ts'
 
 /**
@@ -29,21 +29,21 @@ import { ignoreFault, indexFolder, ScheduleReplica } from './schedule-replica.ts
 const backlogCountMax = 2000
 
 export class Schedules {
-  readonly #parts: ScheduleParts
+  readonly #deps: ScheduleDeps
   readonly #replicas = new Map<PartitionIndex, ScheduleReplica>()
   /** Resolves when a partition's latest replica has closed its index. */
   readonly #runs = new Map<PartitionIndex, Promise<void>>()
 
-  constructor(parts: ScheduleParts) {
-    this.#parts = parts
+  constructor(deps: ScheduleDeps) {
+    this.#deps = deps
   }
 
   /** Starts maintaining an index for a replica that this broker now hosts. */
   host(log: ScheduleLog): void {
     const { partition } = log
-    const replica = new ScheduleReplica(this.#parts, log)
+    const replica = new ScheduleReplica(this.#deps, log)
     this.#replicas.set(partition, replica)
-    this.#parts.background.spawn('schedule', async (signal) => {
+    this.#deps.background.spawn('schedule', async (signal) => {
       const before = this.#runs.get(partition) ?? Promise.resolve()
       const run = before.then(async () => replica.run(signal))
       this.#runs.set(partition, run)
@@ -71,7 +71,7 @@ export class Schedules {
     const dispatcher = replica.dispatcher()
     if (!dispatcher.ok) return dispatcher
     const place = { now: replica.now(), endOffset: replica.log.endOffset() }
-    return admit(batches, { judge: newJudge(this.#parts), sender, ...place })
+    return admit(batches, { judge: newJudge(this.#deps), sender, ...place })
   }
 
   async list(
@@ -103,7 +103,7 @@ export class Schedules {
 
   /** Deletes the indexes of partitions that moved out of these log directories while the broker was down. */
   async removeStrays(directories: readonly string[]): Promise<void> {
-    const { metadata, ports } = this.#parts
+    const { metadata, ports } = this.#deps
     if (!metadata.current().topicIds.has(scheduledTopic)) return
     for (const directory of directories) {
       const folder = `${directory}/${indexFolder}`

@@ -63,7 +63,7 @@ type Sent = Pick<
 const waitingCountMax = 1024
 
 export class RegistryShardService {
-  readonly #parts: RegistryServiceDeps
+  readonly #deps: RegistryServiceDeps
   readonly #changes = new Gate({ widthMax: 1, queueCountMax: waitingCountMax })
   readonly #forms = new WeakMap<SchemaText, SchemaForms>()
 
@@ -80,16 +80,16 @@ export class RegistryShardService {
       this.#read((registry) => done(describeRegistry(registry, subject)), caller),
     'delete-schemas': async (request, caller) =>
       this.#change(caller, async () =>
-        this.#parts.shard.ask((registry) => decideDelete(registry, request, this.#now()), caller),
+        this.#deps.shard.ask((registry) => decideDelete(registry, request, this.#now()), caller),
       ),
     'configure-schemas': async (request, caller) =>
       this.#change(caller, async () =>
-        this.#parts.shard.ask((registry) => decideConfigure(registry, request), caller),
+        this.#deps.shard.ask((registry) => decideConfigure(registry, request), caller),
       ),
   }
 
-  constructor(parts: RegistryServiceDeps) {
-    this.#parts = parts
+  constructor(deps: RegistryServiceDeps) {
+    this.#deps = deps
   }
 
   async #register(request: Sent, caller: AskDeadline): Promise<Outcome<SubjectVersion>> {
@@ -105,7 +105,7 @@ export class RegistryShardService {
     request: Sent,
     caller: AskDeadline,
   ): Promise<Outcome<SubjectVersion>> {
-    const { shard, judge } = this.#parts
+    const { shard, judge } = this.#deps
     // If any subject already has this schema, its ID is reused, so the forms of all versions are needed.
     const learned = await this.#learnForms((registry) => registry.allVersions(), caller)
     if (!learned.ok) return learned
@@ -168,7 +168,7 @@ export class RegistryShardService {
     const { compatibility, question } = plan.value
     // Registering a schema that the subject already has returns its existing version, regardless of later versions.
     if (found !== undefined && version === undefined) return done({ compatibility, problems: [] })
-    return mapped(await this.#parts.judge(question), ({ problems }) => ({
+    return mapped(await this.#deps.judge(question), ({ problems }) => ({
       compatibility,
       problems,
     }))
@@ -197,7 +197,7 @@ export class RegistryShardService {
     }, caller)
     if (!exact.ok || exact.value.found?.isDeleted === false) return exact
     const given = exact.value.candidate.schema
-    const identified = await this.#parts.judge({ type: 'identify', schema: given })
+    const identified = await this.#deps.judge({ type: 'identify', schema: given })
     if (!identified.ok) return identified
     const schema = { ...given, text: identified.value.texts[0] ?? given.text }
     for (const forms of identified.value.forms) this.#forms.set(schema, forms)
@@ -219,7 +219,7 @@ export class RegistryShardService {
       let length = 0
       const first = lacking.findLastIndex(({ text }) => (length += text.length) >= schemaBytesMax)
       const stored = lacking.splice(Math.max(0, first))
-      const verdict = await this.#parts.judge({ type: 'forms', stored })
+      const verdict = await this.#deps.judge({ type: 'forms', stored })
       if (!verdict.ok) return verdict
       for (const [index, forms] of verdict.value.forms.entries()) {
         const schema = stored[index]
@@ -266,7 +266,7 @@ export class RegistryShardService {
     const { imports } = source.value
     if (!asDescriptors || schema.type !== 'PROTOBUF') return done({ schema, imports })
     return mapped(
-      await this.#parts.judge({ type: 'descriptors', schema: source.value, name }),
+      await this.#deps.judge({ type: 'descriptors', schema: source.value, name }),
       ({ texts }) => ({
         schema: { ...schema, text: texts.at(-1) ?? '' },
         imports: imports.map((one, index) => ({ ...one, text: texts[index] ?? '' })),
@@ -278,14 +278,14 @@ export class RegistryShardService {
     look: (registry: Registry) => Outcome<T>,
     caller: AskDeadline,
   ): Promise<Outcome<T>> {
-    return this.#parts.shard.ask((registry) => {
+    return this.#deps.shard.ask((registry) => {
       const outcome = look(registry)
       return outcome.ok ? decided([], outcome.value) : outcome
     }, caller)
   }
 
   async #change<T>(caller: AskDeadline, work: () => Promise<Outcome<T>>): Promise<Outcome<T>> {
-    const { clock, whyReadOnly } = this.#parts
+    const { clock, whyReadOnly } = this.#deps
     const busy = refuse('THROTTLED', 'Too many schema changes are pending: try again shortly.')
     try {
       return await this.#changes.run(async () =>
@@ -298,7 +298,7 @@ export class RegistryShardService {
   }
 
   #now(): LogLife {
-    return { life: this.#parts.life(), wallMs: this.#parts.clock.wallMs() }
+    return { life: this.#deps.life(), wallMs: this.#deps.clock.wallMs() }
   }
 }
 

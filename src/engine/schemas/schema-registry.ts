@@ -34,7 +34,7 @@ import { refuseCopy } from '../../core/metadata/image/read-only.ts'
 type RegistryOutcome<A extends RegistryApi> = Outcome<Apis[A]['response']>
 type AskBounds = Pick<RequestContext, 'deadlineAtMs' | 'signal'>
 
-export interface SchemaRegistryParts {
+export interface SchemaRegistryDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'schemaJudge'>
   readonly clusterId: string
   readonly localId: NodeId
@@ -59,13 +59,13 @@ const registryOff = refuse(
 export class SchemaRegistry {
   /** Validates the records of topics with `sluice.schema.validation`. */
   readonly validation: SchemaValidation
-  readonly #parts: SchemaRegistryParts
+  readonly #deps: SchemaRegistryDeps
   readonly #services = new WeakMap<RegistryShard, RegistryShardService>()
   #coordinator: Coordinator<Registry, RegistryRecord> | undefined
 
-  constructor(parts: SchemaRegistryParts) {
-    this.#parts = parts
-    this.validation = new SchemaValidation(parts.ports.clock, async (subject, deadlineAtMs) =>
+  constructor(deps: SchemaRegistryDeps) {
+    this.#deps = deps
+    this.validation = new SchemaValidation(deps.ports.clock, async (subject, deadlineAtMs) =>
       this.handle('list-schemas', { subject }, { deadlineAtMs }),
     )
   }
@@ -75,7 +75,7 @@ export class SchemaRegistry {
    * once.
    */
   async run(signal: AbortSignal): Promise<void> {
-    const { metadata, ports } = this.#parts
+    const { metadata, ports } = this.#deps
     if (!(await metadata.published.until(() => this.#isOn(), { signal }))) return
     const coordinator = this.#machines()
     await coordinator.changed.until(() => coordinator.seats().length > 0, { signal })
@@ -93,12 +93,12 @@ export class SchemaRegistry {
     request: Apis[A]['request'],
     caller: AskBounds,
   ): Promise<RegistryOutcome<A>> {
-    const { metadata, ports } = this.#parts
+    const { metadata, ports } = this.#deps
     const { clock } = ports
     const { isRead = false, isRepeatable = isRead } = operationOf(api)
     if (!(await metadata.published.until(() => this.#isOn(), { timeout: { clock, ms: newsMs } })))
       return registryOff
-    const retries = this.#parts.leaderCalls.retries(() => this.#leader(), {
+    const retries = this.#deps.leaderCalls.retries(() => this.#leader(), {
       deadlineAtMs: caller.deadlineAtMs - answerMarginMs,
       signal: caller.signal,
     })
@@ -117,7 +117,7 @@ export class SchemaRegistry {
    * revision equals `known`.
    */
   async changedSince(known: string | undefined, timeoutMs: number): Promise<LedCopy | undefined> {
-    const { metadata, ports } = this.#parts
+    const { metadata, ports } = this.#deps
     const topicId = schemasTopicOf(metadata.current())?.id
     const [shard] = this.#isOn() ? this.#machines().seats() : []
     if (shard === undefined || topicId === undefined) return undefined
@@ -137,7 +137,7 @@ export class SchemaRegistry {
     caller: AskBounds,
   ): Promise<RegistryOutcome<A>> {
     const leader = this.#leader()
-    if (leader === this.#parts.localId) {
+    if (leader === this.#deps.localId) {
       const service = this.#desk()
       return service.ok ? service.value.handlers[api](request, caller) : service
     }
@@ -146,7 +146,7 @@ export class SchemaRegistry {
         'COORDINATOR_NOT_AVAILABLE',
         `${schemasTopic} has no leader. For details, run: sluice topic describe ${schemasTopic}`,
       )
-    const { leaderCalls, ports } = this.#parts
+    const { leaderCalls, ports } = this.#deps
     const call = { api, request: { ...request, isPassedOn: true } }
     const timeoutMs = Math.max(1, caller.deadlineAtMs - ports.clock.nowMs() - answerMarginMs)
     return (
@@ -156,7 +156,7 @@ export class SchemaRegistry {
   }
 
   #desk(): Outcome<RegistryShardService> {
-    const { ports, metadata, clusterId } = this.#parts
+    const { ports, metadata, clusterId } = this.#deps
     const [shard] = this.#machines().seats()
     const judge = ports.schemaJudge
     if (judge === undefined)
@@ -190,15 +190,15 @@ export class SchemaRegistry {
 
   #machines(): Coordinator<Registry, RegistryRecord> {
     const plan = { topic: schemasTopic, codec: registryCodec, newMachine: () => new Registry() }
-    this.#coordinator ??= this.#parts.coordinate(plan)
+    this.#coordinator ??= this.#deps.coordinate(plan)
     return this.#coordinator
   }
 
   #isOn(): boolean {
-    return takeoverOf(this.#parts.metadata.current()) !== undefined
+    return takeoverOf(this.#deps.metadata.current()) !== undefined
   }
 
   #leader(): NodeId | undefined {
-    return schemasTopicOf(this.#parts.metadata.current())?.partitions[0]?.leader
+    return schemasTopicOf(this.#deps.metadata.current())?.partitions[0]?.leader
   }
 }

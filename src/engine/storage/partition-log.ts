@@ -116,7 +116,7 @@ export class PartitionLog {
    * fetched past the mark.
    */
   markedEnd(): MarkedEnd | undefined {
-    const { mark, markEachGroup } = this.#log.parts
+    const { mark, markEachGroup } = this.#log.deps
     return markEachGroup ? mark.state().end : undefined
   }
 
@@ -145,7 +145,7 @@ export class PartitionLog {
   read(query: LogQuery): LogRead | Promise<LogRead> {
     const { reopening } = this.#home
     if (reopening !== undefined) return this.#readAfter(reopening, query)
-    return this.#log.parts.reader.read(this.#log.state, query)
+    return this.#log.deps.reader.read(this.#log.state, query)
   }
 
   /** Returns the offset below which the log is compacted (Kafka's cleaner checkpoint). */
@@ -181,7 +181,7 @@ export class PartitionLog {
    * the log was truncated meanwhile, `corrupt` if existing data cannot be read. The log stays valid after a failure.
    */
   async compact(task: CompactionTask): Promise<CompactionResult> {
-    return clean(this.#log.parts, this.#log.state, task)
+    return clean(this.#log.deps, this.#log.state, task)
   }
 
   /**
@@ -189,7 +189,7 @@ export class PartitionLog {
    * waits for enough data, and until then the segment cannot roll, however old it is.
    */
   settleSoon(): void {
-    this.#log.parts.settler.settleSoon(this.#log.state)
+    this.#log.deps.settler.settleSoon(this.#log.state)
   }
 
   /** Removes all records at or after `offset`, including the entire batch that contains it. Resolves when durable. */
@@ -208,13 +208,13 @@ export class PartitionLog {
    */
   async batchAtTime(query: TimeQuery): Promise<Uint8Array | undefined> {
     await this.#home.reopening
-    return batchAtTime(this.#log.parts, this.#log.state, query)
+    return batchAtTime(this.#log.deps, this.#log.state, query)
   }
 
   /** Returns the maximum timestamp in the batch headers, or -1 if none has one. Rejects like `read`. */
   async greatestTimestampMs(query: GreatestQuery): Promise<number> {
     await this.#home.reopening
-    return greatestTimestampMs(this.#log.parts, this.#log.state, query)
+    return greatestTimestampMs(this.#log.deps, this.#log.state, query)
   }
 
   /** Returns the segments, oldest first. An empty log has none. */
@@ -249,8 +249,8 @@ export class PartitionLog {
    * nothing if the directory does not accept writes.
    */
   saveProducers(snapshot: ProducersSnapshot): void {
-    const { state, parts } = this.#log
-    if (!parts.guard.isWritable()) return
+    const { state, deps } = this.#log
+    if (!deps.guard.isWritable()) return
     state.producers.offer(snapshot)
     // A snapshot beyond the table's end is written later, with the extents that reach its offset.
     if (snapshot.endOffset <= state.table.end) this.#log.writeTail()
@@ -258,6 +258,6 @@ export class PartitionLog {
 
   async #readAfter(reopening: Promise<void>, query: LogQuery): Promise<LogRead> {
     await reopening
-    return this.#log.parts.reader.read(this.#log.state, query)
+    return this.#log.deps.reader.read(this.#log.state, query)
   }
 }

@@ -23,7 +23,7 @@ export interface AppSchemas {
   readonly release: () => void
 }
 
-interface SchemasParts {
+interface SchemasDeps {
   readonly cluster: ClusterView
   readonly applicationId: string
   readonly fullNameOf: (topic: string) => string
@@ -46,10 +46,10 @@ export function usesSchemas(topology: Topology): boolean {
   return topology.serdes().some(hasSchemas)
 }
 
-export async function holdSchemas(topology: Topology, parts: SchemasParts): Promise<AppSchemas> {
-  const { cluster, fullNameOf, deadline } = parts
+export async function holdSchemas(topology: Topology, deps: SchemasDeps): Promise<AppSchemas> {
+  const { cluster, fullNameOf, deadline } = deps
   const known = knownSchemas(cluster)
-  const written = writtenBy(topology, parts)
+  const written = writtenBy(topology, deps)
   const ids = new Map<SchemaUse<unknown>, number>()
   for (const { use, subject, isOwn } of written) {
     const id = await known.idOf(use.codec, { subject, registers: isOwn || use.registers, deadline })
@@ -85,7 +85,7 @@ export async function holdSchemas(topology: Topology, parts: SchemasParts): Prom
 /** User topics come first. A serde with several schema IDs writes with the first, which those topics may validate. */
 function writtenBy(
   topology: Topology,
-  { applicationId, fullNameOf }: SchemasParts,
+  { applicationId, fullNameOf }: SchemasDeps,
 ): readonly WrittenSchema[] {
   const of = (
     topic: string,

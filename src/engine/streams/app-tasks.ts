@@ -21,14 +21,14 @@ import { holdSchemas, usesSchemas } from './app-schemas.ts'
 /** The time limit for validating and creating topics. */
 const prepareMsMax = 60_000
 
-export interface AppTasksParts {
+export interface LocalRunnerDeps {
   readonly client: StreamsClient
   readonly topology: Topology
   readonly options: Required<ProcessStreamsOptions>
 }
 
 export class AppTasks implements AppRunner {
-  readonly #parts: AppTasksParts
+  readonly #deps: LocalRunnerDeps
   readonly #stop = new AbortController()
   #starting: Promise<void> | undefined
   #running: Promise<void> | undefined
@@ -36,13 +36,13 @@ export class AppTasks implements AppRunner {
   #plan: TaskPlan | undefined
   #isPaused = false
 
-  constructor(parts: AppTasksParts) {
-    this.#parts = parts
+  constructor(deps: LocalRunnerDeps) {
+    this.#deps = deps
   }
 
   async start(failed: (cause: unknown) => void): Promise<void> {
     // Waiting for records from the network would not keep the process alive.
-    const staying = keepAlive(this.#parts.client.connection().ports.clock)
+    const staying = keepAlive(this.#deps.client.connection().ports.clock)
     this.#starting = this.#begin(failed)
     try {
       await this.#starting
@@ -59,7 +59,7 @@ export class AppTasks implements AppRunner {
   }
 
   describe(form: 'text' | 'mermaid'): string {
-    return this.#parts.topology.describe(form)
+    return this.#deps.topology.describe(form)
   }
 
   metrics(): readonly TaskMetrics[] {
@@ -72,7 +72,7 @@ export class AppTasks implements AppRunner {
   }
 
   store(name: string | undefined): StoreView<unknown, unknown> {
-    const { subtopologies, globals } = this.#parts.topology
+    const { subtopologies, globals } = this.#deps.topology
     const specs = [...subtopologies, ...(globals ? [globals] : [])].flatMap(({ stores }) => stores)
     const spec = specs.find((one) => one.name === name)
     if (spec === undefined) {
@@ -95,7 +95,7 @@ export class AppTasks implements AppRunner {
 
   async #begin(failed: (cause: unknown) => void): Promise<void> {
     const { signal } = this.#stop
-    const { client, options, topology } = this.#parts
+    const { client, options, topology } = this.#deps
     const cluster = client.connection()
     const deadline = { atMs: cluster.ports.clock.nowMs() + prepareMsMax, signal }
     await cluster.refreshUntilReached(deadline)
@@ -132,7 +132,7 @@ export class AppTasks implements AppRunner {
   }
 
   async #claimFolder(): Promise<KeyValueStore | undefined> {
-    const { client, options } = this.#parts
+    const { client, options } = this.#deps
     const { ports, cache } = client.connection()
     const stores = stateFolderOf(ports.stores, options)
     return stores && claimStateFolder(stores, stores.folder, cache.clusterId ?? '')

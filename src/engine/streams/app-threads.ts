@@ -11,7 +11,7 @@ import { type StoreView } from './store-view.ts'
 import { type StreamsEvent } from './streams-options.ts'
 import { type TaskMetrics } from './task-host.ts'
 
-export interface AppThreadsParts {
+export interface ThreadedRunnerDeps {
   readonly threads: Threads
   readonly module: string
   readonly options: Readonly<Record<string, unknown>>
@@ -21,18 +21,18 @@ export interface AppThreadsParts {
 
 /** The worker threads of one `StreamsApp`. */
 export class AppThreads implements AppRunner {
-  readonly #parts: AppThreadsParts
+  readonly #deps: ThreadedRunnerDeps
   readonly #metrics: (readonly TaskMetrics[])[] = []
   #threads: readonly Thread[] = []
   #texts: Readonly<Record<'text' | 'mermaid', string>> | undefined
   #isClosed = false
 
-  constructor(parts: AppThreadsParts) {
-    this.#parts = parts
+  constructor(deps: ThreadedRunnerDeps) {
+    this.#deps = deps
   }
 
   async start(failed: (cause: unknown) => void): Promise<void> {
-    const { count } = this.#parts
+    const { count } = this.#deps
     this.#threads = Array.from({ length: count }, (_, index) => this.#startOne(index, failed))
     await Promise.all(
       this.#threads.map(async (thread, index) => {
@@ -90,7 +90,7 @@ export class AppThreads implements AppRunner {
   }
 
   #startOne(index: number, failed: (cause: unknown) => void): Thread {
-    const { threads, module, options, onEvent } = this.#parts
+    const { threads, module, options, onEvent } = this.#deps
     const { stateDir } = options
     // Each thread needs a separate directory, because one may run a task while another keeps its standby.
     const own =

@@ -20,7 +20,7 @@ import { CoordinatorCalls } from '../client/coordinator-calls.ts'
 import { readStableOffsets } from '../client/group/stable-offsets.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type TaskHost } from './task-host.ts'
-import { type PlannedTask, type PlanParts, type TaskTopic } from './planned-tasks.ts'
+import { type PlannedTask, type PlanDeps, type TaskTopic } from './planned-tasks.ts'
 
 /** A new leader's high watermark may lag briefly, so a changelog that looks too short is checked again. */
 const endAttemptCountMax = 5
@@ -61,15 +61,13 @@ export class ChangelogTopicCheck {
   }
 
   /** Reads the application's committed offsets in `inputs`. */
-  static async load(inputs: readonly TaskTopic[], parts: PlanParts): Promise<ChangelogTopicCheck> {
-    const { cluster, applicationId } = parts
-    const { signal = new AbortController().signal } = parts.deadline
+  static async load(inputs: readonly TaskTopic[], deps: PlanDeps): Promise<ChangelogTopicCheck> {
+    const { cluster, applicationId } = deps
+    const { signal = new AbortController().signal } = deps.deadline
     const calls = new CoordinatorCalls(cluster, { type: 'group', key: applicationId })
     const how = { clock: cluster.ports.clock, signal, isAwaited: () => false }
     const offsets = inputOffsetsOf(await readStableOffsets(calls, how), inputs)
-    const isLegacyStore = hasLegacyProgress(offsets)
-      ? await legacyStores(calls, parts)
-      : () => false
+    const isLegacyStore = hasLegacyProgress(offsets) ? await legacyStores(calls, deps) : () => false
     return new ChangelogTopicCheck(applicationId, offsets, isLegacyStore)
   }
 
@@ -93,7 +91,7 @@ export class ChangelogTopicCheck {
  */
 async function legacyStores(
   calls: CoordinatorCalls,
-  { cluster, applicationId, deadline }: PlanParts,
+  { cluster, applicationId, deadline }: PlanDeps,
 ): Promise<(changelogName: string) => boolean> {
   if ((await existingTopic(cluster, `${applicationId}-tasks`, deadline)) === undefined)
     return () => true

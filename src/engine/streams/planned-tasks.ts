@@ -45,7 +45,7 @@ export interface TaskPlan {
   readonly schemas?: AppSchemas
 }
 
-export interface PlanParts {
+export interface PlanDeps {
   readonly cluster: ClusterView
   readonly admin: Admin
   readonly applicationId: string

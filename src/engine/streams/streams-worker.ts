@@ -57,7 +57,7 @@ const undoneMsMax = 120_000
 /** The interval between checkpoints, and between purges of processed records from repartition topics. */
 const forgetIntervalMs = 30_000
 
-export interface WorkerParts {
+export interface StreamThreadDeps {
   readonly client: StreamsClient
   readonly topology: Topology
   readonly plan: TaskPlan
@@ -70,7 +70,7 @@ export interface WorkerParts {
 export class StreamsWorker {
   /** Notified when a task starts or closes here, and when the group has no task for this member. */
   readonly changed = new Notifier()
-  readonly #parts: WorkerParts
+  readonly #deps: StreamThreadDeps
   readonly #cluster: ClusterView
   readonly #lifecycle: Lifecycle
   /** Undefined with exactly-once. */
@@ -101,9 +101,9 @@ export class StreamsWorker {
   #committedAtMs = 0
   #failure: { readonly cause: unknown } | undefined
 
-  constructor(parts: WorkerParts) {
-    this.#parts = parts
-    const { client, options, plan } = parts
+  constructor(deps: StreamThreadDeps) {
+    this.#deps = deps
+    const { client, options, plan } = deps
     const cluster = client.connection()
     this.#cluster = cluster
     this.#turns = new Turns(cluster.ports.clock, sliceMsMax)
@@ -117,7 +117,7 @@ export class StreamsWorker {
       applicationId,
       tasksTopic: plan.tasksTopic,
       tasks: plan.tasks,
-      topology: topologySpec(parts.topology, applicationId),
+      topology: topologySpec(deps.topology, applicationId),
       processId: options.processId === '' ? cluster.ports.entropy.uuid() : options.processId,
       standbyCount: standbyReplicas,
       offsets: () => this.#positions.told(this.#standbys.progress()),
@@ -203,7 +203,7 @@ export class StreamsWorker {
   /** True once every task that is assigned to this member is running. */
   isSettled(): boolean {
     const { wanted } = this.#group
-    const { tasks } = this.#parts.plan
+    const { tasks } = this.#deps.plan
     return (
       wanted !== undefined && [...wanted].every((at) => at >= tasks.length || this.#tasks.has(at))
     )
@@ -217,7 +217,7 @@ export class StreamsWorker {
       const { stores, wallMs } = this.#host()
       if (stores !== undefined) await this.#positions.load(stores, wallMs)
       this.#lifecycle.spawn('streams-member', async () => this.#group.run(stopMember.signal))
-      const { standbyReplicas } = this.#parts.options
+      const { standbyReplicas } = this.#deps.options
       this.#lifecycle.spawn('streams-group', async () =>
         this.#group.watch(stopMember.signal, standbyReplicas),
       )
@@ -248,7 +248,7 @@ export class StreamsWorker {
 
   async #work(signal: AbortSignal): Promise<void> {
     const { clock } = this.#cluster.ports
-    let commitAtMs = clock.nowMs() + this.#parts.options.commitIntervalMs
+    let commitAtMs = clock.nowMs() + this.#deps.options.commitIntervalMs
     this.#committedAtMs = clock.nowMs()
     while (!signal.aborted) {
       this.#throwFailure()
@@ -260,7 +260,7 @@ export class StreamsWorker {
         const isFull = this.#outputs.isFull() || this.tasks().some(({ state }) => state.isFull())
         if (clock.nowMs() >= commitAtMs || isFull) {
           await this.#commit({ isWhole: clock.nowMs() >= this.#forgetAtMs })
-          commitAtMs = clock.nowMs() + this.#parts.options.commitIntervalMs
+          commitAtMs = clock.nowMs() + this.#deps.options.commitIntervalMs
         }
       } catch (cause) {
         await this.#beginAnew(cause)
@@ -276,7 +276,7 @@ export class StreamsWorker {
   }
 
   async #loadGlobals(signal: AbortSignal): Promise<void> {
-    const { topology, plan } = this.#parts
+    const { topology, plan } = this.#deps
     if (topology.globals === undefined) return
     const how = { host: this.#host(), signal }
     this.#globals = await GlobalTables.fill(topology.globals, plan.globalTopics, how)
@@ -294,7 +294,7 @@ export class StreamsWorker {
   async #letTasksWork(): Promise<void> {
     for (const task of this.#tasks.values()) {
       for (let step = 0; step < turnStepCountMax; step++) {
-        if (this.#isLost() || this.#parts.isPaused()) return
+        if (this.#isLost() || this.#deps.isPaused()) return
         await task.work(this.#turns)
         await this.#outputs.send()
         if (!task.isReady() || this.#turns.isPauseDue() || this.#outputs.isFull()) break
@@ -305,7 +305,7 @@ export class StreamsWorker {
 
   #isReady(): boolean {
     if (this.#globals?.isReady() === true) return true
-    return !this.#parts.isPaused() && [...this.#tasks.values()].some((task) => task.isReady())
+    return !this.#deps.isPaused() && [...this.#tasks.values()].some((task) => task.isReady())
   }
 
   /**
@@ -345,7 +345,7 @@ export class StreamsWorker {
     for (const index of wanted ?? []) {
       if (!this.#tasks.has(index) && !this.#starting.has(index)) this.#beginTask(index)
     }
-    const { tasks } = this.#parts.plan
+    const { tasks } = this.#deps.plan
     const copied = [...this.#group.standbys].filter((index) => {
       const isHere = this.#tasks.has(index) || this.#starting.has(index)
       return !isHere && (tasks[index]?.changelogs.size ?? 0) > 0
@@ -380,7 +380,7 @@ export class StreamsWorker {
 
   /** Restores and starts a task in the background, while the other tasks keep running. */
   #beginTask(index: number): void {
-    const planned = this.#parts.plan.tasks[index]
+    const planned = this.#deps.plan.tasks[index]
     if (planned === undefined) return
     const abort = new AbortController()
     const { signal } = abort
@@ -445,7 +445,7 @@ export class StreamsWorker {
   async #purgeRepartitionTopics(signal: AbortSignal): Promise<void> {
     for (const { topic, partition, before } of this.tasks().flatMap((task) => task.finished())) {
       try {
-        await this.#parts.client.admin.deleteRecords(topic, [{ partition, before }], { signal })
+        await this.#deps.client.admin.deleteRecords(topic, [{ partition, before }], { signal })
       } catch (cause) {
         if (signal.aborted) return
         this.#cluster.ports.telemetry.log('warn', 'streams-records-kept', { topic, cause })
@@ -458,7 +458,7 @@ export class StreamsWorker {
   }
 
   #host(): TaskHost {
-    return taskHostOf(this.#parts, {
+    return taskHostOf(this.#deps, {
       reading: this.#reading,
       restoring: this.#restoring,
       outputs: this.#outputs,
@@ -469,7 +469,7 @@ export class StreamsWorker {
   }
 
   async #openCopy(task: number, signal: AbortSignal): Promise<StoreCopy> {
-    const planned = this.#parts.plan.tasks[task]
+    const planned = this.#deps.plan.tasks[task]
     return StoreCopy.open(present(planned, `task ${task}`), this.#host(), signal)
   }
 
@@ -481,22 +481,22 @@ export class StreamsWorker {
       given: given.map((task) => this.#nameOf(task)),
     }
     this.#cluster.ports.telemetry.log('info', 'streams-tasks-moved', event)
-    this.#parts.options.onEvent(copyOf(event))
+    this.#deps.options.onEvent(copyOf(event))
   }
 
   #nameOf(task: number): string {
-    return this.#parts.plan.tasks[task]?.id ?? String(task)
+    return this.#deps.plan.tasks[task]?.id ?? String(task)
   }
 
   #transactionalIdOf(memberId: string): string {
-    return `${this.#parts.options.applicationId}-${memberId}`
+    return `${this.#deps.options.applicationId}-${memberId}`
   }
 
   /** Aborts the open transactions of departed members. Otherwise, consumers would be blocked until those time out. */
   async #endTransactions(memberIds: readonly string[]): Promise<void> {
     if (this.#transactions === undefined) return
     const ids = memberIds.map((memberId) => this.#transactionalIdOf(memberId))
-    await abortOthers(ids, this.#parts.client.admin, this.#cluster.ports.telemetry)
+    await abortOthers(ids, this.#deps.client.admin, this.#cluster.ports.telemetry)
   }
 
   #fail(cause: unknown): void {

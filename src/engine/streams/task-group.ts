@@ -15,7 +15,7 @@ import { type InputOffset } from '../../core/topology/offset-metadata.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { CoordinatorCalls } from '../client/coordinator-calls.ts'
 import { SluiceError } from '../client/errors.ts'
-import { type CommitParts, Commits } from '../client/group/commits.ts'
+import { type CommitDeps, Commits } from '../client/group/commits.ts'
 import { type GroupPartition } from '../client/group/group-partition.ts'
 import { ConsumerTalk, type MemberHost } from '../client/group/consumer-talk.ts'
 import { Membership } from '../client/group/membership.ts'
@@ -79,7 +79,7 @@ export class TaskGroup implements TaskHolder {
   readonly #calls: CoordinatorCalls
   readonly #membership: Membership
   readonly #commits: Commits
-  readonly #parts: CommitParts
+  readonly #deps: CommitDeps
   readonly #held = new Set<number>()
   readonly #told: TaskGroupHost
   #wanted: ReadonlySet<number> | undefined
@@ -106,14 +106,14 @@ export class TaskGroup implements TaskHolder {
       ],
       { groupId: applicationId, instanceId: undefined },
     )
-    this.#parts = {
+    this.#deps = {
       ports: cluster.ports,
       calls: this.#calls,
       membership: () => this.#membership,
       partitions: host.partitions,
       timeoutMs: commitTimeoutMs,
     }
-    this.#commits = new Commits(this.#parts)
+    this.#commits = new Commits(this.#deps)
   }
 
   /** The active tasks assigned to this member. Undefined until the first assignment. */
@@ -245,7 +245,7 @@ export class TaskGroup implements TaskHolder {
    * previous owner may have started.
    */
   async committed(task: PlannedTask, signal: AbortSignal): Promise<readonly InputOffset[]> {
-    const { clock } = this.#parts.ports
+    const { clock } = this.#deps.ports
     const isAwaited = ({ topicId, partition }: FetchedOffset): boolean =>
       partition === task.partition && task.topics.some(({ id }) => id === topicId)
     const offsets = await readStableOffsets(this.#calls, { clock, signal, isAwaited })
@@ -268,7 +268,7 @@ export class TaskGroup implements TaskHolder {
    * wall-clock punctuations write records without consuming any.
    */
   #repeatOffset(): void {
-    const known = [...this.#parts.partitions()].find((each) => each.committable() !== undefined)
+    const known = [...this.#deps.partitions()].find((each) => each.committable() !== undefined)
     if (known === undefined) {
       const cause = new SluiceError('LEADER_NOT_AVAILABLE', 'no input position is known yet')
       throw new TransactionUndone('a transaction without offsets cannot be fenced', { cause })
@@ -297,14 +297,14 @@ export class TaskGroup implements TaskHolder {
     const isRobbed = this.#isRobbed()
     // If the transaction fails, all tasks restart, so no reader needs to be rewound.
     return new TransactionalOffsets({
-      ...this.#parts,
+      ...this.#deps,
       isRobbed,
       startAgain: () => undefined,
     })
   }
 
   #isRobbed(): boolean {
-    return [...this.#parts.partitions()].some(({ phase }) => phase === 'lost')
+    return [...this.#deps.partitions()].some(({ phase }) => phase === 'lost')
   }
 
   owned(): ReadonlySet<number> {
@@ -352,7 +352,7 @@ export class TaskGroup implements TaskHolder {
     this.#wanted = new Set()
     this.#held.clear()
     this.#lossCount += 1
-    for (const partition of this.#parts.partitions()) partition.lose()
+    for (const partition of this.#deps.partitions()) partition.lose()
     this.#told.lost()
     this.changed.notify()
   }

@@ -42,7 +42,7 @@ interface CollectedAnswer {
   isWhole: boolean
 }
 
-export interface MailParts {
+export interface QueryChannelDeps {
   readonly cluster: ClusterView
   readonly producer: Producer
   readonly reading: Reading
@@ -54,16 +54,16 @@ export interface MailParts {
 
 /** Sends and serves the queries of one group member. */
 export class TaskMail {
-  readonly #parts: MailParts
+  readonly #deps: QueryChannelDeps
   readonly #inputs = new Map<number, PartitionInput>()
   readonly #waiting = new Map<string, CollectedAnswer>()
   readonly #answered = new Notifier()
   /** The randomly chosen partition on which this member receives responses. */
   readonly #own: number
 
-  constructor(parts: MailParts) {
-    this.#parts = parts
-    const { cluster, tasksTopic, lifecycle } = parts
+  constructor(deps: QueryChannelDeps) {
+    this.#deps = deps
+    const { cluster, tasksTopic, lifecycle } = deps
     this.#own = Math.floor(cluster.ports.entropy.random() * tasksTopic.partitionCount)
     lifecycle.spawn('task-mail', async (signal) => this.#read(signal))
   }
@@ -75,7 +75,7 @@ export class TaskMail {
     for (const task of wanted) if (!this.#inputs.has(task)) this.#open(task)
     for (const [task, { reader }] of this.#inputs) {
       if (wanted.has(task)) continue
-      this.#parts.reading.fetcher.remove(reader)
+      this.#deps.reading.fetcher.remove(reader)
       this.#inputs.delete(task)
     }
   }
@@ -84,7 +84,7 @@ export class TaskMail {
    * Sends a query to the task's owner and returns the response. Rejects with `REQUEST_TIMED_OUT` if there is no owner.
    */
   async ask(task: number, query: string): Promise<string> {
-    const { cluster, reading, lifecycle, tasksTopic } = this.#parts
+    const { cluster, reading, lifecycle, tasksTopic } = this.#deps
     const { clock, entropy } = cluster.ports
     const { signal } = lifecycle
     const { reader } = this.#inputs.get(this.#own) ?? this.#open(this.#own)
@@ -106,7 +106,7 @@ export class TaskMail {
   }
 
   #open(partition: number): PartitionInput {
-    const { reading, tasksTopic } = this.#parts
+    const { reading, tasksTopic } = this.#deps
     const reader = new PartitionReader(tasksTopic.fullName, partitionIndex(partition))
     const input = new PartitionInput(reading, reader)
     this.#inputs.set(partition, input)
@@ -115,13 +115,13 @@ export class TaskMail {
   }
 
   async #send(partition: number, message: AskedQuery | AnswerPiece): Promise<void> {
-    const { producer, tasksTopic } = this.#parts
+    const { producer, tasksTopic } = this.#deps
     const value = utf8(JSON.stringify(message))
     await producer.send(topic(tasksTopic.fullName), { value, partition: partitionIndex(partition) })
   }
 
   async #read(signal: AbortSignal): Promise<void> {
-    const { fetcher } = this.#parts.reading
+    const { fetcher } = this.#deps.reading
     while (!signal.aborted) {
       const inputs = [...this.#inputs.values()]
       for (const input of inputs) {
@@ -139,7 +139,7 @@ export class TaskMail {
     if (bytes === undefined) return
     const message = JSON.parse(textOf(bytes)) as AskedQuery | AnswerPiece // only `#send` writes to this topic
     if ('ask' in message) {
-      this.#parts.lifecycle.spawn('answer-question', async () => this.#answer(message))
+      this.#deps.lifecycle.spawn('answer-question', async () => this.#answer(message))
       return
     }
     const waiting = this.#waiting.get(message.answer)
@@ -150,7 +150,7 @@ export class TaskMail {
   }
 
   async #answer({ ask, task, answerTo, query }: AskedQuery): Promise<void> {
-    const text = await this.#parts.answer(task, query)
+    const text = await this.#deps.answer(task, query)
     if (text === undefined) return
     for (let at = 0; at === 0 || at < text.length; at += pieceLengthMax) {
       const isLast = at + pieceLengthMax >= text.length

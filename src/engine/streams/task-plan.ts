@@ -12,7 +12,7 @@ import { awaitTopic } from '../client/topic-lookup.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { limitsOf } from './topic-limits.ts'
 import { ChangelogTopicCheck } from './changelog-checks.ts'
-import { type PlannedTask, type PlanParts, type TaskPlan, type TaskTopic } from './planned-tasks.ts'
+import { type PlannedTask, type PlanDeps, type TaskPlan, type TaskTopic } from './planned-tasks.ts'
 
 /** The configuration of repartition topics. Records are purged once processed, never because of their timestamps. */
 export const betweenTasksConfig = { 'cleanup.policy': 'delete', 'retention.ms': '-1' } as const
@@ -25,8 +25,8 @@ const askedCountMax = 8
  * Validates the topics, creates the missing internal topics and lists the tasks. The client keeps the metadata of these
  * topics up to date afterward.
  */
-export async function planTasks(topology: Topology, parts: PlanParts): Promise<TaskPlan> {
-  const { applicationId } = parts
+export async function planTasks(topology: Topology, deps: PlanDeps): Promise<TaskPlan> {
+  const { applicationId } = deps
   const internal = new Set(topology.internalTopics.map(({ name }) => name))
   const fullNameOf = (name: string): string =>
     internal.has(name) ? `${applicationId}-${name}` : name
@@ -37,27 +37,27 @@ export async function planTasks(topology: Topology, parts: PlanParts): Promise<T
     [...new Set(all.flatMap((part) => part[side]))].filter((name) => !internal.has(name))
   const named = { topics: ofUser('sourceTopics'), sinks: ofUser('sinkTopics') }
   // Transactional IDs end in a member ID, which is not known yet.
-  const used = { group: applicationId, deadLetter: parts.deadLetter, transactionalId: undefined }
-  await requireRights(parts.cluster, { ...named, ...used }, parts.deadline.signal)
+  const used = { group: applicationId, deadLetter: deps.deadLetter, transactionalId: undefined }
+  await requireRights(deps.cluster, { ...named, ...used }, deps.deadline.signal)
   for (const name of new Set([...named.topics, ...named.sinks])) {
-    found.set(name, await findTopic(name, name, parts))
+    found.set(name, await findTopic(name, name, deps))
   }
-  if (parts.deadLetter !== undefined) await findTopic(parts.deadLetter, parts.deadLetter, parts)
+  if (deps.deadLetter !== undefined) await findTopic(deps.deadLetter, deps.deadLetter, deps)
   const counts = new Map([...found].map(([name, { partitionCount }]) => [name, partitionCount]))
   for (const [name, partitionCount] of planPartitions(topology, counts)) {
     const wanted = { name, fullName: fullNameOf(name), partitionCount, config: betweenTasksConfig }
-    found.set(name, await makeTopic(wanted, parts))
+    found.set(name, await makeTopic(wanted, deps))
   }
   const topicsOf = (part: Subtopology): readonly TaskTopic[] =>
     part.sourceTopics.flatMap((name) => found.get(name) ?? [])
-  const check = await ChangelogTopicCheck.load(subtopologies.flatMap(topicsOf), parts)
+  const check = await ChangelogTopicCheck.load(subtopologies.flatMap(topicsOf), deps)
   const tasks: PlannedTask[] = []
   for (const part of subtopologies) {
     const topics = topicsOf(part)
     const taskCount = Math.max(...topics.map(({ partitionCount }) => partitionCount))
     const changelogs = new Map<StoreSpec, TaskTopic>()
     for (const store of part.stores) {
-      changelogs.set(store, await makeChangelog(store, taskCount, check, parts))
+      changelogs.set(store, await makeChangelog(store, taskCount, check, deps))
     }
     for (let partition = 0; partition < taskCount; partition++) {
       const own = topics.filter(({ partitionCount }) => partition < partitionCount)
@@ -71,7 +71,7 @@ export async function planTasks(topology: Topology, parts: PlanParts): Promise<T
       ? one.part.id - other.part.id
       : one.partition - other.partition,
   )
-  const tasksTopic = await makeTasksTopic(tasks.length, parts)
+  const tasksTopic = await makeTasksTopic(tasks.length, deps)
   const changelogs = tasks.flatMap((task) => [...task.changelogs.values()])
   const written = new Set([
     ...subtopologies.flatMap(({ sinkTopics }) => sinkTopics).map(fullNameOf),
@@ -79,20 +79,20 @@ export async function planTasks(topology: Topology, parts: PlanParts): Promise<T
   ])
   const limits = new Map(
     await mapBounded(askedCountMax, [...written], async (name) => {
-      return [name, await limitsOf(name, parts.admin)] as const
+      return [name, await limitsOf(name, deps.admin)] as const
     }),
   )
   return { tasks, tasksTopic, globalTopics: globals ? topicsOf(globals) : [], fullNameOf, limits }
 }
 
 /** Creates the tasks topic, or adds partitions to it if the topology has grown. Surplus partitions have no task. */
-async function makeTasksTopic(taskCount: number, parts: PlanParts): Promise<TaskTopic> {
-  const { admin, applicationId } = parts
+async function makeTasksTopic(taskCount: number, deps: PlanDeps): Promise<TaskTopic> {
+  const { admin, applicationId } = deps
   const name = `${applicationId}-tasks`
   // Query requests and responses (`query-channel.ts`) are useless after a minute.
   const config = { 'retention.ms': '600000' }
   await admin.createTopic(name, { partitions: taskCount, ifNotExists: true, config })
-  const topic = await findTopic(name, name, parts)
+  const topic = await findTopic(name, name, deps)
   if (topic.partitionCount >= taskCount) return topic
   await admin.createPartitions(name, taskCount)
   return { ...topic, partitionCount: taskCount }
@@ -102,17 +102,17 @@ async function makeChangelog(
   store: StoreSpec,
   partitionCount: number,
   check: ChangelogTopicCheck,
-  parts: PlanParts,
+  deps: PlanDeps,
 ): Promise<TaskTopic> {
-  const name = changelogTopic(parts.applicationId, store)
+  const name = changelogTopic(deps.applicationId, store)
   const config = changelogConfig(store)
   const wanted = { name, fullName: name, partitionCount, config }
-  if (!check.isRequired(name)) return makeTopic(wanted, parts)
-  const existing = await findTopic(name, name, parts).catch((cause: unknown) => {
+  if (!check.isRequired(name)) return makeTopic(wanted, deps)
+  const existing = await findTopic(name, name, deps).catch((cause: unknown) => {
     if (isUnknownTopic(cause)) return undefined
     throw cause
   })
-  return withPartitionCount(check.check(store, name, existing), partitionCount, parts)
+  return withPartitionCount(check.check(store, name, existing), partitionCount, deps)
 }
 
 /** Returns the topic configuration of a store's changelog. */
@@ -126,29 +126,29 @@ export function changelogConfig({ retentionMs }: StoreSpec): Readonly<Record<str
 
 async function makeTopic(
   wanted: Omit<TaskTopic, 'id'> & { readonly config: Readonly<Record<string, string>> },
-  parts: PlanParts,
+  deps: PlanDeps,
 ): Promise<TaskTopic> {
   const { name, fullName, partitionCount, config } = wanted
   const options = { partitions: partitionCount, config, ifNotExists: true }
-  await parts.admin.createTopic(fullName, options)
-  return withPartitionCount(await findTopic(name, fullName, parts), partitionCount, parts)
+  await deps.admin.createTopic(fullName, options)
+  return withPartitionCount(await findTopic(name, fullName, deps), partitionCount, deps)
 }
 
-function withPartitionCount(topic: TaskTopic, partitionCount: number, parts: PlanParts): TaskTopic {
+function withPartitionCount(topic: TaskTopic, partitionCount: number, deps: PlanDeps): TaskTopic {
   if (topic.partitionCount === partitionCount) return topic
   throw new TopologyError(
-    `${topic.fullName} has ${topic.partitionCount} partitions, but this topology needs ${partitionCount}: a different topology ran as ${parts.applicationId}, or partitions were added to its topics. Use another application ID, or reset the application: sluice streams reset ${parts.applicationId}`,
+    `${topic.fullName} has ${topic.partitionCount} partitions, but this topology needs ${partitionCount}: a different topology ran as ${deps.applicationId}, or partitions were added to its topics. Use another application ID, or reset the application: sluice streams reset ${deps.applicationId}`,
   )
 }
 
-async function findTopic(name: string, fullName: string, parts: PlanParts): Promise<TaskTopic> {
-  parts.cluster.use(fullName)
+async function findTopic(name: string, fullName: string, deps: PlanDeps): Promise<TaskTopic> {
+  deps.cluster.use(fullName)
   try {
-    const { id, partitions } = await awaitTopic(parts.cluster, fullName, parts.deadline)
+    const { id, partitions } = await awaitTopic(deps.cluster, fullName, deps.deadline)
     if (id !== undefined) return { name, fullName, id, partitionCount: partitions.length }
     throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', fullName)
   } catch (cause) {
-    parts.cluster.release(fullName)
+    deps.cluster.release(fullName)
     if (!isUnknownTopic(cause)) throw cause
     const message = `the topology reads or writes the topic ${fullName}, which does not exist: create it first`
     throw new SluiceError('UNKNOWN_TOPIC_OR_PARTITION', message, { cause })

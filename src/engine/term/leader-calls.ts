@@ -23,7 +23,7 @@ type CallResult<A extends ApiName> = Outcome<Apis[A]['response']> | undefined
 /** Returns the partition's leader in the current metadata image, if it has one. */
 export type LeaderLookup = () => NodeId | undefined
 
-export interface LeaderCallsParts {
+export interface LeaderCallsDeps {
   readonly ports: Pick<Ports, 'clock' | 'entropy'>
   /** Notified after each new metadata image. */
   readonly published: Notifier
@@ -53,10 +53,10 @@ export interface Retries {
 const backoffShape = { initialMs: 10, maxMs: 500 }
 
 export class LeaderCalls {
-  readonly #parts: LeaderCallsParts
+  readonly #deps: LeaderCallsDeps
 
-  constructor(parts: LeaderCallsParts) {
-    this.#parts = parts
+  constructor(deps: LeaderCallsDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -72,7 +72,7 @@ export class LeaderCalls {
     const retries = this.retries(leader, { deadlineAtMs })
     let last: CallResult<A>
     do {
-      const leftMs = Math.ceil(deadlineAtMs - this.#parts.ports.clock.nowMs())
+      const leftMs = Math.ceil(deadlineAtMs - this.#deps.ports.clock.nowMs())
       if (leftMs <= 0) break
       const timeoutMs = Math.min(leftMs, attemptTimeoutMs)
       last = (await this.attempt(leader, newCall(), { timeoutMs })) ?? last
@@ -90,7 +90,7 @@ export class LeaderCalls {
     const to = leader()
     if (to === undefined || this.#isAborted(signal)) return undefined
     const request = new AbortController()
-    const response = this.#parts.send(to, call, { timeoutMs, signal: request.signal })
+    const response = this.#deps.send(to, call, { timeoutMs, signal: request.signal })
     const watch = this.#watch(() => leader() !== to, signal)
     const abandoned = watch.ended.then(() => 'abandoned' as const)
     const result = await Promise.race([response, abandoned]).finally(watch.stop)
@@ -104,7 +104,7 @@ export class LeaderCalls {
    * value of `leader` changes, the next attempt is due immediately and the backoff starts over.
    */
   retries(leader: () => NodeId | string | undefined, limits: RetryLimits): Retries {
-    const { clock, entropy } = this.#parts.ports
+    const { clock, entropy } = this.#deps.ports
     const { deadlineAtMs = Infinity, signal } = limits
     const backoff = new Backoff(backoffShape, entropy)
     let known = leader()
@@ -129,7 +129,7 @@ export class LeaderCalls {
     hasChanged: () => boolean,
     signal: AbortSignal | undefined,
   ): { readonly ended: Promise<void>; readonly stop: () => void } {
-    const { published, closing } = this.#parts
+    const { published, closing } = this.#deps
     const stopped = new Notifier()
     let isStopped = this.#isAborted(signal)
     const stop = (): void => {
@@ -146,6 +146,6 @@ export class LeaderCalls {
   }
 
   #isAborted(signal: AbortSignal | undefined): boolean {
-    return this.#parts.closing.aborted || signal?.aborted === true
+    return this.#deps.closing.aborted || signal?.aborted === true
   }
 }

@@ -13,27 +13,27 @@ import { decodeDeletion, encodeDeletion } from '../../core/tiered/documents.ts'
 import { deletedName, manifestName, topicPrefix } from '../../core/tiered/keys.ts'
 import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { mapBounded } from '../runtime/gate.ts'
-import { type TierParts } from './tier-parts.ts'
+import { type TierDeps } from './tier-parts.ts'
 
 const removalsTogetherMax = 8
 
 export class DeletedTopics {
-  readonly #parts: TierParts
+  readonly #deps: TierDeps
   readonly #forget: (key: string) => Promise<void>
   readonly #ages = new Ages()
   /** The times in the bucket's deletion markers, by topic ID. */
   readonly #deletedAtMs = new Map<string, number>()
 
   /** `removeConfig` requests that the controller remove a cluster config. */
-  constructor(parts: TierParts, forget: (key: string) => Promise<void>) {
-    this.#parts = parts
+  constructor(deps: TierDeps, forget: (key: string) => Promise<void>) {
+    this.#deps = deps
     this.#forget = forget
   }
 
   /** Rejects with `ObjectStoreFault`. */
   async turn(): Promise<void> {
-    const { viewer, clusterId, time, ports } = this.#parts
-    const image = this.#parts.image()
+    const { viewer, clusterId, time, ports } = this.#deps
+    const image = this.#deps.image()
     if (!isLowestBroker(image, viewer.nodeId)) return
     const keepMs = dynamicSetting(image, viewer, 'remote.log.keep.after.delete.ms')
     for (const [key, topic] of Object.entries(image.configs.get(clusterResource) ?? {})) {
@@ -58,7 +58,7 @@ export class DeletedTopics {
    * another broker wrote it first.
    */
   async #noted(prefix: string): Promise<number | undefined> {
-    const { bucket, ports } = this.#parts
+    const { bucket, ports } = this.#deps
     const found = await bucket.get(prefix + deletedName, decodeDeletion)
     if (found !== undefined) return found.value
     const atMs = ports.clock.wallMs()
@@ -68,7 +68,7 @@ export class DeletedTopics {
 
   /** Manifests are deleted first, so that none references a missing object. The deletion marker is deleted last. */
   async #removeAll(prefix: string): Promise<void> {
-    const { bucket } = this.#parts
+    const { bucket } = this.#deps
     const folders = (await bucket.list(prefix)).filter((name) => name.endsWith('/'))
     for (const folder of folders) await bucket.remove(prefix + folder + manifestName)
     for (const folder of folders)

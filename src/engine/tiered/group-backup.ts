@@ -8,7 +8,7 @@ import { type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { encodePositions, type StoredPosition } from '../../core/tiered/documents.ts'
 import { groupsFolder, topicPrefix } from '../../core/tiered/keys.ts'
 import { asksForStore } from '../../core/tiered/policy.ts'
-import { type TierParts } from './tier-parts.ts'
+import { type TierDeps } from './tier-parts.ts'
 
 /** Keyed by `__consumer_offsets` partition. Includes the partitions that this broker coordinates and that responded. */
 export type OffsetsByShard = ReadonlyMap<
@@ -20,20 +20,20 @@ export type OffsetsByShard = ReadonlyMap<
 const refreshTurnCount = 12
 
 export class GroupBackup {
-  readonly #parts: TierParts
+  readonly #deps: TierDeps
   readonly #positions: () => Promise<OffsetsByShard>
   /** The bytes last written, by `__consumer_offsets` partition and topic. */
   readonly #written = new Map<PartitionIndex, Map<TopicId, Uint8Array>>()
   #turnCount = 0
 
-  constructor(parts: TierParts, positions: () => Promise<OffsetsByShard>) {
-    this.#parts = parts
+  constructor(deps: TierDeps, positions: () => Promise<OffsetsByShard>) {
+    this.#deps = deps
     this.#positions = positions
   }
 
   /** Rejects with `ObjectStoreFault`. */
   async turn(): Promise<void> {
-    const { bucket, clusterId } = this.#parts
+    const { bucket, clusterId } = this.#deps
     const byShard = await this.#positions()
     const isRefreshed = ++this.#turnCount % refreshTurnCount === 0
     for (const shard of this.#written.keys()) if (!byShard.has(shard)) this.#written.delete(shard)
@@ -64,7 +64,7 @@ export class GroupBackup {
    * Checked after the offsets were read, so that offsets dropped by a topic deletion are not erased from the backup.
    */
   #isBackedUp(topicId: TopicId): boolean {
-    const image = this.#parts.image()
+    const image = this.#deps.image()
     const name = image.topics.get(topicId)?.name
     return name !== undefined && asksForStore(image, name)
   }

@@ -11,7 +11,7 @@ import { inventoryOf } from '../../core/tiered/inventory.ts'
 import { inventoryKey, shareGroupsPrefix } from '../../core/tiered/keys.ts'
 import { isLowestBroker } from '../../core/tiered/policy.ts'
 import { isStoreRequired } from '../../core/config/effective-config.ts'
-import { type TierParts } from './tier-parts.ts'
+import { type TierDeps } from './tier-parts.ts'
 
 /**
  * Lists the share groups that this broker coordinates. Resolves to undefined while a coordinator shard is unavailable.
@@ -24,20 +24,20 @@ export type ShareGroupIds = () => Promise<readonly string[] | undefined>
 const refreshMs = 3_600_000
 
 export class InventoryBackup {
-  readonly #parts: TierParts
+  readonly #deps: TierDeps
   readonly #shareGroups: ShareGroupIds
   readonly #written = new Map<string, { readonly bytes: Uint8Array; readonly atMs: number }>()
   #encoded: { readonly image: MetadataImage; readonly bytes: Uint8Array } | undefined
 
-  constructor(parts: TierParts, shareGroups: ShareGroupIds) {
-    this.#parts = parts
+  constructor(deps: TierDeps, shareGroups: ShareGroupIds) {
+    this.#deps = deps
     this.#shareGroups = shareGroups
   }
 
   /** Rejects with `ObjectStoreFault`. */
   async turn(): Promise<void> {
-    const { viewer, clusterId } = this.#parts
-    const image = this.#parts.image()
+    const { viewer, clusterId } = this.#deps
+    const image = this.#deps.image()
     if (!isStoreRequired(image)) return
     if (isLowestBroker(image, viewer.nodeId))
       await this.#write(inventoryKey(clusterId), this.#encode(image))
@@ -50,12 +50,12 @@ export class InventoryBackup {
 
   #encode(image: MetadataImage): Uint8Array {
     if (this.#encoded?.image !== image)
-      this.#encoded = { image, bytes: encodeInventory(inventoryOf(image, this.#parts.viewer)) }
+      this.#encoded = { image, bytes: encodeInventory(inventoryOf(image, this.#deps.viewer)) }
     return this.#encoded.bytes
   }
 
   async #write(key: string, bytes: Uint8Array): Promise<void> {
-    const { bucket, ports } = this.#parts
+    const { bucket, ports } = this.#deps
     const atMs = ports.clock.nowMs()
     const last = this.#written.get(key)
     if (last !== undefined && atMs - last.atMs < refreshMs && equalBytes(bytes, last.bytes)) return

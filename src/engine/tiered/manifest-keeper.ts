@@ -28,7 +28,7 @@ import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Gate } from '../runtime/gate.ts'
 import { type StoredManifest, type StoredPartition } from './stored-partition.ts'
-import { type TierParts } from './tier-parts.ts'
+import { type TierDeps } from './tier-parts.ts'
 
 /** Thrown when this broker no longer leads the partition. */
 export class DeposedError extends Error {
@@ -36,7 +36,7 @@ export class DeposedError extends Error {
 }
 
 export class ManifestKeeper {
-  readonly #parts: TierParts
+  readonly #deps: TierDeps
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition
   readonly #changes = new Gate({ widthMax: 1, queueCountMax: Infinity })
@@ -48,8 +48,8 @@ export class ManifestKeeper {
   #enabledAt: { readonly leader: Leader | undefined; readonly localStart: Offset } | undefined
   #generation = 0
 
-  constructor(parts: TierParts, hosted: HostedPartition, stored: StoredPartition) {
-    this.#parts = parts
+  constructor(deps: TierDeps, hosted: HostedPartition, stored: StoredPartition) {
+    this.#deps = deps
     this.#hosted = hosted
     this.#stored = stored
   }
@@ -92,7 +92,7 @@ export class ManifestKeeper {
   /** Reads the manifest without taking ownership. Returns undefined if there is none. */
   async look(): Promise<Manifest | undefined> {
     return this.#changes.run(async () => {
-      const manifest = (await this.#parts.errands.run(async () => this.#stored.load()))?.manifest
+      const manifest = (await this.#deps.errands.run(async () => this.#stored.load()))?.manifest
       if (manifest !== undefined && this.current() === undefined) this.#copy = { manifest }
       if (manifest !== undefined) this.#enabledAt = undefined
       return manifest
@@ -123,12 +123,12 @@ export class ManifestKeeper {
   /** Returns a unique name for an object that this leader writes. */
   nameFor(leader: Leader, kind: Parameters<typeof objectName>[0], base: Offset): string {
     const { leaderEpoch } = leader.registration()
-    return objectName(kind, { base, leaderEpoch, uuid: this.#parts.ports.entropy.uuid() })
+    return objectName(kind, { base, leaderEpoch, uuid: this.#deps.ports.entropy.uuid() })
   }
 
   /** Returns the topic's spec from the latest metadata image. Throws `DeposedError` if the topic was deleted. */
   topicFacts(leader: Leader): TopicFacts {
-    const image = this.#parts.image()
+    const image = this.#deps.image()
     const topic = image.topics.get(this.#hosted.topicId)
     if (topic === undefined) throw new DeposedError()
     return {
@@ -142,7 +142,7 @@ export class ManifestKeeper {
 
   /** Throws `DeposedError` unless this leader still leads. */
   assertLeads(leader: Leader): void {
-    if (this.#hosted.state.leader() !== leader || !this.#parts.isServing()) throw new DeposedError()
+    if (this.#hosted.state.leader() !== leader || !this.#deps.isServing()) throw new DeposedError()
   }
 
   /**
@@ -171,7 +171,7 @@ export class ManifestKeeper {
     // The local start offset can be beyond the manifest's end if retention advanced it while tiered storage was
     // disabled.
     if (written?.leader === leader && endOf(written.manifest) >= log.startOffset()) return written
-    const found = await this.#parts.errands.run(async () => this.#stored.load())
+    const found = await this.#deps.errands.run(async () => this.#stored.load())
     await this.#refuseIfLost(leader, found && this.#inGeneration(found.manifest))
     this.assertLeads(leader)
     const { leaderEpoch } = leader.registration()
@@ -194,7 +194,7 @@ export class ManifestKeeper {
     )
     // Readers need not wait for the write, because a full or read-only store can still serve their records.
     this.#copy = { manifest, leader }
-    await this.#parts.checked()
+    await this.#deps.checked()
     const aside =
       claim.isLoss && found !== undefined ? [await this.#setAside(leader, found.manifest)] : []
     const setAside = [...manifest.setAside, ...aside]
@@ -207,7 +207,7 @@ export class ManifestKeeper {
    * consumers would skip the older records, and the sweeper would delete them.
    */
   async #refuseIfLost(leader: Leader, found: Manifest | undefined): Promise<void> {
-    const { bucket, errands, image, ports } = this.#parts
+    const { bucket, errands, image, ports } = this.#deps
     const { prefix } = this.#stored
     const { log, topicName, partition } = this.#hosted
     const localStart = log.startOffset()
@@ -239,7 +239,7 @@ export class ManifestKeeper {
    * records do.
    */
   async #setAside(leader: Leader, found: Manifest): Promise<Manifest['setAside'][number]> {
-    const { bucket, ports, errands } = this.#parts
+    const { bucket, ports, errands } = this.#deps
     const name = this.nameFor(leader, 'aside', found.start)
     const bytes = encodeManifest({ ...found, pages: [] })
     await errands.run(async () => bucket.put(this.#stored.prefix + name, [bytes]))
@@ -258,7 +258,7 @@ export class ManifestKeeper {
       manifest.leaderEpoch === leader.registration().leaderEpoch,
       'a leader writes only a manifest that it owns',
     )
-    const written = await this.#parts.errands.run(async () => {
+    const written = await this.#deps.errands.run(async () => {
       this.assertLeads(leader)
       this.#written = undefined // the outcome of the write may remain unknown
       return this.#stored.write(manifest, version, (base) => this.nameFor(leader, 'page', base))

@@ -10,7 +10,7 @@ import { type OldQuery, type OldRead } from '../partitions/old-records.ts'
 import { type ObjectStoreFault } from '../ports/object-store.ts'
 import { cutRun, lesser } from '../storage/log/run.ts'
 import { type StoredPartition } from './stored-partition.ts'
-import { type TierParts } from './tier-parts.ts'
+import { type TierDeps } from './tier-parts.ts'
 
 /** The state of one read as it advances from block to block. */
 interface Walk {
@@ -31,13 +31,13 @@ const aheadBytesMax = 16 * 1024 * 1024
 const entryBytes = 4096
 
 export class OldReader {
-  readonly #parts: TierParts
+  readonly #deps: TierDeps
   readonly #stored: StoredPartition
   readonly #arrived: () => void
 
   /** `onLoaded` is called when a read may return more than before. */
-  constructor(parts: TierParts, stored: StoredPartition, arrived: () => void) {
-    this.#parts = parts
+  constructor(deps: TierDeps, stored: StoredPartition, arrived: () => void) {
+    this.#deps = deps
     this.#stored = stored
     this.#arrived = arrived
   }
@@ -61,7 +61,7 @@ export class OldReader {
   }
 
   #index(walk: Walk, object: StoredObject): ObjectIndex | undefined {
-    const { indexes, download } = this.#parts
+    const { indexes, download } = this.#deps
     const key = this.#stored.prefix + object.name
     const { value, fault } = indexes.take({
       key,
@@ -80,7 +80,7 @@ export class OldReader {
     walk: Walk,
     place: { readonly object: StoredObject; readonly block: Block } & Pick<ObjectIndex, 'aborted'>,
   ): void {
-    const { blocks, download } = this.#parts
+    const { blocks, download } = this.#deps
     const { object, block } = place
     const key = `${this.#stored.prefix}${object.name}@${block.position}`
     const { value, fault } = blocks.take({

@@ -21,7 +21,7 @@ import { lesser } from '../storage/log/run.ts'
 import { DeposedError, ManifestKeeper } from './manifest-keeper.ts'
 import { OldReader } from './old-reader.ts'
 import { StoredPartition } from './stored-partition.ts'
-import { type TierParts } from './tier-parts.ts'
+import { type TierDeps } from './tier-parts.ts'
 import { TierUpkeep } from './tier-upkeep.ts'
 import { type SearchedManifest, WholeTimes } from './whole-times.ts'
 
@@ -38,7 +38,7 @@ const readProblemMemoryMs = 60_000
 
 export class PartitionTier implements OldRecords {
   arrivalCount = 0
-  readonly #parts: TierParts
+  readonly #deps: TierDeps
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition
   readonly #keeper: ManifestKeeper
@@ -58,23 +58,23 @@ export class PartitionTier implements OldRecords {
    */
   #readProblem: (TierProblem & { readonly from: Offset; readonly untilMs: number }) | undefined
 
-  constructor(parts: TierParts, hosted: HostedPartition) {
-    const place = { clusterId: parts.clusterId, topicId: hosted.topicId }
-    const stored = new StoredPartition(parts.bucket, partitionPrefix(place, hosted.partition))
-    const keeper = new ManifestKeeper(parts, hosted, stored)
+  constructor(deps: TierDeps, hosted: HostedPartition) {
+    const place = { clusterId: deps.clusterId, topicId: hosted.topicId }
+    const stored = new StoredPartition(deps.bucket, partitionPrefix(place, hosted.partition))
+    const keeper = new ManifestKeeper(deps, hosted, stored)
     const arrived = (): void => {
       this.#arrived()
     }
-    this.#parts = parts
+    this.#deps = deps
     this.#hosted = hosted
     this.#stored = stored
     this.#keeper = keeper
-    this.#upkeep = new TierUpkeep({ ...parts, partition: hosted, stored, keeper, arrived })
-    this.#reader = new OldReader(parts, stored, arrived)
-    const intervalMs = parts.viewer.settings['remote.log.manager.task.interval.ms']
+    this.#upkeep = new TierUpkeep({ ...deps, partition: hosted, stored, keeper, arrived })
+    this.#reader = new OldReader(deps, stored, arrived)
+    const intervalMs = deps.viewer.settings['remote.log.manager.task.interval.ms']
     this.#backoff = new Backoff(
       { initialMs: 100, maxMs: Math.max(100, intervalMs) },
-      parts.ports.entropy,
+      deps.ports.entropy,
     )
   }
 
@@ -133,7 +133,7 @@ export class PartitionTier implements OldRecords {
       manifest: () => this.#manifest(),
       download: async (bytes, work) =>
         this.#before(deadlineAtMs, async (assertInTime) =>
-          this.#parts.download(bytes, async () => {
+          this.#deps.download(bytes, async () => {
             assertInTime()
             return work()
           }),
@@ -169,7 +169,7 @@ export class PartitionTier implements OldRecords {
 
   problem(): TierProblem | undefined {
     if (this.#policy === undefined) return undefined
-    const isRecent = this.#parts.ports.clock.nowMs() < (this.#readProblem?.untilMs ?? 0)
+    const isRecent = this.#deps.ports.clock.nowMs() < (this.#readProblem?.untilMs ?? 0)
     return this.#problem ?? (isRecent ? this.#readProblem : undefined)
   }
 
@@ -184,7 +184,7 @@ export class PartitionTier implements OldRecords {
 
   /** Starts a background maintenance run if one is due. After a leader change, one is due immediately. */
   turnIfDue(): void {
-    const { background, ports, isServing } = this.#parts
+    const { background, ports, isServing } = this.#deps
     const leader = this.#hosted.state.leader()
     const isDue = leader !== this.#leader || ports.clock.nowMs() >= this.#dueAtMs
     if (this.#isInTurn || !isDue || !isServing()) return
@@ -200,7 +200,7 @@ export class PartitionTier implements OldRecords {
 
   /** Repeats maintenance while more work is immediately due. Returns the delay until the next run. */
   async #turns(leader: Leader | undefined, signal: AbortSignal): Promise<number> {
-    const { viewer, storage } = this.#parts
+    const { viewer, storage } = this.#deps
     try {
       for (let hasMore = true; hasMore && this.#policy !== undefined && !signal.aborted;) {
         if (leader === undefined && this.isInUse()) await this.#upkeep.follow()
@@ -230,7 +230,7 @@ export class PartitionTier implements OldRecords {
     deadlineAtMs: number,
     work: (assertInTime: () => void) => Promise<T>,
   ): Promise<T> {
-    const { ports, bucket } = this.#parts
+    const { ports, bucket } = this.#deps
     const late = new ObjectStoreFault(`${bucket.url} did not respond in time`)
     const waitMs = Math.min(clientWaitMsMax, clientWaitShare * (deadlineAtMs - ports.clock.nowMs()))
     let isLate = false
@@ -253,7 +253,7 @@ export class PartitionTier implements OldRecords {
   #noted({ from }: OldQuery, read: OldRead): OldRead {
     const known = this.#readProblem
     if (read.fault !== undefined) {
-      const nowMs = this.#parts.ports.clock.nowMs()
+      const nowMs = this.#deps.ports.clock.nowMs()
       const sinceMs = known !== undefined && nowMs < known.untilMs ? known.sinceMs : nowMs
       const untilMs = nowMs + readProblemMemoryMs
       this.#readProblem = { message: read.fault.message, sinceMs, from, untilMs }
@@ -263,14 +263,14 @@ export class PartitionTier implements OldRecords {
   }
 
   #failed(message: string): void {
-    this.#problem = { message, sinceMs: this.#problem?.sinceMs ?? this.#parts.ports.clock.nowMs() }
+    this.#problem = { message, sinceMs: this.#problem?.sinceMs ?? this.#deps.ports.clock.nowMs() }
     this.#isProblemTold = false
     this.#arrived()
   }
 
   #arrived(): void {
     this.arrivalCount += 1
-    this.#parts.moved(this.#hosted)
+    this.#deps.moved(this.#hosted)
   }
 
   #manifest(): SearchedManifest {

@@ -6,7 +6,7 @@
  */
 import { decodeCopy, encodeCopy, type LedCopy } from '../../core/schema/registry/copy.ts'
 import { schemasPrefix } from '../../core/tiered/keys.ts'
-import { type TierParts } from './tier-parts.ts'
+import { type TierDeps } from './tier-parts.ts'
 
 /**
  * Resolves to undefined if this broker does not lead the registry, the registry never had a schema, or its revision is
@@ -15,19 +15,19 @@ import { type TierParts } from './tier-parts.ts'
 export type ChangedSchemas = (known: string | undefined) => Promise<LedCopy | undefined>
 
 export class SchemaBackup {
-  readonly #parts: TierParts
+  readonly #deps: TierDeps
   readonly #changed: ChangedSchemas
   /** The latest revision that needs no upload. */
   #revision: string | undefined
 
-  constructor(parts: TierParts, changed: ChangedSchemas) {
-    this.#parts = parts
+  constructor(deps: TierDeps, changed: ChangedSchemas) {
+    this.#deps = deps
     this.#changed = changed
   }
 
   /** Rejects with `ObjectStoreFault`. */
   async turn(): Promise<void> {
-    const { bucket, clusterId, checked } = this.#parts
+    const { bucket, clusterId, checked } = this.#deps
     const led = await this.#changed(this.#revision)
     if (led === undefined) return
     await checked()

@@ -9,9 +9,9 @@
 import { assert } from '../../base/assert.ts'
 import { writerEpoch } from '../../core/tiered/keys.ts'
 import { type Manifest, namesIn } from '../../core/tiered/manifest.ts'
-import { type TierParts } from './tier-parts.ts'
+import { type TierDeps } from './tier-parts.ts'
 
-type SweeperParts = Pick<TierParts, 'bucket' | 'errands' | 'ports'>
+type SweeperDeps = Pick<TierDeps, 'bucket' | 'errands' | 'ports'>
 
 /**
  * List requests cost money. After a takeover or a failure, their interval doubles from one maintenance run up to this
@@ -22,15 +22,15 @@ const listGapTurnsMax = 4096
 const removalsPerTurnMax = 64
 
 export class Sweeper {
-  readonly #parts: SweeperParts
+  readonly #deps: SweeperDeps
   readonly #prefix: string
   /** When each object was first found unreferenced (monotonic clock), oldest first. */
   readonly #unnamed = new Map<string, number>()
   #gapTurns = 1
   #turnsLeft = 0
 
-  constructor(parts: SweeperParts, prefix: string) {
-    this.#parts = parts
+  constructor(deps: SweeperDeps, prefix: string) {
+    this.#deps = deps
     this.#prefix = prefix
   }
 
@@ -50,7 +50,7 @@ export class Sweeper {
    * is confirmed to hold. Returns true if more work is immediately due.
    */
   async sweep(claimed: () => Promise<Manifest>, delayMs: number): Promise<boolean> {
-    const { bucket, errands, ports } = this.#parts
+    const { bucket, errands, ports } = this.#deps
     const prefix = this.#prefix
     if (this.#turnsLeft-- <= 0) {
       this.#note(await errands.run(async () => bucket.list(prefix)), await claimed())
@@ -76,7 +76,7 @@ export class Sweeper {
 
   #note(names: readonly string[], manifest: Manifest): void {
     const named = namesIn(manifest)
-    const nowMs = this.#parts.ports.clock.nowMs()
+    const nowMs = this.#deps.ports.clock.nowMs()
     for (const name of names) {
       const isOurs = (writerEpoch(name) ?? Infinity) <= manifest.leaderEpoch
       if (isOurs && !named.has(name) && !this.#unnamed.has(name)) this.#unnamed.set(name, nowMs)

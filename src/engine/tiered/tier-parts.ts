@@ -31,7 +31,7 @@ export interface TierSurroundings {
 /** Runs a transfer of `bytes` bytes once the concurrency limit and the bandwidth limit allow it. */
 export type Transfer = <T>(bytes: number, work: () => Promise<T>) => Promise<T>
 
-export interface TierParts extends TierSurroundings {
+export interface TierDeps extends TierSurroundings {
   readonly bucket: Bucket
   /** Resolves once the store is known to enforce conditional writes. */
   readonly checked: () => Promise<void>

@@ -32,10 +32,10 @@ import { greater, lesser } from '../storage/log/run.ts'
 import { type ManifestKeeper } from './manifest-keeper.ts'
 import { type StoredPartition } from './stored-partition.ts'
 import { Sweeper } from './sweeper.ts'
-import { type TierParts } from './tier-parts.ts'
+import { type TierDeps } from './tier-parts.ts'
 import { Uploader } from './uploader.ts'
 
-export interface TierUpkeepParts extends TierParts {
+export interface TierMaintenanceDeps extends TierDeps {
   readonly partition: HostedPartition
   readonly stored: StoredPartition
   readonly keeper: ManifestKeeper
@@ -45,7 +45,7 @@ export interface TierUpkeepParts extends TierParts {
 
 export class TierUpkeep {
   readonly sweeper: Sweeper
-  readonly #parts: TierUpkeepParts
+  readonly #deps: TierMaintenanceDeps
   readonly #uploader: Uploader
   /** The ages of local segments and of the last upload, queried in every run. */
   readonly #localAges = new Ages()
@@ -61,10 +61,10 @@ export class TierUpkeep {
   /** The last object whose index was found to be corrupt. */
   #damagedName: string | undefined
 
-  constructor(parts: TierUpkeepParts) {
-    this.#parts = parts
-    this.sweeper = new Sweeper(parts, parts.stored.prefix)
-    this.#uploader = new Uploader(parts, parts.partition, parts.stored, async (object) =>
+  constructor(deps: TierMaintenanceDeps) {
+    this.#deps = deps
+    this.sweeper = new Sweeper(deps, deps.stored.prefix)
+    this.#uploader = new Uploader(deps, deps.partition, deps.stored, async (object) =>
       this.#producersAfter(object),
     )
   }
@@ -74,14 +74,14 @@ export class TierUpkeep {
    * `StorageFault` or `DeposedError`.
    */
   async lead(leader: Leader, policy: TierPolicy): Promise<boolean> {
-    const { keeper, partition, time } = this.#parts
+    const { keeper, partition, time } = this.#deps
     if (policy.mode === 'emptying') return this.#empty(leader)
     this.#foundNothing = undefined
     const wasKnown = keeper.current() !== undefined
     let manifest = await this.#change(leader, (found) =>
       this.#retained(withTopic(found, keeper.topicFacts(leader)), leader, policy),
     )
-    if (!wasKnown) this.#parts.arrived()
+    if (!wasKnown) this.#deps.arrived()
     await this.#learnProducers(manifest)
     const ageOf = this.#localAges.at(time.now())
     // Do this before the upload, so that a full disk gets free space even if the store accepts no more data.
@@ -101,7 +101,7 @@ export class TierUpkeep {
 
   /** Performs one run as a follower. Rejects like `runAsLeader`. */
   async follow(): Promise<void> {
-    const { keeper, partition } = this.#parts
+    const { keeper, partition } = this.#deps
     const localStart = partition.log.startOffset()
     const copy = keeper.copy()
     // A log that has all its records needs nothing from the store.
@@ -121,7 +121,7 @@ export class TierUpkeep {
   }
 
   async #empty(leader: Leader): Promise<boolean> {
-    const { keeper, partition } = this.#parts
+    const { keeper, partition } = this.#deps
     if (this.#foundNothing === leader) return false
     if (keeper.current() === undefined && (await keeper.look()) === undefined) {
       this.#foundNothing = leader
@@ -135,7 +135,7 @@ export class TierUpkeep {
 
   async #change(leader: Leader, plan: (manifest: Manifest) => Manifest): Promise<Manifest> {
     let before: Manifest | undefined
-    const after = await this.#parts.keeper.change(leader, (found) => plan((before = found)))
+    const after = await this.#deps.keeper.change(leader, (found) => plan((before = found)))
     this.sweeper.changed(before ?? after, after)
     return after
   }
@@ -144,7 +144,7 @@ export class TierUpkeep {
    * Applies `retention.ms` and `retention.bytes` to the manifest, and drops the preserved manifests that have expired.
    */
   #retained(manifest: Manifest, leader: Leader, { total }: TierPolicy): Manifest {
-    const { partition: hosted, ports, time, viewer, image } = this.#parts
+    const { partition: hosted, ports, time, viewer, image } = this.#deps
     const nowMs = ports.clock.nowMs()
     if (nowMs < this.#retentionAtMs) return manifest
     this.#retentionAtMs = nowMs + viewer.settings['log.retention.check.interval.ms']
@@ -164,7 +164,7 @@ export class TierUpkeep {
   }
 
   #isUploadDue(manifest: Manifest, ageOf: AgeOf): boolean {
-    const { partition: hosted, image, viewer } = this.#parts
+    const { partition: hosted, image, viewer } = this.#deps
     const { copiedAtMs } = manifest
     const idleMs = copiedAtMs < 0 ? Infinity : ageOf('upload', copiedAtMs)
     const stable = hosted.lastSureOffset()
@@ -182,7 +182,7 @@ export class TierUpkeep {
   }
 
   async #upload(leader: Leader, manifest: Manifest): Promise<Manifest> {
-    const { keeper, partition: hosted, ports, upload, image, viewer } = this.#parts
+    const { keeper, partition: hosted, ports, upload, image, viewer } = this.#deps
     const name = keeper.nameFor(leader, 'records', endOf(manifest))
     const bytes = Math.min(
       bytesOf(notUploaded(manifest, hosted.log.segments())),
@@ -207,7 +207,7 @@ export class TierUpkeep {
     manifest: Manifest,
     { policy, ageOf }: { readonly policy: TierPolicy; readonly ageOf: AgeOf },
   ): Promise<void> {
-    const { keeper, partition: hosted, ports, moved, image } = this.#parts
+    const { keeper, partition: hosted, ports, moved, image } = this.#deps
     keeper.assertLeads(leader)
     const from = hosted.log.startOffset()
     const highWatermark = lesser(leader.highWatermark(), endOf(manifest))
@@ -224,7 +224,7 @@ export class TierUpkeep {
   }
 
   async #sweep(leader: Leader): Promise<boolean> {
-    const { keeper, partition } = this.#parts
+    const { keeper, partition } = this.#deps
     const claimed = async (): Promise<Manifest> => keeper.change(leader, (found) => found)
     return this.sweeper.sweep(claimed, partition.config()['file.delete.delay.ms'])
   }
@@ -234,7 +234,7 @@ export class TierUpkeep {
    * that wrote only before it.
    */
   async #learnProducers({ objects, epochs }: Manifest): Promise<void> {
-    const { partition, errands } = this.#parts
+    const { partition, errands } = this.#deps
     const { log, producers } = partition
     if (!producers.mayLackSome()) return
     const object = objects.findLast(({ next }) => next <= log.endOffset())
@@ -254,7 +254,7 @@ export class TierUpkeep {
    * partition and fill the disk.
    */
   async #producersAfter(object: StoredObject): Promise<ProducerState | undefined> {
-    const { partition: hosted, stored, ports } = this.#parts
+    const { partition: hosted, stored, ports } = this.#deps
     if (object.name === this.#damagedName) return undefined
     try {
       return await stored.producers(object, ports.clock.nowMs())

@@ -21,7 +21,7 @@ import { PartitionTier, type TierProblem } from './partition-tier.ts'
 import { ReadCache } from './read-cache.ts'
 import { type ChangedSchemas, SchemaBackup } from './schema-backup.ts'
 import { type StoreCheck } from './store-check.ts'
-import { type TierParts, type TierSurroundings, type Transfer } from './tier-parts.ts'
+import { type TierDeps, type TierSurroundings, type Transfer } from './tier-parts.ts'
 
 /** The inputs of the tasks that concern the entire broker instead of one partition. */
 export interface TierChores {
@@ -58,7 +58,7 @@ const growthMemoryMs = 300_000
 const indexShare = 1 / 16
 
 export class Tiers {
-  readonly #parts: TierParts
+  readonly #deps: TierDeps
   readonly #known = new WeakMap<HostedPartition, KnownReplica>()
   /** The current problems of the broker-wide tasks, by task name. */
   readonly #problems = new Map<string, TierProblem>()
@@ -75,7 +75,7 @@ export class Tiers {
       signal: background.signal,
     })
     const cacheBytes = viewer.settings['remote.log.cache.bytes']
-    this.#parts = {
+    this.#deps = {
       ...around,
       bucket,
       checked: async () => check.passed(bucket),
@@ -95,12 +95,12 @@ export class Tiers {
 
   /** Starts the background work. */
   start({ positions, schemas, shareGroups, alterCluster }: TierChores): void {
-    const { background, viewer, image, checked } = this.#parts
+    const { background, viewer, image, checked } = this.#deps
     const taskMs = viewer.settings['remote.log.manager.task.interval.ms']
-    const groups = new GroupBackup(this.#parts, positions)
-    const registry = new SchemaBackup(this.#parts, schemas)
-    const deleted = new DeletedTopics(this.#parts, alterCluster)
-    const inventory = new InventoryBackup(this.#parts, shareGroups)
+    const groups = new GroupBackup(this.#deps, positions)
+    const registry = new SchemaBackup(this.#deps, schemas)
+    const deleted = new DeletedTopics(this.#deps, alterCluster)
+    const inventory = new InventoryBackup(this.#deps, shareGroups)
     const uploadMs = (): number => dynamicSetting(image(), viewer, 'remote.log.upload.interval.ms')
     background.spawn('tiers', async (signal) => this.#run(Math.min(taskMs, lookMsMax), signal))
     const requireStore = async (): Promise<void> => {
@@ -119,7 +119,7 @@ export class Tiers {
 
   /** Returns the state of the object store for the logs in one directory. */
   stateOf(path: string): ObjectStoreState {
-    const { hosted, bucket, ports, blocks, indexes } = this.#parts
+    const { hosted, bucket, ports, blocks, indexes } = this.#deps
     const here = [...hosted()].filter(({ log }) => log.home().path === path)
     const known = here.map((each) => this.#knownOf(each))
     const sizes = known.flatMap(({ tier }) => tier?.sizes() ?? [])
@@ -145,11 +145,11 @@ export class Tiers {
   }
 
   #isInUse(): boolean {
-    return [...this.#parts.hosted()].some((each) => this.of(each) !== undefined)
+    return [...this.#deps.hosted()].some((each) => this.of(each) !== undefined)
   }
 
   #knownOf(hosted: HostedPartition): KnownReplica {
-    const image = this.#parts.image()
+    const image = this.#deps.image()
     const config = hosted.config()
     let known = this.#known.get(hosted)
     if (known === undefined) {
@@ -162,8 +162,8 @@ export class Tiers {
     // A deleted topic's configs are removed before its replicas are, or already belong to a new topic with the same
     // name.
     if (!image.topics.has(hosted.topicId)) return known
-    const policy = tierPolicy(image, this.#parts.viewer, { name: hosted.topicName, config })
-    if (policy !== undefined) known.tier ??= new PartitionTier(this.#parts, hosted)
+    const policy = tierPolicy(image, this.#deps.viewer, { name: hosted.topicName, config })
+    if (policy !== undefined) known.tier ??= new PartitionTier(this.#deps, hosted)
     known.tier?.follow(policy, storeGeneration(image, hosted.topicId))
     this.#noteUse(known)
     return known
@@ -174,11 +174,11 @@ export class Tiers {
     if (known.tier?.isInUse() === true) {
       if (known.wasOff) known.tier.turnedOn()
       known.wasOff = false
-    } else known.wasOff ||= this.#parts.isServing()
+    } else known.wasOff ||= this.#deps.isServing()
   }
 
   async #run(lookMs: number, signal: AbortSignal): Promise<void> {
-    const { ports, hosted, blocks, indexes } = this.#parts
+    const { ports, hosted, blocks, indexes } = this.#deps
     while (!signal.aborted) {
       for (const each of hosted()) {
         const known = this.#knownOf(each)
@@ -200,7 +200,7 @@ export class Tiers {
    * change.
    */
   #repeat(name: string, work: () => Promise<void>, everyMs: () => number): void {
-    const { background, ports, isServing, viewer } = this.#parts
+    const { background, ports, isServing, viewer } = this.#deps
     const { clock } = ports
     const lookMs = viewer.settings['remote.log.manager.task.interval.ms']
     background.spawn(name, async (signal) => {
@@ -214,7 +214,7 @@ export class Tiers {
   }
 
   async #succeeds(name: string, work: () => Promise<void>): Promise<boolean> {
-    const sinceMs = this.#problems.get(name)?.sinceMs ?? this.#parts.ports.clock.nowMs()
+    const sinceMs = this.#problems.get(name)?.sinceMs ?? this.#deps.ports.clock.nowMs()
     try {
       await work()
       this.#problems.delete(name)
@@ -228,7 +228,7 @@ export class Tiers {
 
   #oldestProblem(): TierProblem | undefined {
     let oldest: TierProblem | undefined
-    const tiers = Array.from(this.#parts.hosted(), (each) => this.#known.get(each)?.tier?.problem())
+    const tiers = Array.from(this.#deps.hosted(), (each) => this.#known.get(each)?.tier?.problem())
     for (const problem of [...this.#problems.values(), ...tiers])
       if (problem !== undefined && problem.sinceMs < (oldest?.sinceMs ?? Infinity)) oldest = problem
     return oldest
@@ -240,17 +240,17 @@ export class Tiers {
    */
   #verifyAll(problem: TierProblem | undefined): void {
     if (problem === undefined || problem.sinceMs <= this.#verifiedAtMs) return
-    const nowMs = this.#parts.ports.clock.nowMs()
+    const nowMs = this.#deps.ports.clock.nowMs()
     if (nowMs - problem.sinceMs < verifyAfterMs) return
     this.#verifiedAtMs = nowMs
-    for (const each of this.#parts.hosted()) this.#known.get(each)?.tier?.verify()
+    for (const each of this.#deps.hosted()) this.#known.get(each)?.tier?.verify()
   }
 
   /**
    * Logs once a minute while the store is failing and once when it recovers, regardless of the number of partitions.
    */
   #tellChange(problem: TierProblem | undefined): void {
-    const { telemetry, clock } = this.#parts.ports
+    const { telemetry, clock } = this.#deps.ports
     if (problem === undefined) {
       if (this.#toldAtMs > -Infinity) telemetry.log('info', 'object-store-works')
       this.#toldAtMs = -Infinity

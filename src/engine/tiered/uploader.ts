@@ -18,7 +18,7 @@ import { describeBlocks, encodeIndex } from '../../core/tiered/object-index.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type StoredPartition } from './stored-partition.ts'
-import { type TierParts } from './tier-parts.ts'
+import { type TierDeps } from './tier-parts.ts'
 
 export interface Uploaded {
   readonly object: StoredObject
@@ -33,7 +33,7 @@ const blockBytesMax = 4 * 1024 * 1024
 const blockCountMin = 4
 
 export class Uploader {
-  readonly #parts: TierParts
+  readonly #deps: TierDeps
   readonly #hosted: HostedPartition
   readonly #stored: StoredPartition
   readonly #readProducers: ReadProducers
@@ -41,12 +41,12 @@ export class Uploader {
   #last: { readonly name: string; readonly producers: ProducerState } | undefined
 
   constructor(
-    parts: TierParts,
+    deps: TierDeps,
     hosted: HostedPartition,
     stored: StoredPartition,
     readProducers: ReadProducers,
   ) {
-    this.#parts = parts
+    this.#deps = deps
     this.#hosted = hosted
     this.#stored = stored
     this.#readProducers = readProducers
@@ -57,7 +57,7 @@ export class Uploader {
    * Rejects with `ObjectStoreFault`, or with `StorageFault` if the log cannot be read.
    */
   async upload(manifest: Manifest, name: string): Promise<Uploaded | undefined> {
-    const { image, viewer, ports } = this.#parts
+    const { image, viewer, ports } = this.#deps
     const hosted = this.#hosted
     const producers = await this.#producersAfter(manifest)
     const base = endOf(manifest)
@@ -103,7 +103,7 @@ export class Uploader {
     upTo: Offset,
     producers: ProducerState,
   ): Promise<readonly Uint8Array[]> {
-    const { image, viewer, ports } = this.#parts
+    const { image, viewer, ports } = this.#deps
     const objectBytes = dynamicSetting(image(), viewer, 'remote.log.object.bytes')
     const blockBytes = Math.min(blockBytesMax, Math.ceil(objectBytes / blockCountMin))
     const runs: Uint8Array[] = []

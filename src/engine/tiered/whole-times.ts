@@ -19,7 +19,7 @@ import { type Transfer } from './tier-parts.ts'
 
 export type SearchedManifest = Pick<Manifest, 'start' | 'objects'>
 
-export interface WholeTimesParts {
+export interface TieredTimeSearchDeps {
   readonly log: TimedLog
   readonly stored: StoredPartition
   readonly download: Transfer
@@ -33,18 +33,18 @@ interface OffsetSpan {
 }
 
 export class WholeTimes implements TimedLog {
-  readonly #parts: WholeTimesParts
+  readonly #deps: TieredTimeSearchDeps
 
-  constructor(parts: WholeTimesParts) {
-    this.#parts = parts
+  constructor(deps: TieredTimeSearchDeps) {
+    this.#deps = deps
   }
 
   startOffset(): Offset {
-    return this.#parts.manifest().start
+    return this.#deps.manifest().start
   }
 
   async batchAtTime(query: TimeQuery): Promise<Uint8Array | undefined> {
-    const { log, manifest } = this.#parts
+    const { log, manifest } = this.#deps
     for (let from = greater(query.from, this.startOffset()); ;) {
       const localStart = log.startOffset()
       const span = { from, upTo: lesser(localStart, query.upTo) }
@@ -57,7 +57,7 @@ export class WholeTimes implements TimedLog {
   }
 
   async greatestTimestampMs(query: GreatestQuery): Promise<number> {
-    const { log, manifest } = this.#parts
+    const { log, manifest } = this.#deps
     const localMs = await log.greatestTimestampMs(query)
     // Read the bounds afterwards, so that the objects cover everything that the log deleted in the meantime.
     const span = { from: this.startOffset(), upTo: lesser(log.startOffset(), query.upTo) }
@@ -103,7 +103,7 @@ export class WholeTimes implements TimedLog {
   }
 
   async #blocksOf(object: StoredObject): Promise<readonly Block[]> {
-    const { download, stored } = this.#parts
+    const { download, stored } = this.#deps
     return (await download(object.indexBytes, async () => stored.index(object))).blocks
   }
 
@@ -112,7 +112,7 @@ export class WholeTimes implements TimedLog {
     block: Block,
     { from, upTo }: OffsetSpan,
   ): Promise<readonly Uint8Array[]> {
-    const { download, stored } = this.#parts
+    const { download, stored } = this.#deps
     const bytes = await download(block.bytes, async () => stored.block(object, block))
     const end = lesser(upTo, object.next)
     return batchesOf(bytes).filter((one) => nextOffset(one, 0) > from && nextOffset(one, 0) <= end)

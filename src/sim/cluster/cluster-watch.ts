@@ -11,7 +11,7 @@ import {
 import { type MetadataImage, type PartitionRegistration } from '../../core/metadata/image/image.ts'
 import { type VoterSet } from '../../core/raft/voter-set.ts'
 import { type Leader } from '../../core/replica/leader.ts'
-import { type NodeParts } from '../../engine/node/node.ts'
+import { type NodeInternals } from '../../engine/node/node.ts'
 import { type HostedPartition } from '../../engine/partitions/hosted-partition.ts'
 import { type Violation } from '../checker/history.ts'
 import { QuorumRules, type QuorumView } from '../checker/quorum-rules.ts'
@@ -133,10 +133,10 @@ export class ClusterWatch {
     return true
   }
 
-  #lookAt(node: ClusterNode, parts: NodeParts | undefined): void {
+  #lookAt(node: ClusterNode, deps: NodeInternals | undefined): void {
     this.#lives.set(node.host, node.life)
     const before = this.#quorumViews.get(node.host)
-    if (parts === undefined) {
+    if (deps === undefined) {
       if (before !== undefined) {
         const hasStarted = node.life > before.life
         const view = { ...before, isLeader: false, ...(hasStarted && { isOutdated: hasStarted }) }
@@ -145,16 +145,16 @@ export class ClusterWatch {
       this.#forgetLeaders(node.planned.id)
       return
     }
-    const isHalted = parts.quorum.failure() !== undefined
+    const isHalted = deps.quorum.failure() !== undefined
     if (isHalted) this.#halted.add(node.host)
     else if (this.#halted.delete(node.host))
       this.#quorumStarts.set(node.host, (this.#quorumStarts.get(node.host) ?? 0) + 1)
-    if (!isHalted) this.#quorumViews.set(node.host, this.#quorumViewOf(node, parts))
+    if (!isHalted) this.#quorumViews.set(node.host, this.#quorumViewOf(node, deps))
     else if (before?.isLeader === true)
       this.#quorumViews.set(node.host, { ...before, isLeader: false })
-    this.#takeImage(parts.metadata.current())
+    this.#takeImage(deps.metadata.current())
     if (!this.#isRegistered(node)) return
-    for (const hosted of parts.hosted()) this.#lookAtReplica(node.planned.id, hosted)
+    for (const hosted of deps.hosted()) this.#lookAtReplica(node.planned.id, hosted)
   }
 
   /** Most events leave most replicas unchanged. Their views are kept, so that the checker skips them. */
@@ -180,14 +180,14 @@ export class ClusterWatch {
   }
 
   /** A quorum restart within one process, after its disk was full, also counts as a new incarnation. */
-  #quorumViewOf(node: ClusterNode, parts: NodeParts): QuorumView {
-    const { epoch, isLeader } = parts.quorum.leadership()
-    const { metadataLog } = parts
-    const highWatermark = parts.quorum.highWatermark()
+  #quorumViewOf(node: ClusterNode, deps: NodeInternals): QuorumView {
+    const { epoch, isLeader } = deps.quorum.leadership()
+    const { metadataLog } = deps
+    const highWatermark = deps.quorum.highWatermark()
     return {
       node: node.host,
       life: node.life + (this.#quorumStarts.get(node.host) ?? 0) / 1000,
-      voters: [highWatermark, logEnd].map((end) => this.#namesOf(parts.quorum.votersAt(end))),
+      voters: [highWatermark, logEnd].map((end) => this.#namesOf(deps.quorum.votersAt(end))),
       epoch,
       isLeader,
       highWatermark,
@@ -195,7 +195,7 @@ export class ClusterWatch {
       endOffset: metadataLog.endOffset(),
       durableOffset: metadataLog.durableOffset(),
       epochs: metadataLog.epochs().entries(),
-      image: parts.metadata.current(),
+      image: deps.metadata.current(),
     }
   }
 

@@ -151,9 +151,9 @@ function logsOf(
   )
   return order.flatMap((id) => {
     const node = cluster.nodes.find(({ planned }) => planned.id === id)
-    const parts = node && cluster.partsOf(node)
-    if (node === undefined || parts === undefined) return []
-    const hosted = [...parts.hosted()].find(
+    const deps = node && cluster.partsOf(node)
+    if (node === undefined || deps === undefined) return []
+    const hosted = [...deps.hosted()].find(
       ({ topicId, partition }) => topicId === place.topicId && partition === place.partition,
     )
     return hosted === undefined ? [] : [{ id, host: node.host, log: hosted.log }]

@@ -2,14 +2,14 @@
 import { type Random } from '../../base/random.ts'
 import { type ClusterClient } from '../../engine/client/client.ts'
 import { type SideJob } from './side-work.ts'
-import { type WorkloadParts } from './workload.ts'
+import { type WorkloadDeps } from './workload.ts'
 
 const timeoutMs = 2000
 /** Fraction of deletions that delete all records. */
 const wholeShare = 0.15
 
 export interface DeletionPlace {
-  readonly parts: WorkloadParts
+  readonly deps: WorkloadDeps
   /** Called when a deletion is acknowledged. */
   readonly deleted: (topic: string, partition: number, before: number) => void
 }
@@ -27,7 +27,7 @@ export class RecordDeletions implements SideJob {
 
   /** Deletes a prefix of one partition. */
   async act(): Promise<void> {
-    const { topics, highWatermarkOf, record } = this.#place.parts
+    const { topics, highWatermarkOf, record } = this.#place.deps
     const topic = topics[this.#random.below(topics.length)]
     if (topic === undefined) return
     const { name } = topic

@@ -12,7 +12,7 @@ import { partitionsOf, type PlacedPartition } from './final-state.ts'
 import { operatorWorks } from './operators.ts'
 import { type DeletionPlace, RecordDeletions } from './record-deletions.ts'
 import { SideWork } from './side-work.ts'
-import { ConsumerWork, ProducerWork, type WorkloadParts, type WorkTopic } from './workload.ts'
+import { ConsumerWork, ProducerWork, type WorkloadDeps, type WorkTopic } from './workload.ts'
 
 const retryPauseMs = 200
 
@@ -167,7 +167,7 @@ export async function startWorkload(
 function sideWorks(
   { cluster, shape, watch, count }: WorkloadPlace,
   client: ClusterClient,
-  parts: WorkloadParts,
+  deps: WorkloadDeps,
   movable: readonly WorkTopic[],
 ): readonly SideWork[] {
   const works = operatorWorks(
@@ -179,7 +179,7 @@ function sideWorks(
     watch.deleted(topic, partition, before)
   }
   const random = cluster.scheduler.random.fork('deletions')
-  const job = new RecordDeletions(client, random, { parts, deleted })
+  const job = new RecordDeletions(client, random, { deps, deleted })
   return [...works, new SideWork(job, { random, pauseMsMax: 1500 })]
 }
 

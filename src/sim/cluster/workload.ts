@@ -19,7 +19,7 @@ export interface WorkTopic {
 }
 
 /** Dependencies shared by all clients of the workload. */
-export interface WorkloadParts {
+export interface WorkloadDeps {
   readonly topics: readonly WorkTopic[]
   readonly clock: Clock
   /** Whether the topics are compacted. If so, every record has a key. */
@@ -41,7 +41,7 @@ const plainShare = 0.15
 
 /** Sends unique values until it is stopped. */
 export class ProducerWork {
-  readonly #parts: WorkloadParts
+  readonly #deps: WorkloadDeps
   readonly #name: string
   readonly #producer: Producer
   readonly #isIdempotent: boolean
@@ -53,15 +53,15 @@ export class ProducerWork {
   #isStopped = false
 
   constructor(
-    parts: WorkloadParts,
+    deps: WorkloadDeps,
     name: string,
     client: Pick<ClusterClient, 'producer'>,
     random: Random,
   ) {
-    this.#parts = parts
+    this.#deps = deps
     this.#name = name
     this.#random = random
-    if (parts.isCompacted) this.#keys = new KeyedValues(random.fork('keys'))
+    if (deps.isCompacted) this.#keys = new KeyedValues(random.fork('keys'))
     this.#isIdempotent = !random.chance(plainShare)
     this.#producer = client.producer({
       acks: 'all',
@@ -79,7 +79,7 @@ export class ProducerWork {
       if (this.#random.chance(rushShare)) await this.#rush()
       const burst = 1 + this.#random.below(4)
       for (let count = 0; count < burst && this.#open.size < inFlightMax; count++) this.#sendAny()
-      await sleep(this.#parts.clock, pauseMs * 2 * this.#random.next())
+      await sleep(this.#deps.clock, pauseMs * 2 * this.#random.next())
     }
   }
 
@@ -96,7 +96,7 @@ export class ProducerWork {
   /** Sends one value to each partition. Returns true if all were acknowledged. */
   async sendToAll(): Promise<boolean> {
     const sends: Promise<boolean>[] = []
-    for (const { name, partitionCount } of this.#parts.topics)
+    for (const { name, partitionCount } of this.#deps.topics)
       for (let partition = 0; partition < partitionCount; partition++)
         sends.push(this.#send(name, partition))
     return (await Promise.all(sends)).every((isOk) => isOk)
@@ -108,7 +108,7 @@ export class ProducerWork {
 
   /** Sends values to one partition faster than they are acknowledged, so that many requests are in flight. */
   async #rush(): Promise<void> {
-    const { topics, clock } = this.#parts
+    const { topics, clock } = this.#deps
     const topic = topics[this.#random.below(topics.length)]
     if (topic === undefined) return
     const partition = this.#random.below(topic.partitionCount)
@@ -119,7 +119,7 @@ export class ProducerWork {
   }
 
   #sendAny(): void {
-    const { topics } = this.#parts
+    const { topics } = this.#deps
     const topic = topics[this.#random.below(topics.length)]
     if (topic !== undefined) this.#start(topic.name, this.#random.below(topic.partitionCount))
   }
@@ -137,7 +137,7 @@ export class ProducerWork {
     const order = this.#orders.get(name) ?? 0
     this.#orders.set(name, order + 1)
     const value = `${this.#name}.${this.#count++}`
-    const { record, isBulky } = this.#parts
+    const { record, isBulky } = this.#deps
     const fillerBytesMax = isBulky ? 10_000 : 3000
     const isLong = this.#random.chance(isBulky ? 0.9 : 0.1)
     const filler = ' '.repeat(isLong ? this.#random.below(fillerBytesMax) : 0)
@@ -169,15 +169,15 @@ export class ProducerWork {
 
 /** Reads every partition from the beginning. */
 export class ConsumerWork {
-  readonly #parts: WorkloadParts
+  readonly #deps: WorkloadDeps
   readonly #name: string
   readonly #client: Pick<ClusterClient, 'consumer'>
   readonly #consumers: Consumer[] = []
   readonly #positions = new Map<string, number>()
   readonly #abort = new AbortController()
 
-  constructor(parts: WorkloadParts, name: string, client: Pick<ClusterClient, 'consumer'>) {
-    this.#parts = parts
+  constructor(deps: WorkloadDeps, name: string, client: Pick<ClusterClient, 'consumer'>) {
+    this.#deps = deps
     this.#name = name
     this.#client = client
   }
@@ -203,7 +203,7 @@ export class ConsumerWork {
         }
       } catch (cause) {
         expected(cause)
-        await sleep(this.#parts.clock, 50, signal)
+        await sleep(this.#deps.clock, 50, signal)
       }
     }
   }
@@ -220,14 +220,14 @@ export class ConsumerWork {
   ): void {
     const name = `${topic}-${partition}`
     if (!this.#positions.has(name))
-      this.#parts.record({ type: 'assigned', consumer: this.#name, partition: name, offset: 0 })
+      this.#deps.record({ type: 'assigned', consumer: this.#name, partition: name, offset: 0 })
     this.#positions.set(name, (records.at(-1)?.offset ?? this.position(name) - 1) + 1)
-    this.#parts.record({
+    this.#deps.record({
       type: 'polled',
       consumer: this.#name,
       partition: name,
       records,
-      highWatermark: this.#parts.highWatermarkOf(topic, partition),
+      highWatermark: this.#deps.highWatermarkOf(topic, partition),
     })
   }
 }

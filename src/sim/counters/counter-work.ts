@@ -24,7 +24,7 @@ const answerMsMax = 2000
 type CounterShard = CoordinatorShard<Counters, CounterRecord>
 
 /** Dependencies for one incarnation of a node. */
-export interface CounterWorkParts {
+export interface CounterWorkDeps {
   /** Unique to this incarnation. */
   readonly name: string
   readonly clock: Clock
@@ -37,21 +37,21 @@ export interface CounterWorkParts {
 }
 
 export class CounterWork {
-  readonly #parts: CounterWorkParts
+  readonly #deps: CounterWorkDeps
   #coordinated:
     | { readonly broker: Broker; readonly counters: Coordinator<Counters, CounterRecord> }
     | undefined
   #count = 0
 
-  constructor(parts: CounterWorkParts) {
-    this.#parts = parts
+  constructor(deps: CounterWorkDeps) {
+    this.#deps = deps
   }
 
   /** Sends bursts of requests until `isOver` returns true. */
   async run(isOver: () => boolean): Promise<void> {
-    const { clock, random } = this.#parts
+    const { clock, random } = this.#deps
     while (!isOver()) {
-      const partition = random.below(this.#parts.histories.length)
+      const partition = random.below(this.#deps.histories.length)
       const shard = this.seat(partition)
       const burst = 1 + random.below(burstMax)
       for (let count = 0; shard !== undefined && count < burst; count++)
@@ -62,7 +62,7 @@ export class CounterWork {
 
   /** Returns the coordinator shard of a partition, or undefined while it is not loaded on this node. */
   seat(partition: number): CounterShard | undefined {
-    const broker = this.#parts.broker()
+    const broker = this.#deps.broker()
     if (broker === undefined) return undefined
     if (this.#coordinated?.broker !== broker) {
       const newMachine = (): Counters => new Counters()
@@ -75,7 +75,7 @@ export class CounterWork {
 
   /** Sends a request. Resolves with its ID on success, and otherwise with undefined. */
   async ask(shard: CounterShard, wish: CounterWish): Promise<string | undefined> {
-    const { name, clock, random, histories } = this.#parts
+    const { name, clock, random, histories } = this.#deps
     const history = histories[shard.partition]
     const id = `${name}.${this.#count++}`
     history?.asked(id, wish)
@@ -95,11 +95,11 @@ export class CounterWork {
 
   /** Sends a request without waiting for it. It stays unanswered only if the process ends. */
   #start(shard: CounterShard, wish: CounterWish): void {
-    this.ask(shard, wish).catch(this.#parts.failed)
+    this.ask(shard, wish).catch(this.#deps.failed)
   }
 
   #anyWish(): CounterWish {
-    const { random } = this.#parts
+    const { random } = this.#deps
     const name = `c${random.below(nameCount)}`
     const draw = random.below(10)
     return { type: draw < 5 ? 'add' : draw < 7 ? 'remove' : 'read', name }

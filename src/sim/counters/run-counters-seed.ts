@@ -86,14 +86,14 @@ function prepare(
     onAnswer: (served) => {
       watch.answered(served)
     },
-    onStarted: ({ host, life }, parts, { clock }) => {
+    onStarted: ({ host, life }, deps, { clock }) => {
       const name = `${host}/${life}`
       const random = scheduler.random.fork(name)
       const failed = (cause: unknown): void => {
         const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
         violate({ rule: 'DEFECT', message: `${name}: ${text}` })
       }
-      const work = new CounterWork({ ...parts, name, clock, random, failed, histories })
+      const work = new CounterWork({ ...deps, name, clock, random, failed, histories })
       works.set(host, work)
       work.run(() => run.isOver).catch(failed)
     },

@@ -8,7 +8,7 @@ import { type RaftMembers } from './raft-members.ts'
 import { type SimRaftNode } from './raft-node.ts'
 import { type RaftOperator } from './raft-operator.ts'
 
-export interface DamageParts {
+export interface DamageDeps {
   readonly members: RaftMembers
   readonly operator: RaftOperator
   readonly checker: RaftChecker
@@ -22,11 +22,11 @@ export interface DamageParts {
 }
 
 export class RaftDamage {
-  readonly #parts: DamageParts
+  readonly #deps: DamageDeps
   #hasLostState = false
 
-  constructor(parts: DamageParts) {
-    this.#parts = parts
+  constructor(deps: DamageDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -34,7 +34,7 @@ export class RaftDamage {
    * batches, and the leader is isolated. The affected voter must not help to elect one of the lagging voters.
    */
   loseSynced(): void {
-    const { members, random, voters, cutOff, after } = this.#parts
+    const { members, random, voters, cutOff, after } = this.#deps
     const leader = members.leader()
     const others = voters().filter((node) => node !== leader)
     const victim = others[random.below(others.length)]
@@ -42,12 +42,12 @@ export class RaftDamage {
     const lagging = others.filter((node) => node !== victim).slice(0, others.length / 2)
     for (const node of lagging) cutOff(node, 1000)
     after(1000, () => {
-      if (!victim.isUp() || !this.#parts.operator.canSpareOne()) return
-      this.#parts.count('disks broken')
-      this.#parts.checker.excuse(victim)
-      this.#parts.restart(victim, 20)
+      if (!victim.isUp() || !this.#deps.operator.canSpareOne()) return
+      this.#deps.count('disks broken')
+      this.#deps.checker.excuse(victim)
+      this.#deps.restart(victim, 20)
       victim.disk().loseSynced(random)
-      this.#parts.operator.noteDamage(victim)
+      this.#deps.operator.noteDamage(victim)
       cutOff(leader, 4000)
     })
   }
@@ -58,7 +58,7 @@ export class RaftDamage {
    * spare a voter.
    */
   damageSnapshot(mayLoseState: boolean): void {
-    const { members, operator, checker, random, restart, count } = this.#parts
+    const { members, operator, checker, random, restart, count } = this.#deps
     const nodes = members.all().filter((node) => node.isUp())
     const victim = nodes[random.below(Math.max(1, nodes.length))]
     if (victim === undefined) return

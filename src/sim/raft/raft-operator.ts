@@ -9,7 +9,7 @@ import { type RaftChecker } from './raft-checker.ts'
 import { type RaftMembers } from './raft-members.ts'
 import { type SimRaftNode } from './raft-node.ts'
 
-export interface OperatorParts {
+export interface OperatorDeps {
   readonly members: RaftMembers
   readonly checker: RaftChecker
   readonly random: Random
@@ -20,14 +20,14 @@ export interface OperatorParts {
 }
 
 export class RaftOperator {
-  readonly #parts: OperatorParts
+  readonly #deps: OperatorDeps
   /**
    * Nodes that have lost batches and have not been seen to recover them. A node that is down cannot report this itself.
    */
   readonly #damaged = new Set<SimRaftNode>()
 
-  constructor(parts: OperatorParts) {
-    this.#parts = parts
+  constructor(deps: OperatorDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -35,7 +35,7 @@ export class RaftOperator {
    * moment, so that the change reaches few logs, or only its own.
    */
   changeVoters(): void {
-    const { members, random, cut } = this.#parts
+    const { members, random, cut } = this.#deps
     const leader = members.leader()
     const change = leader && this.#plan(leader.voters())
     if (leader === undefined || change === undefined) return
@@ -45,7 +45,7 @@ export class RaftOperator {
 
   /** Permanently replaces a voter's disk with an empty one. Returns false if the quorum cannot spare a voter. */
   loseDisk(): boolean {
-    const { members, checker, random, replace } = this.#parts
+    const { members, checker, random, replace } = this.#deps
     if (!this.canSpareOne()) return false
     const candidates = members.voters(this.#voters())
     const leader = members.leader()
@@ -71,11 +71,11 @@ export class RaftOperator {
    */
   canSpareOne(): boolean {
     const voters = this.#voters()
-    return voters.voters.length >= 3 && this.#isWhole(voters) && this.#parts.checker.isSettled()
+    return voters.voters.length >= 3 && this.#isWhole(voters) && this.#deps.checker.isSettled()
   }
 
   #plan(voters: VoterSet): VoterChange | undefined {
-    const { members, random } = this.#parts
+    const { members, random } = this.#deps
     const lost = this.#lostVoter(voters)
     if (lost !== undefined) return { api: 'remove-voter', ...lost }
     if (!this.#isWhole(this.#voters())) return undefined
@@ -92,11 +92,11 @@ export class RaftOperator {
 
   /** Returns the committed voter set, regardless of any single leader's view. */
   #voters(): VoterSet {
-    return this.#parts.checker.voters() ?? this.#parts.members.firstVoters
+    return this.#deps.checker.voters() ?? this.#deps.members.firstVoters
   }
 
   #isWhole(voters: VoterSet): boolean {
-    const present = this.#parts.members.voters(voters)
+    const present = this.#deps.members.voters(voters)
     for (const node of this.#damaged)
       if (node.raft()?.isShortOfMark() === false) this.#damaged.delete(node)
     const isShort = present.some((node) => node.raft()?.isShortOfMark() ?? this.#damaged.has(node))
@@ -104,7 +104,7 @@ export class RaftOperator {
   }
 
   #lostVoter(voters: VoterSet): SimRaftNode['key'] | undefined {
-    const present = this.#parts.members.voters(voters)
+    const present = this.#deps.members.voters(voters)
     const lost = voters.voters.find(
       ({ directoryId }) => !present.some(({ key }) => key.directoryId === directoryId),
     )

@@ -215,7 +215,7 @@ class RecoveryRun {
   /** Empty while no controller is active. */
   #partitions(): readonly PlacedPartition[] {
     const image: MetadataImage | undefined = this.#activeController()
-      ?.node?.parts()
+      ?.node?.internals()
       .metadata.current()
     return partitionsOf(image)
   }

@@ -42,7 +42,7 @@ export type ActorModel = Pick<
 > &
   Partial<Pick<LogModel, 'compacted' | 'wrongProducers' | 'needsProducers'>>
 
-export interface ActorParts {
+export interface ActorDeps {
   readonly pass: (ms: number) => Promise<void>
   readonly directory: LogDirectory
   readonly model: ActorModel
@@ -59,7 +59,7 @@ export interface ActorParts {
 
 /** Drives a log until `isStopped` is set or the directory stops accepting writes. */
 export class StorageActor {
-  readonly #parts: ActorParts
+  readonly #deps: ActorDeps
   /** Random stream that only compacted logs use. */
   readonly #keyed: Random
   /** Random stream for secondary decisions, which must not shift the main stream. */
@@ -69,15 +69,15 @@ export class StorageActor {
   #wasCut = false
   isStopped = false
 
-  constructor(parts: ActorParts) {
-    this.#parts = parts
-    this.#keyed = parts.random.fork('keyed')
-    this.#beside = parts.random.fork('beside')
+  constructor(deps: ActorDeps) {
+    this.#deps = deps
+    this.#keyed = deps.random.fork('keyed')
+    this.#beside = deps.random.fork('beside')
   }
 
   /** Resolves when the actor has been stopped or its directory has failed. */
   async run(): Promise<void> {
-    const { directory, model, violated } = this.#parts
+    const { directory, model, violated } = this.#deps
     try {
       let log = await this.#open()
       this.#epoch = Math.max(log.lastEpoch() ?? 0, model.epoch)
@@ -94,7 +94,7 @@ export class StorageActor {
   }
 
   async #open(): Promise<PartitionLog> {
-    const { directory, model, segmentBytes } = this.#parts
+    const { directory, model, segmentBytes } = this.#deps
     if (model.presence === 'gone') {
       model.begin()
       model.presence = 'maybe'
@@ -105,7 +105,7 @@ export class StorageActor {
   }
 
   async #act(log: PartitionLog): Promise<PartitionLog> {
-    const { random, pass, isMetadata, model } = this.#parts
+    const { random, pass, isMetadata, model } = this.#deps
     if (model.compacted !== undefined && this.#keyed.chance(compactShare)) {
       await this.#compact(log)
       return log
@@ -125,7 +125,7 @@ export class StorageActor {
 
   /** Runs a few concurrent appends of mixed sizes. */
   async #append(log: PartitionLog): Promise<void> {
-    const { model, random, count } = this.#parts
+    const { model, random, count } = this.#deps
     if (random.chance(0.03)) this.#epoch += 1
     const appended: Promise<void>[] = []
     for (let left = 1 + random.below(4); left > 0; left--) {
@@ -148,7 +148,7 @@ export class StorageActor {
       appended.push(
         durable.then((durableEnd) => {
           if (durableEnd < end)
-            this.#parts.violated(`an append up to ${end} was acknowledged only up to ${durableEnd}`)
+            this.#deps.violated(`an append up to ${end} was acknowledged only up to ${durableEnd}`)
           model.acknowledge(end)
           count('acknowledged')
         }),
@@ -165,24 +165,24 @@ export class StorageActor {
     const endOffset = log.endOffset()
     const lastEpoch = log.lastEpoch()
     if (lastEpoch === undefined) return false
-    const bytes = producersAfter(this.#parts.model.bytesFrom(endOffset - 1))
+    const bytes = producersAfter(this.#deps.model.bytesFrom(endOffset - 1))
     log.saveProducers({ endOffset, epoch: lastEpoch, bytes })
     return true
   }
 
   #checkProducers(log: PartitionLog): void {
-    const { model, violated } = this.#parts
+    const { model, violated } = this.#deps
     const snapshot = log.producersSnapshot()
     const why = snapshot && model.wrongProducers?.(snapshot)
     if (why !== undefined) violated(`log ${model.index}: ${why}`)
   }
 
   #isToSeek(): boolean {
-    return this.#parts.model.compacted === undefined && this.#beside.chance(seekShare)
+    return this.#deps.model.compacted === undefined && this.#beside.chance(seekShare)
   }
 
   async #seek(log: PartitionLog): Promise<void> {
-    const { model, violated, count } = this.#parts
+    const { model, violated, count } = this.#deps
     const from = model.offsetAt(this.#beside.next())
     const why = await wrongTimes(log, { from, held: model.bytesFrom(from) }, this.#beside)
     if (why !== undefined) violated(`log ${model.index}: ${why}`)
@@ -194,7 +194,7 @@ export class StorageActor {
    * corruption.
    */
   async #readDuring(log: PartitionLog, cut: () => Promise<void>): Promise<void> {
-    const { model, violated, pass } = this.#parts
+    const { model, violated, pass } = this.#deps
     const from = offset(model.offsetAt(this.#beside.next()))
     const held = model.bytesFrom(from)
     const pauseMs = this.#beside.next() * 4
@@ -210,13 +210,13 @@ export class StorageActor {
   }
 
   #isHeld(bytes: Uint8Array, held: Uint8Array, from: Offset): boolean {
-    if (this.#parts.model.compacted === undefined)
+    if (this.#deps.model.compacted === undefined)
       return compareBytes(bytes, held.subarray(0, bytes.length)) === 0
     return firstUnlike(recordsFrom(held, from), recordsFrom(bytes, from)) === undefined
   }
 
   async #read(log: PartitionLog): Promise<void> {
-    const { model, random, violated, count } = this.#parts
+    const { model, random, violated, count } = this.#deps
     const from = offset(
       model.offsetAt(random.chance(0.5) ? random.next() : 1 - random.next() * 0.1),
     )
@@ -232,7 +232,7 @@ export class StorageActor {
   }
 
   async #truncate(log: PartitionLog): Promise<void> {
-    const { model, random, violated, count } = this.#parts
+    const { model, random, violated, count } = this.#deps
     const drawn = model.offsetAt(random.chance(0.3) ? random.next() : 1 - random.next() * 0.2)
     const wanted = offset(Math.max(drawn, model.compacted?.compactedTo ?? 0))
     if (wanted >= log.endOffset()) return
@@ -250,7 +250,7 @@ export class StorageActor {
 
   /** Advances the log start, often to the log end, concurrently with appends and reads. */
   async #moveStart(log: PartitionLog): Promise<void> {
-    const { model, random, violated, count } = this.#parts
+    const { model, random, violated, count } = this.#deps
     const isAll = random.chance(0.2)
     const at = offset(isAll ? log.endOffset() : model.offsetAt(random.next()))
     this.#wasCut = true
@@ -269,7 +269,7 @@ export class StorageActor {
 
   /** Compacts concurrently with appends and reads. */
   async #compact(log: PartitionLog): Promise<void> {
-    const { model, count, clock } = this.#parts
+    const { model, count, clock } = this.#deps
     if (model.compacted === undefined || clock === undefined) return
     const before = log.segments()
     const compacted = model.compacted.compact(log, clock).catch((cause: unknown) => {
@@ -286,7 +286,7 @@ export class StorageActor {
   }
 
   async #restart(log: PartitionLog): Promise<void> {
-    const { model, random, count } = this.#parts
+    const { model, random, count } = this.#deps
     const at = offset(log.endOffset() + random.below(100))
     this.#wasCut = true
     await this.#readDuring(log, async () => {
@@ -299,13 +299,13 @@ export class StorageActor {
   }
 
   async #flush(log: PartitionLog): Promise<void> {
-    const { model, count } = this.#parts
+    const { model, count } = this.#deps
     const mode = model.flush === 'ack' ? 'interval' : 'ack'
     // Until the change is acknowledged, only the weaker guarantee holds.
     model.flush = 'interval'
     const wasKnown = model.isModeKnown
     model.isModeKnown = false
-    await log.configure(plainPolicy(mode, this.#parts.segmentBytes))
+    await log.configure(plainPolicy(mode, this.#deps.segmentBytes))
     model.flush = mode
     // A log that was already in that mode had nothing to checkpoint.
     if (wasKnown) model.keepOnlyNewest()
@@ -315,7 +315,7 @@ export class StorageActor {
   }
 
   async #drop(log: PartitionLog): Promise<PartitionLog> {
-    const { directory, model, count } = this.#parts
+    const { directory, model, count } = this.#deps
     model.presence = 'maybe'
     await this.#readDuring(log, async () => directory.dropLog(topicOf(model.index), partition))
     model.presence = 'gone'

@@ -35,7 +35,7 @@ const gib = 1024 * mib
 const frameBytes = mib
 /** The total size of all active segments. Sealed segments take the same amount again. */
 const diskGib = 16
-const parts = 10
+const intervalCount = 10
 const warmUpMsMax = 10_000
 const retentionIntervalMs = 1000
 
@@ -71,9 +71,9 @@ async function measure(loop: ClosedLoop, durationMs: number): Promise<AppendResu
   const startedAtMs = performance.now()
   loop.startMeasuring()
   const byTenth: number[] = []
-  for (let part = 0, before = 0; part < parts; part++) {
+  for (let part = 0, before = 0; part < intervalCount; part++) {
     const partAtMs = performance.now()
-    await pause(durationMs / parts)
+    await pause(durationMs / intervalCount)
     byTenth.push((loop.bytes - before) / 1e3 / (performance.now() - partAtMs))
     before = loop.bytes
   }

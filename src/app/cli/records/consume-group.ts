@@ -10,7 +10,7 @@ import { requireTopic } from './topic-rules.ts'
 import { visibleBytes } from '../terminal-escape.ts'
 import { wholeNumber } from '../../operations/integers.ts'
 import { positionOf } from '../../operations/positions.ts'
-import { type SchemaLinesParts } from './schema-lines.ts'
+import { type SchemaLinesDeps } from './schema-lines.ts'
 
 /** The options of `sluice consume --group`. `until` and `partition` are listed only so that they can be rejected. */
 export interface MemberOptions {
@@ -79,7 +79,7 @@ interface Printing {
   readonly isolation: Isolation
   readonly countMax: number
   readonly writerFor: (
-    of: Omit<SchemaLinesParts, 'shell'>,
+    of: Omit<SchemaLinesDeps, 'shell'>,
   ) => Promise<(record: Parameters<RecordPrinter>[0]) => Promise<void>>
   /** Aborted by Ctrl-C, or when --timeout expires. */
   readonly signal: AbortSignal

@@ -6,7 +6,7 @@ import { utf8 } from '../../../base/bytes.ts'
 import { CommandError } from '../../operations/failure.ts'
 import { jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
 import { unescaped } from '../shell.ts'
-import { type SchemaLines, type SchemaLinesParts } from './schema-lines.ts'
+import { type SchemaLines, type SchemaLinesDeps } from './schema-lines.ts'
 
 /** Formats one record, without a line ending. */
 export type RecordPrinter = (record: PrintableRecord) => Uint8Array
@@ -23,11 +23,11 @@ export function recordPrinter(format: string): RecordPrinter {
 /** For the `json` format, lazily loads the codec for records with registered schemas. Undefined for other formats. */
 export async function schemaLines(
   format: string,
-  parts: SchemaLinesParts,
+  deps: SchemaLinesDeps,
 ): Promise<SchemaLines | undefined> {
   if (format !== 'json') return undefined
   const { SchemaLines: Lines } = await import('./schema-lines.ts')
-  return new Lines(parts)
+  return new Lines(deps)
 }
 
 const fields: Readonly<Record<string, RecordPrinter>> = {

@@ -20,7 +20,7 @@ import { ReadableRecords } from '../../sdk/readable-records.ts'
 import { type EncodedSides, jsonOf, type PrintableRecord } from '../../operations/json-record.ts'
 import { type Shell } from '../shell.ts'
 
-export interface SchemaLinesParts {
+export interface SchemaLinesDeps {
   readonly client: Client
   readonly shell: Pick<Shell, 'note'>
   readonly topic: string
@@ -34,13 +34,13 @@ const sides = ['key', 'value'] as const
 const maybeBySchema = /SchemaId"|"(key|value)"\s*:\s*(?![\s"n]|\{\s*"base64")/
 
 export class SchemaLines {
-  readonly #parts: SchemaLinesParts
+  readonly #deps: SchemaLinesDeps
   readonly #records: ReadableRecords
   readonly #latest = new Map<Side, Promise<number | undefined>>()
 
-  constructor(parts: SchemaLinesParts) {
-    this.#parts = parts
-    this.#records = new ReadableRecords(parts.client)
+  constructor(deps: SchemaLinesDeps) {
+    this.#deps = deps
+    this.#records = new ReadableRecords(deps.client)
   }
 
   /** Whether `loadSchemas` must be called before `print`. */
@@ -52,7 +52,7 @@ export class SchemaLines {
     for (const bytes of [key, value]) await this.#records.read(bytes)
     const { failure } = this.#records
     if (failure !== undefined && failure.code !== 'SCHEMA_REGISTRY_OFF')
-      this.#parts.shell.note(`Records with schemas are printed as bytes: ${failure.message}`)
+      this.#deps.shell.note(`Records with schemas are printed as bytes: ${failure.message}`)
   }
 
   /** Returns undefined if neither the key nor the value can be decoded with a schema. */
@@ -126,7 +126,7 @@ export class SchemaLines {
 
   /** Returns undefined if the topic has no schema. The line is then rejected like any other invalid line. */
   async #askLatest(side: Side): Promise<number | undefined> {
-    const { client, topic } = this.#parts
+    const { client, topic } = this.#deps
     try {
       return (await client.admin.schemas.version(subjectOf(topic, side))).id
     } catch (cause) {

@@ -38,7 +38,7 @@ export const clusterHandlers = {
     const { nodeId, clusterId, roles, quorum } = node.status()
     const brokers = roles.includes('broker')
       ? []
-      : [...node.parts().metadata.current().brokers.values()]
+      : [...node.internals().metadata.current().brokers.values()]
     const hosts = brokers.flatMap(({ isFenced, endpoints }) =>
       isFenced ? [] : endpoints.map(({ host }) => host),
     )

@@ -121,7 +121,7 @@ export class Surveyor {
   }
 
   #pauseMs(): number {
-    const { brokers, topics } = this.#shared.started.node.parts().metadata.current()
+    const { brokers, topics } = this.#shared.started.node.internals().metadata.current()
     let itemCount = this.#last?.groups.size ?? 0
     for (const { partitions } of topics.values()) itemCount += partitions.length
     return surveyPauseMs({

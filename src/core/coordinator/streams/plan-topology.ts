@@ -37,16 +37,16 @@ interface Sources extends SubtopologySpec {
 }
 
 export function planTopology(topology: TopologySpec, topics: Topics): TopologyPlan {
-  const parts = topology.subtopologies.map((part): Sources => {
+  const subtopologies = topology.subtopologies.map((part): Sources => {
     const read = sourceTopicsOf(part, topics)
     // A table's source topic may double as its changelog.
     const changelogTopics = part.changelogTopics.filter(({ name }) => !read.includes(name))
     return { ...part, changelogTopics, topics: read, isStateful: part.changelogTopics.length > 0 }
   })
-  const own = parts.flatMap((part) => part.repartitionSourceTopics)
-  const changelogs = parts.flatMap((part) => part.changelogTopics)
+  const own = subtopologies.flatMap((part) => part.repartitionSourceTopics)
+  const changelogs = subtopologies.flatMap((part) => part.changelogTopics)
   const named = new Set([
-    ...parts.flatMap((part) => part.topics),
+    ...subtopologies.flatMap((part) => part.topics),
     ...changelogs.map(({ name }) => name),
   ])
   const facts = [...named].sort().map((name) => {
@@ -55,10 +55,10 @@ export function planTopology(topology: TopologySpec, topics: Topics): TopologyPl
   })
   const stopped = { sources: [], missingTopics: [], topicsHash: crc32c(utf8(facts.join('\n'))) }
   const ownNames = new Set(own.map(({ name }) => name))
-  const absent = parts
+  const absent = subtopologies
     .flatMap((part) => part.topics)
     .filter((name) => !ownNames.has(name) && topics.byName(name) === undefined)
-  const silent = parts.find((part) => part.topics.length === 0)
+  const silent = subtopologies.find((part) => part.topics.length === 0)
   if (absent.length > 0 || silent !== undefined) {
     const missing =
       absent.length > 0
@@ -68,11 +68,11 @@ export function planTopology(topology: TopologySpec, topics: Topics): TopologyPl
     return { ...stopped, problem: { type: 'missing-source-topics', detail } }
   }
   try {
-    return { ...stopped, ...planTasks(parts, ownNames, topics) }
+    return { ...stopped, ...planTasks(subtopologies, ownNames, topics) }
   } catch (cause) {
     if (!(cause instanceof TopologyError)) throw cause
     const problem = { type: 'incorrectly-partitioned-topics', detail: cause.message } as const
-    return { ...stopped, sources: sourcesAsMade(parts, topics), problem }
+    return { ...stopped, sources: sourcesAsMade(subtopologies, topics), problem }
   }
 }
 
@@ -80,9 +80,9 @@ export function planTopology(topology: TopologySpec, topics: Topics): TopologyPl
  * Derives the task counts from the existing internal topics, so that an application keeps running its previous tasks
  * after its source topics have grown. Returns none if the application has never run.
  */
-function sourcesAsMade(parts: readonly Sources[], topics: Topics): readonly TaskSource[] {
+function sourcesAsMade(subtopologies: readonly Sources[], topics: Topics): readonly TaskSource[] {
   const countOf = (name: string): number => topics.byName(name)?.partitions.length ?? 0
-  const sources = parts.map(({ id, topics: names, isStateful, ...part }) => {
+  const sources = subtopologies.map(({ id, topics: names, isStateful, ...part }) => {
     const own = [...part.changelogTopics, ...part.repartitionSourceTopics]
     const counts = own.map(({ name }) => countOf(name))
     const taskCount = own.length > 0 ? Math.min(...counts) : Math.max(...names.map(countOf))
@@ -93,17 +93,17 @@ function sourcesAsMade(parts: readonly Sources[], topics: Topics): readonly Task
 
 /** Throws `TopologyError` if a topic does not have the required partition count. */
 function planTasks(
-  parts: readonly Sources[],
+  subtopologies: readonly Sources[],
   ownNames: ReadonlySet<string>,
   topics: Topics,
 ): Omit<TopologyPlan, 'topicsHash'> {
-  const counts = countPartitions(parts, ownNames, topics)
-  const sources = parts.map(({ id, topics: names, isStateful }) => ({
+  const counts = countPartitions(subtopologies, ownNames, topics)
+  const sources = subtopologies.map(({ id, topics: names, isStateful }) => ({
     id,
     taskCount: Math.max(...names.map((name) => counts.get(name) ?? 0)),
     isStateful,
   }))
-  const wanted = parts.flatMap(({ repartitionSourceTopics, changelogTopics }, index) => [
+  const wanted = subtopologies.flatMap(({ repartitionSourceTopics, changelogTopics }, index) => [
     ...repartitionSourceTopics.map((topic) => ({
       ...topic,
       partitionCount: counts.get(topic.name) ?? 1,
@@ -129,22 +129,22 @@ function planTasks(
 
 /** Returns the actual partition count of each source topic and the required count of each repartition topic. */
 function countPartitions(
-  parts: readonly Sources[],
+  subtopologies: readonly Sources[],
   ownNames: ReadonlySet<string>,
   topics: Topics,
 ): ReadonlyMap<string, number> {
   const existing = new Map(
-    parts
+    subtopologies
       .flatMap((part) => part.topics)
       .filter((name) => !ownNames.has(name))
       .map((name) => [name, topics.byName(name)?.partitions.length ?? 0]),
   )
   const planned = planPartitions(
     {
-      internalTopics: parts.flatMap(({ repartitionSourceTopics }) =>
+      internalTopics: subtopologies.flatMap(({ repartitionSourceTopics }) =>
         repartitionSourceTopics.map(({ name, partitionCount }) => ({ name, partitionCount })),
       ),
-      coPartitions: parts.flatMap(({ id, copartitionGroups }) =>
+      coPartitions: subtopologies.flatMap(({ id, copartitionGroups }) =>
         copartitionGroups.map((group) => ({
           operator: `subtopology ${id}`,
           topics: [
@@ -153,7 +153,7 @@ function countPartitions(
           ],
         })),
       ),
-      subtopologies: parts.map((part) => ({
+      subtopologies: subtopologies.map((part) => ({
         sourceTopics: part.topics,
         sinkTopics: part.repartitionSinkTopics,
       })),

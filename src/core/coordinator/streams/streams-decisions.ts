@@ -155,13 +155,13 @@ function refuseMember(
  * run side by side.
  */
 function tasksText({ subtopologies }: TopologySpec): string {
-  const parts = subtopologies.map(
+  const signatures = subtopologies.map(
     ({ id, sourceTopics, sourcePatterns, repartitionSourceTopics }) => {
       const own = repartitionSourceTopics.map(({ name }) => name)
       return [id, [...sourceTopics, ...own].sort(), [...sourcePatterns].sort()]
     },
   )
-  return JSON.stringify(parts)
+  return JSON.stringify(signatures)
 }
 
 /** Returns the member's metadata after the request. Absent fields keep their values. */

@@ -11,42 +11,43 @@ import { type MetadataRecord } from '../records/record.ts'
 /** `topicIds` is derived from the topics, and the snapshot ID holds the offset and epoch. */
 type SnapshotField = Exclude<keyof MetadataImage, 'offset' | 'epoch' | 'topicIds'>
 
-const parts: { readonly [K in SnapshotField]: (image: MetadataImage) => Iterable<MetadataRecord> } =
-  {
-    *features({ features }) {
-      for (const [name, level] of features.entries()) yield { type: 'feature-level', name, level }
-    },
-    *brokers({ brokers }) {
-      for (const broker of brokers.values()) yield* brokerRecords(broker)
-    },
-    *topics({ topics }) {
-      for (const topic of topics.values()) yield* topicRecords(topic)
-    },
-    configs: ({ configs }) => configRecords(configs),
-    quotas: ({ quotas }) => configRecords(quotas),
-    mirrors: ({ mirrors }) => mirrorRecords(mirrors),
-    *acls({ acls }) {
-      for (const acl of acls.values()) yield { type: 'access-control-entry', ...acl }
-    },
-    *users({ users }) {
-      for (const [name, credentials] of users.entries()) {
-        for (const mechanism of scramMechanisms) {
-          const credential = credentials[mechanism]
-          if (credential === undefined) continue
-          yield { type: 'user-scram-credential', name, mechanism, ...credential }
-        }
+const writers: {
+  readonly [K in SnapshotField]: (image: MetadataImage) => Iterable<MetadataRecord>
+} = {
+  *features({ features }) {
+    for (const [name, level] of features.entries()) yield { type: 'feature-level', name, level }
+  },
+  *brokers({ brokers }) {
+    for (const broker of brokers.values()) yield* brokerRecords(broker)
+  },
+  *topics({ topics }) {
+    for (const topic of topics.values()) yield* topicRecords(topic)
+  },
+  configs: ({ configs }) => configRecords(configs),
+  quotas: ({ quotas }) => configRecords(quotas),
+  mirrors: ({ mirrors }) => mirrorRecords(mirrors),
+  *acls({ acls }) {
+    for (const acl of acls.values()) yield { type: 'access-control-entry', ...acl }
+  },
+  *users({ users }) {
+    for (const [name, credentials] of users.entries()) {
+      for (const mechanism of scramMechanisms) {
+        const credential = credentials[mechanism]
+        if (credential === undefined) continue
+        yield { type: 'user-scram-credential', name, mechanism, ...credential }
       }
-    },
-    *nextProducerId({ nextProducerId }) {
-      // A snapshot does not need to know which broker got the last block.
-      const nobody = { brokerId: nodeId(0), brokerEpoch: brokerEpoch(0) }
-      yield { type: 'producer-ids', ...nobody, nextProducerId }
-    },
-  }
+    }
+  },
+  *nextProducerId({ nextProducerId }) {
+    // A snapshot does not need to know which broker got the last block.
+    const nobody = { brokerId: nodeId(0), brokerEpoch: brokerEpoch(0) }
+    yield { type: 'producer-ids', ...nobody, nextProducerId }
+  },
+}
 
 /** Yields the records lazily. The image is immutable, so the caller may pause between them. */
 export function* imageRecords(image: MetadataImage): Generator<MetadataRecord> {
-  for (const part of Object.values(parts)) yield* part(image)
+  for (const part of Object.values(writers)) yield* part(image)
 }
 
 function* configRecords(configs: MetadataImage['configs']): Generator<MetadataRecord> {

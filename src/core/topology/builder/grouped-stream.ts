@@ -124,11 +124,11 @@ type CogroupInput<K, A> = (init: () => A, merge: Merge<K, A>['merge'] | undefine
 
 class CogroupedStream<K, A> implements CogroupedKStream<K, A> {
   readonly #faces: Faces
-  readonly #parts: readonly CogroupInput<K, A>[]
+  readonly #inputs: readonly CogroupInput<K, A>[]
 
   constructor(faces: Faces, parts: readonly CogroupInput<K, A>[]) {
     this.#faces = faces
-    this.#parts = parts
+    this.#inputs = parts
   }
 
   cogroup<V>(
@@ -141,11 +141,11 @@ class CogroupedStream<K, A> implements CogroupedKStream<K, A> {
         ...[init, fn],
         ...(merge === undefined ? [] : [merge]),
       ])
-    return new CogroupedStream(this.#faces, [...this.#parts, part])
+    return new CogroupedStream(this.#faces, [...this.#inputs, part])
   }
 
   aggregate(init: () => A, options: StateStored<A>): KTable<K, A> {
-    const inputs = this.#parts.map((part) => part(init, undefined))
+    const inputs = this.#inputs.map((part) => part(init, undefined))
     return aggregateInputs(this.#faces, inputs, { kind: 'cogroup', ...options })
   }
 
@@ -156,7 +156,7 @@ class CogroupedStream<K, A> implements CogroupedKStream<K, A> {
     return {
       aggregate: (init, options) => {
         const merge = (options as Partial<Merge<K, A>>).merge // only session windows have a merger
-        const inputs = this.#parts.map((part) => part(init, merge))
+        const inputs = this.#inputs.map((part) => part(init, merge))
         const stored = { kind: 'cogroup', window, ...emit, ...options }
         return aggregateInputs(this.#faces, inputs, stored)
       },

@@ -148,7 +148,8 @@ export function suppress<K, V>(options: {
       for (const clock of clocks) ms = Math.max(ms, clock.newestMs)
       return ms
     }
-    const deleteParts = windows?.isSession === true ? partDeleter(buffer, options.key) : undefined
+    const deleteMergedSessions =
+      windows?.isSession === true ? partDeleter(buffer, options.key) : undefined
     let streamTimeMs = -1
     const send = (record: SuppressedRecord<K, V>): void => {
       if (record.value.value !== undefined || !options.swallowsDeletions) context.forward(record)
@@ -158,7 +159,7 @@ export function suppress<K, V>(options: {
       // must not close other windows, whose records are also yet to be reprocessed.
       const timeMs = Math.min(record.timestampMs, newestMs())
       streamTimeMs = Math.max(streamTimeMs, timeMs)
-      deleteParts?.(record, streamTimeMs - options.waitMs)
+      deleteMergedSessions?.(record, streamTimeMs - options.waitMs)
       buffer.hold(options.timeOf(record), record)
       const dueMs = streamTimeMs - options.waitMs
       for (let held = buffer.take(dueMs); held !== undefined; held = buffer.take(dueMs)) send(held)

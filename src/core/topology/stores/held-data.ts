@@ -5,7 +5,7 @@
  */
 import { formatOf, leafOf } from '../../../base/serde.ts'
 
-interface HeldParts {
+interface FormatOptions {
   readonly key: object
   readonly value?: object
   /** The key serde of the right table, by which a foreign-key join orders its subscriptions. */
@@ -18,7 +18,10 @@ interface HeldParts {
  * Builds the format string. `layout` includes the parameters that determine a row's key. Further attributes follow,
  * separated by commas and identified by their first word: `rows with int64, keys text`.
  */
-export function heldData(layout: string, { key, value, foreignKey, starts }: HeldParts): string {
+export function heldData(
+  layout: string,
+  { key, value, foreignKey, starts }: FormatOptions,
+): string {
   const format = value && formatOf(leafOf(value))
   const keyFormat = formatOf(leafOf(key))
   const foreignFormat = foreignKey && formatOf(leafOf(foreignKey))

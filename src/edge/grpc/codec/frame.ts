@@ -177,18 +177,18 @@ export function readHelloAnswer(file: ServiceFile, bytes: Buffer): HelloAnswer {
   return shapeCodec(helloAnswer, file, 'HelloAnswer').read(bytes)
 }
 
-function frame(parts: {
+function frame(fields: {
   readonly correlationId: number
   readonly timeoutMs?: number
   readonly field: number
   readonly body: WireMessage
 }): WireMessage {
-  const { correlationId, timeoutMs = 0, body } = parts
+  const { correlationId, timeoutMs = 0, body } = fields
   const length = intSize(correlationId) + intSize(timeoutMs) + messageSize(body.length)
   return new SizedMessage(length, (writer) => {
     writer.int(field.correlationId, correlationId)
     writer.int(field.timeoutMs, timeoutMs)
-    writer.message(parts.field, body)
+    writer.message(fields.field, body)
   })
 }
 

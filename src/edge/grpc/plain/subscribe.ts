@@ -40,7 +40,7 @@ export interface RecordSink {
   readonly signal: AbortSignal
 }
 
-export interface SubscribeParts {
+export interface SubscribeDeps {
   readonly leaders: PartitionLeaders
   readonly compressor: Compressor
   /** Shared by all subscriptions of a listener. */
@@ -55,7 +55,7 @@ export interface SubscribeParts {
  * ended the subscription, if any.
  */
 export async function subscribe(
-  options: SubscribeParts,
+  options: SubscribeDeps,
   request: wire.SubscribeRequest,
   sink: RecordSink,
 ): Promise<Refusal | undefined> {
@@ -100,7 +100,7 @@ export async function subscribe(
   return refusals.find((refusal) => refusal !== undefined)
 }
 
-interface ReaderOptions extends SubscribeParts {
+interface ReaderOptions extends SubscribeDeps {
   readonly request: wire.SubscribeRequest
   readonly place: TopicPlace
   readonly sink: RecordSink

@@ -11,7 +11,7 @@ import { transactionsTopic } from '../../../core/api/internal-topics.ts'
 import { type ProducerIdentity } from '../../../core/api/producer-ids.ts'
 import { type ListTransactionsResponse } from '../../../core/api/transactions.ts'
 import { type RequestOptions } from '../../ports/transport.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 
 interface AskedAbort {
   readonly marker: ProducerIdentity
@@ -24,17 +24,17 @@ type Coordinated = ListTransactionsResponse['transactions'][number] & { readonly
 
 /** Returns an error if the transaction was not aborted. `writeMarker` appends the marker to this partition. */
 export async function abortByOperator(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   asked: AskedAbort,
   mark: () => Promise<ItemError | undefined>,
 ): Promise<ItemError | undefined> {
-  const before = openTransaction(parts, asked)
+  const before = openTransaction(deps, asked)
   if (!before.ok) return before
-  const timeoutMs = Math.max(1, asked.deadlineAtMs - parts.ports.clock.nowMs())
-  const options = { timeoutMs, signal: parts.background.signal }
-  const found = await findAtCoordinators(parts, asked.marker.producerId, options)
+  const timeoutMs = Math.max(1, asked.deadlineAtMs - deps.ports.clock.nowMs())
+  const options = { timeoutMs, signal: deps.background.signal }
+  const found = await findAtCoordinators(deps, asked.marker.producerId, options)
   if (!found.ok) return found
-  const now = openTransaction(parts, asked)
+  const now = openTransaction(deps, asked)
   if (!now.ok) return now
   const { transactionStart, lastSequence } = before.value
   if (now.value.transactionStart !== transactionStart || now.value.lastSequence !== lastSequence)
@@ -45,13 +45,13 @@ export async function abortByOperator(
   if (found.value?.state === 'ongoing') {
     const { at, transactionalId } = found.value
     const call = { api: 'abort-transaction', request: { transactionalId } } as const
-    const aborted = (await parts.peerLinks.request(at, call, options)) ?? silence(at)
+    const aborted = (await deps.peerLinks.request(at, call, options)) ?? silence(at)
     if (!aborted.ok) return aborted
     return aborted.value.wasOpen ? undefined : isEnding
   }
   if (found.value?.state.startsWith('prepare') === true) return isEnding
   const marked = mark()
-  parts.announcer.flush()
+  deps.announcer.flush()
   return marked
 }
 
@@ -59,7 +59,7 @@ const isEnding = refuse('INVALID_TXN_STATE', 'The coordinator of the transaction
 
 /** Returns the producer, if this broker leads the partition and the producer has an open transaction of this epoch. */
 function openTransaction(
-  { metadata, partitions }: BrokerParts,
+  { metadata, partitions }: BrokerDeps,
   { marker: { producerId, producerEpoch }, topic, partition }: AskedAbort,
 ): Outcome<ActiveProducer> {
   const name = `${topic}-${partition}`
@@ -80,12 +80,12 @@ function openTransaction(
 
 /** Looks up the producer's transaction at all coordinators. Fails unless every coordinator responds. */
 async function findAtCoordinators(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   producerId: number,
   options: RequestOptions,
 ): Promise<Outcome<Coordinated | undefined>> {
   const coordinatorsOf = (): readonly (NodeId | undefined)[] => {
-    const { topicIds, topics } = parts.metadata.current()
+    const { topicIds, topics } = deps.metadata.current()
     const id = topicIds.get(transactionsTopic)
     const partitions = id === undefined ? [] : (topics.get(id)?.partitions ?? [])
     return partitions.map(({ leader }) => leader)
@@ -95,7 +95,7 @@ async function findAtCoordinators(
   let found: Coordinated | undefined
   for (const at of new Set(leaders)) {
     if (at === undefined) return noCoordinator
-    const listed = (await parts.peerLinks.request(at, call, options)) ?? silence(at)
+    const listed = (await deps.peerLinks.request(at, call, options)) ?? silence(at)
     if (!listed.ok) return listed
     const [transaction] = listed.value.transactions
     found ??= transaction && { ...transaction, at }

@@ -19,7 +19,7 @@ import { findCoordinator, withAwaited } from './find-coordinator.ts'
 import { forward } from './forward.ts'
 import { initProducerId } from './init-producer-id.ts'
 import { listOffsets } from './list-offsets.ts'
-import { type AnsweringParts } from './answering-parts.ts'
+import { type HandlerDeps } from './answering-parts.ts'
 import { alterReplicaLogDirs, describeLogDirs } from './log-dirs.ts'
 import { metadata } from './metadata.ts'
 import { offsetForLeaderEpoch } from './offset-for-leader-epoch.ts'
@@ -32,7 +32,7 @@ import { type RegistryApi } from '../../../core/api/schemas.ts'
 type HandlerOutcome<A extends ApiName> = Outcome<Apis[A]['response']>
 
 type Handler<A extends ApiName> = (
-  parts: AnsweringParts,
+  deps: HandlerDeps,
   request: Apis[A]['request'],
   context: RequestContext,
 ) => HandlerOutcome<A> | Promise<HandlerOutcome<A>>
@@ -45,10 +45,10 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'delete-records': deleteRecords,
   'restore-records': restoreRecords,
   'describe-producers': describeProducers,
-  'init-producer-id': async (parts, request, context) =>
+  'init-producer-id': async (deps, request, context) =>
     request.transactionalId === undefined
-      ? initProducerId(parts, context)
-      : parts.transactions.init(
+      ? initProducerId(deps, context)
+      : deps.transactions.init(
           {
             timeoutMs: request.transactionTimeoutMs ?? 60_000,
             ...request,
@@ -67,8 +67,8 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'fetch-offsets': ofGroups('fetch-offsets'),
   'delete-offsets': ofGroups('delete-offsets'),
   'describe-groups': ofGroups('describe-groups'),
-  'list-groups': async (parts, request, context) =>
-    withAwaited(parts, 'group', await parts.groups.handle('list-groups', request, context)),
+  'list-groups': async (deps, request, context) =>
+    withAwaited(deps, 'group', await deps.groups.handle('list-groups', request, context)),
   'delete-groups': ofGroups('delete-groups'),
   'share-group-heartbeat': ofGroups('share-group-heartbeat'),
   'describe-share-offsets': ofGroups('describe-share-offsets'),
@@ -84,11 +84,11 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'add-offsets-to-transaction': ofTransactions('add-offsets-to-transaction'),
   'end-transaction': ofTransactions('end-transaction'),
   'describe-transactions': ofTransactions('describe-transactions'),
-  'list-transactions': async (parts, request, context) =>
+  'list-transactions': async (deps, request, context) =>
     withAwaited(
-      parts,
+      deps,
       'transaction',
-      await parts.transactions.handle('list-transactions', request, context),
+      await deps.transactions.handle('list-transactions', request, context),
     ),
   'abort-transaction': ofTransactions('abort-transaction'),
   'register-schema': ofSchemas('register-schema'),
@@ -133,13 +133,13 @@ const handlerOf: { readonly [A in ApiName]?: Handler<A> } = handlers
 
 /** Handlers run in call order up to their first `await`. */
 export async function answer<A extends ApiName>(
-  parts: AnsweringParts,
+  deps: HandlerDeps,
   api: A,
   request: Apis[A]['request'],
   context: RequestContext,
 ): Promise<HandlerOutcome<A>> {
   const handler: (typeof handlerOf)[A] = handlerOf[api]
-  if (handler !== undefined) return handler(parts, request, context)
-  if (operationOf(api).viaBrokers === true) return forward(parts, api, request, context)
+  if (handler !== undefined) return handler(deps, request, context)
+  if (operationOf(api).viaBrokers === true) return forward(deps, api, request, context)
   return refuse('INVALID_REQUEST', `brokers do not serve ${api}`)
 }

@@ -5,12 +5,12 @@
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
 import { type TransactionCoordinator } from '../../coordinator/transaction-coordinator.ts'
 import { type Mirrors } from '../../mirror/mirrors.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { type ShareKeeper } from '../share/share-keeper.ts'
 import { type ShareLeader } from '../share/share-leader.ts'
 
 /** Adds the coordinators, which are built on top of the broker's other components. */
-export interface AnsweringParts extends BrokerParts {
+export interface HandlerDeps extends BrokerDeps {
   readonly transactionTimeoutMsMax: number
   readonly mirrors: Mirrors
   readonly groups: GroupCoordinator

@@ -12,7 +12,7 @@ import { type RequestContext } from '../../../core/api/request-context.ts'
 import { dynamicSetting } from '../../../core/config/effective-config.ts'
 import { knowsExtensions } from '../../../core/metadata/features.ts'
 import { countMachines } from '../../../core/metadata/machines.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { forward } from './forward.ts'
 
 /** How long to wait for created topics to appear in this broker's image. */
@@ -21,21 +21,21 @@ const internalPrefix = '__'
 
 /** The topics that a metadata request should create. */
 export function topicsToCreate(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   { topics, createsNothing }: MetadataRequest,
 ): readonly NewTopic[] {
   if (typeof topics === 'string' || createsNothing === true) return []
-  const image = parts.metadata.current()
+  const image = deps.metadata.current()
   const missing = topics.filter((name) => !image.topicIds.has(name))
-  const isOn = (): boolean => dynamicSetting(image, parts.viewer, 'auto.create.topics.enable')
+  const isOn = (): boolean => dynamicSetting(image, deps.viewer, 'auto.create.topics.enable')
   const isWanted = missing.includes(scheduledTopic) && knowsExtensions(image)
-  const own = isWanted ? [newScheduledTopic(parts)] : []
+  const own = isWanted ? [newScheduledTopic(deps)] : []
   if (missing.length === 0 || !isOn()) return own
   const names = [...new Set(missing)].filter((name) => !name.startsWith(internalPrefix))
   return [...own, ...names.map((name) => ({ name, configs: {} }))].slice(0, adminEntryCountMax)
 }
 
-function newScheduledTopic({ viewer: { settings }, metadata }: BrokerParts): NewTopic {
+function newScheduledTopic({ viewer: { settings }, metadata }: BrokerDeps): NewTopic {
   const machineCount = countMachines(metadata.current().brokers.values())
   return {
     name: scheduledTopic,
@@ -54,21 +54,21 @@ function newScheduledTopic({ viewer: { settings }, metadata }: BrokerParts): New
 
 /** Creates topics and waits until they are in this broker's image. Returns the errors by topic name. */
 export async function createTopics(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   topics: readonly NewTopic[],
   context: Pick<RequestContext, 'deadlineAtMs' | 'signal' | 'onTopicMade'>,
 ): Promise<ReadonlyMap<string, ItemError>> {
   const names = topics.map(({ name }) => name)
-  const outcome = await forward(parts, 'create-topics', { topics, validateOnly: false }, context)
+  const outcome = await forward(deps, 'create-topics', { topics, validateOnly: false }, context)
   if (!outcome.ok) return new Map(names.map((name) => [name, outcome]))
   const refused = new Map<string, ItemError>()
   for (const { name, error } of outcome.value.topics)
     if (error === undefined) context.onTopicMade?.(name)
     else if (error.code !== 'TOPIC_ALREADY_EXISTS') refused.set(name, error)
   const made = names.filter((name) => !refused.has(name))
-  const { clock } = parts.ports
-  await parts.metadata.published.until(
-    () => made.every((name) => parts.metadata.current().topicIds.has(name)),
+  const { clock } = deps.ports
+  await deps.metadata.published.until(
+    () => made.every((name) => deps.metadata.current().topicIds.has(name)),
     { ...(context.signal && { signal: context.signal }), timeout: { clock, ms: learnMsMax } },
   )
   return refused

@@ -11,7 +11,7 @@ import {
 import { refuse, type ErrorCode, type Outcome } from '../../../core/api/error-code.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { knowsEnd, leaderRefusal } from './leader-refusal.ts'
 import { notHosted } from './not-hosted.ts'
@@ -20,22 +20,22 @@ type DeletionEntry = DeleteRecordsRequest['partitions'][number]
 type DeletionError = NonNullable<DeletedRecords['error']>
 
 export async function deleteRecords(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: DeleteRecordsRequest,
   context: RequestContext,
 ): Promise<Outcome<DeleteRecordsResponse>> {
-  const { clock } = parts.ports
+  const { clock } = deps.ports
   const deadlineAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
-  if (!parts.purgatory.hasRoom('look'))
+  if (!deps.purgatory.hasRoom('look'))
     return refuse('THROTTLED', 'too many requests are pending on this broker')
   const partitions = await Promise.all(
     request.partitions.map(async (asked) => {
       const { topicId, partition } = asked
-      const hosted = parts.partitions.find(asked)
+      const hosted = deps.partitions.find(asked)
       const error =
         hosted === undefined
-          ? notHosted(parts, asked)
-          : await deleteFrom(parts, hosted, { asked, until: { ...context, deadlineAtMs } })
+          ? notHosted(deps, asked)
+          : await deleteFrom(deps, hosted, { asked, until: { ...context, deadlineAtMs } })
       const ofReplicas = hosted?.state.leader()?.lowWatermark() ?? 0
       const lowWatermark = offset(Math.min(ofReplicas, hosted?.firstOffset() ?? 0))
       return { topicId, partition, lowWatermark, ...(error !== undefined && { error }) }
@@ -45,20 +45,20 @@ export async function deleteRecords(
 }
 
 async function deleteFrom(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   hosted: HostedPartition,
   call: { readonly asked: DeletionEntry; readonly until: RequestContext },
 ): Promise<DeletionError | undefined> {
-  const refused = refusalOf(parts, hosted, call.asked)
+  const refused = refusalOf(deps, hosted, call.asked)
   if (refused !== undefined) return refused
   const { before } = call.asked
   const start = before === 'high-watermark' ? hosted.state.highWatermark() : before
-  return moveStart(parts, hosted, { start, until: call.until })
+  return moveStart(deps, hosted, { start, until: call.until })
 }
 
 /** Advances the first offset of a locally led partition to `start`, which must be committed. */
 export async function moveStart(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   hosted: HostedPartition,
   { start, until }: { readonly start: Offset; readonly until: RequestContext },
 ): Promise<DeletionError | undefined> {
@@ -84,22 +84,22 @@ export async function moveStart(
       return failure('KAFKA_STORAGE_ERROR', `${nameOf(hosted)}: ${cause.message}`)
     }
     const where = { topic: hosted.topicName, partition: hosted.partition, from, to: start }
-    parts.ports.telemetry.log('info', 'records-deleted', where)
-    parts.announcer.moved(hosted)
-    parts.announcer.flush()
+    deps.ports.telemetry.log('info', 'records-deleted', where)
+    deps.announcer.moved(hosted)
+    deps.announcer.flush()
   }
-  return takenInSync(parts, hosted, { start, until })
+  return takenInSync(deps, hosted, { start, until })
 }
 
 function refusalOf(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   hosted: HostedPartition,
   { before }: DeletionEntry,
 ): DeletionError | undefined {
   const name = nameOf(hosted)
-  const code = leaderRefusal(parts, hosted)
+  const code = leaderRefusal(deps, hosted)
   if (code !== undefined) return failure(code, `${name} is not led by this broker`)
-  const readOnly = parts.appender.readOnly(hosted)
+  const readOnly = deps.appender.readOnly(hosted)
   if (readOnly !== undefined) return failure(readOnly.code, readOnly.message)
   if (hosted.config()['cleanup.policy'] === 'compact')
     return failure(
@@ -119,7 +119,7 @@ function refusalOf(
 
 /** Waits until every replica that can become leader has advanced its log start offset to `start`. */
 async function takenInSync(
-  { purgatory }: BrokerParts,
+  { purgatory }: BrokerDeps,
   hosted: HostedPartition,
   { start, until }: { readonly start: Offset; readonly until: RequestContext },
 ): Promise<DeletionError | undefined> {

@@ -14,20 +14,19 @@ import { describeQuotas, quotaEntityOf } from '../../../core/config/client-quota
 import { describeNodeConfig, describeTopicConfig } from '../../../core/config/effective-config.ts'
 import { describeGroupConfig } from '../../../core/config/group-settings.ts'
 import { settledReplicas } from '../../../core/metadata/image/move.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { knowsPresent } from './not-hosted.ts'
 
 const nobody = -1
 
 export function describeConfigs(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: DescribeConfigsRequest,
 ): Outcome<DescribeConfigsResponse> {
-  if (!knowsPresent(parts))
-    return refuse('NOT_READY', `broker ${parts.identity.nodeId} is starting`)
-  const asked = [...request.resources, ...entitiesOf(parts, request)]
+  if (!knowsPresent(deps)) return refuse('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
+  const asked = [...request.resources, ...entitiesOf(deps, request)]
   const resources = asked.map((resource) => {
-    const described = describe(parts, resource)
+    const described = describe(deps, resource)
     return 'code' in described
       ? { resource, error: described, entries: [] }
       : { resource, entries: described }
@@ -37,7 +36,7 @@ export function describeConfigs(
 
 /** Lists all entities with quotas, or only the client entities. An entity without a name is the default. */
 function entitiesOf(
-  { metadata }: BrokerParts,
+  { metadata }: BrokerDeps,
   { allClients, allQuotas }: DescribeConfigsRequest,
 ): readonly ConfigResource[] {
   if (allClients !== true && allQuotas !== true) return []
@@ -45,12 +44,9 @@ function entitiesOf(
   return allQuotas === true ? entities : entities.filter(({ type }) => type === 'client')
 }
 
-function describe(
-  parts: BrokerParts,
-  resource: ConfigResource,
-): readonly ConfigEntry[] | ItemError {
-  const image = parts.metadata.current()
-  const { nodeId } = parts.identity
+function describe(deps: BrokerDeps, resource: ConfigResource): readonly ConfigEntry[] | ItemError {
+  const image = deps.metadata.current()
+  const { nodeId } = deps.identity
   switch (resource.type) {
     case 'topic': {
       const { name } = resource
@@ -60,22 +56,22 @@ function describe(
       if (first === undefined)
         return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `there is no topic ${name}` }
       const replicaCount = settledReplicas(first).length
-      return describeTopicConfig(image, parts.viewer, { name, replicaCount })
+      return describeTopicConfig(image, deps.viewer, { name, replicaCount })
     }
     case 'broker':
       return resource.name === String(nodeId)
-        ? describeNodeConfig(image, parts.viewer)
+        ? describeNodeConfig(image, deps.viewer)
         : {
             code: 'INVALID_REQUEST',
             message: `this is broker ${nodeId}: send the request to broker ${resource.name}`,
           }
     case 'cluster':
       // Only cluster-wide dynamic settings, with the values for a broker without overrides.
-      return describeNodeConfig(image, { ...parts.viewer, nodeId: nobody }).filter(
+      return describeNodeConfig(image, { ...deps.viewer, nodeId: nobody }).filter(
         ({ isReadOnly }) => !isReadOnly,
       )
     case 'group':
-      return describeGroupConfig(image, parts.viewer, resource.name)
+      return describeGroupConfig(image, deps.viewer, resource.name)
     case 'client':
     case 'user':
     case 'ip':

@@ -5,22 +5,22 @@ import {
   type DescribeProducersResponse,
 } from '../../../core/api/describe-producers.ts'
 import { type Outcome } from '../../../core/api/error-code.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { notHosted } from './not-hosted.ts'
 
 export function describeProducers(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   { partitions }: DescribeProducersRequest,
 ): Outcome<DescribeProducersResponse> {
-  return { ok: true, value: { partitions: partitions.map((asked) => answer(parts, asked)) } }
+  return { ok: true, value: { partitions: partitions.map((asked) => answer(deps, asked)) } }
 }
 
 function answer(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   asked: DescribeProducersRequest['partitions'][number],
 ): DescribedProducers {
-  const hosted = parts.partitions.find(asked)
-  if (hosted === undefined) return { ...asked, error: notHosted(parts, asked), producers: [] }
+  const hosted = deps.partitions.find(asked)
+  if (hosted === undefined) return { ...asked, error: notHosted(deps, asked), producers: [] }
   const producers = hosted.producers.describe()
   if (producers !== undefined) return { ...asked, producers }
   const message = `${hosted.topicName}-${asked.partition} is still loading its producer state`

@@ -25,7 +25,7 @@ import {
 } from '../../../core/record/batch-header.ts'
 import { readRecords } from '../../../core/record/batch-reader.ts'
 import { decodeControlRecord } from '../../../core/record/control-record.ts'
-import { type AnsweringParts } from './answering-parts.ts'
+import { type HandlerDeps } from './answering-parts.ts'
 
 /** A request reads at most this many of the latest metadata records, in chunks. That takes a few hundred ms. */
 const recordCountMax = 200_000
@@ -33,16 +33,16 @@ const recordCountMax = 200_000
 const eventCountMax = 200
 
 export async function explain(
-  parts: AnsweringParts,
+  deps: HandlerDeps,
   request: ExplainRequest,
   context: RequestContext,
 ): Promise<Outcome<ExplainResponse>> {
   const { type, name } = request
-  if (type === 'group') return parts.groups.explain(name, context)
-  if (type === 'transaction') return parts.transactions.explain(name, context)
-  const { events, partialSinceMs } = await readHistory(parts, historianOf(parts, request), context)
+  if (type === 'group') return deps.groups.explain(name, context)
+  if (type === 'transaction') return deps.transactions.explain(name, context)
+  const { events, partialSinceMs } = await readHistory(deps, historianOf(deps, request), context)
   // Clients interpret an empty list as a resource that does not exist.
-  if (events.length > 0 || partialSinceMs === undefined || !exists(parts, request))
+  if (events.length > 0 || partialSinceMs === undefined || !exists(deps, request))
     return { ok: true, value: { events } }
   const subject = type === 'controller' ? 'the controller' : `${type} ${name}`
   const what = `no change to ${subject} is recorded since this time; earlier events are no longer available`
@@ -50,13 +50,13 @@ export async function explain(
   return { ok: true, value: { events: [{ atMs: partialSinceMs, what, why }] } }
 }
 
-function exists({ metadata }: AnsweringParts, { type, name }: ExplainRequest): boolean {
+function exists({ metadata }: HandlerDeps, { type, name }: ExplainRequest): boolean {
   const { topicIds, brokers } = metadata.current()
   if (type === 'topic') return topicIds.has(name)
   return type === 'controller' || brokers.has(nodeId(Number(name)))
 }
 
-function historianOf({ metadata }: AnsweringParts, { type, name }: ExplainRequest): Historian {
+function historianOf({ metadata }: HandlerDeps, { type, name }: ExplainRequest): Historian {
   if (type === 'controller') return new ControllerHistorian()
   if (type === 'topic') return new TopicHistorian(name, metadata.current().topicIds.get(name))
   return new BrokerHistorian(nodeId(Number(name)))
@@ -64,7 +64,7 @@ function historianOf({ metadata }: AnsweringParts, { type, name }: ExplainReques
 
 /** If only part of the log was read, `partialSinceMs` is the time of the first entry that was read. */
 async function readHistory(
-  { metadata, readMetadataLog, ports }: AnsweringParts,
+  { metadata, readMetadataLog, ports }: HandlerDeps,
   historian: Historian,
   { deadlineAtMs }: RequestContext,
 ): Promise<{ readonly events: readonly PastEvent[]; readonly partialSinceMs?: number }> {

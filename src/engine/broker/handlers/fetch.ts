@@ -19,7 +19,7 @@ import { hideAborted, withMarkers } from '../../../core/replica/hide-aborted.ts'
 import { type AbortedRange } from '../../../core/replica/transactions.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type LogRead } from '../../storage/log-query.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type OldQuery, type OldRead } from '../../partitions/old-records.ts'
 import { notHosted } from './not-hosted.ts'
@@ -30,34 +30,34 @@ const roomShareMin = 1 / 8
 const readsTogetherMax = 8
 
 export async function fetch(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: FetchRequest,
   context: RequestContext,
 ): Promise<Outcome<FetchResponse>> {
-  const deadlineAtMs = Math.min(context.deadlineAtMs, parts.ports.clock.nowMs() + request.waitMsMax)
-  const mayWait = parts.purgatory.hasRoom('look')
+  const deadlineAtMs = Math.min(context.deadlineAtMs, deps.ports.clock.nowMs() + request.waitMsMax)
+  const mayWait = deps.purgatory.hasRoom('look')
   for (;;) {
-    const seen = seenNow(parts, request)
-    const arrivals = parts.tiers && arrivalsNow(parts, request)
-    const partitions = await readAll(parts, request)
-    const isOver = context.signal?.aborted === true || parts.ports.clock.nowMs() >= deadlineAtMs
+    const seen = seenNow(deps, request)
+    const arrivals = deps.tiers && arrivalsNow(deps, request)
+    const partitions = await readAll(deps, request)
+    const isOver = context.signal?.aborted === true || deps.ports.clock.nowMs() >= deadlineAtMs
     if (isOver || !mayWait || isEnough(partitions, request)) {
       return { ok: true, value: { partitions } }
     }
     const { isolation } = request
     const { signal } = context
-    const isInTime = await waitForNews(parts, { seen, arrivals, signal, deadlineAtMs, isolation })
-    if (!isInTime) return { ok: true, value: { partitions: await readAll(parts, request) } }
+    const isInTime = await waitForNews(deps, { seen, arrivals, signal, deadlineAtMs, isolation })
+    if (!isInTime) return { ok: true, value: { partitions: await readAll(deps, request) } }
   }
 }
 
 /**
  * Captures how far each partition is readable before the read, so that the wait detects records that arrive during it.
  */
-function seenNow(parts: BrokerParts, request: FetchRequest): ReadonlyMap<HostedPartition, Offset> {
+function seenNow(deps: BrokerDeps, request: FetchRequest): ReadonlyMap<HostedPartition, Offset> {
   const seen = new Map<HostedPartition, Offset>()
   for (const entry of request.partitions) {
-    const hosted = parts.partitions.find(entry)
+    const hosted = deps.partitions.find(entry)
     if (hosted === undefined) continue
     const end = endOf(hosted, request)
     seen.set(hosted, entry.fetchOffset > end ? entry.fetchOffset : end)
@@ -67,12 +67,12 @@ function seenNow(parts: BrokerParts, request: FetchRequest): ReadonlyMap<HostedP
 
 /** Captures the `arrivalCount` of each tiered partition before the read, for the same reason. */
 function arrivalsNow(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: FetchRequest,
 ): ReadonlyMap<HostedPartition, number> {
   const arrivals = new Map<HostedPartition, number>()
   for (const entry of request.partitions) {
-    const hosted = parts.partitions.find(entry)
+    const hosted = deps.partitions.find(entry)
     const old = hosted?.old()
     if (hosted !== undefined && old !== undefined && entry.fetchOffset < endOf(hosted, request))
       arrivals.set(hosted, old.arrivalCount)
@@ -92,7 +92,7 @@ function isEnough(partitions: readonly PartitionFetched[], request: FetchRequest
 
 /** Resolves with true when there are records after `seen`, or with false at the deadline or on cancellation. */
 async function waitForNews(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   wait: {
     readonly seen: ReadonlyMap<HostedPartition, Offset>
     readonly arrivals: ReadonlyMap<HostedPartition, number> | undefined
@@ -107,7 +107,7 @@ async function waitForNews(
     (arrivals?.has(hosted) === true && arrivals.get(hosted) !== hosted.old()?.arrivalCount)
   if ([...seen.keys()].some(isNews)) return true
   return new Promise((resolve) => {
-    parts.purgatory.parkLook({
+    deps.purgatory.parkLook({
       partitions: [...seen.keys()],
       deadlineAtMs,
       ...(signal !== undefined && { signal }),
@@ -146,10 +146,10 @@ interface AnswerRoom {
  * each partition and waits for all of them.
  */
 async function readAll(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: FetchRequest,
 ): Promise<readonly PartitionFetched[]> {
-  const fetchBytesMax = dynamicSetting(parts.metadata.current(), parts.viewer, 'fetch.max.bytes')
+  const fetchBytesMax = dynamicSetting(deps.metadata.current(), deps.viewer, 'fetch.max.bytes')
   const bytesMax = Math.min(request.bytesMax, fetchBytesMax)
   const room: AnswerRoom = { bytesMax, bytesLeft: bytesMax }
   const fetched: PartitionFetched[] = []
@@ -158,31 +158,30 @@ async function readAll(
   for (const entry of request.partitions) {
     const surelyFits = wanted.bytes + entry.bytesMax <= room.bytesLeft
     if (wanted.count === readsTogetherMax || (wanted.count > 0 && !surelyFits)) {
-      for (const one of await readTogether(parts, request, { looks, room })) fetched.push(one)
+      for (const one of await readTogether(deps, request, { looks, room })) fetched.push(one)
       looks = []
       wanted = { count: 0, bytes: 0 }
     }
-    const look = lookAt(parts, request, entry)
+    const look = lookAt(deps, request, entry)
     if (look === undefined) continue
     looks.push(look)
     if (look.upTo === undefined) continue
     wanted.count += 1
     wanted.bytes += entry.bytesMax
   }
-  for (const one of await readTogether(parts, request, { looks, room })) fetched.push(one)
+  for (const one of await readTogether(deps, request, { looks, room })) fetched.push(one)
   return fetched
 }
 
 /** Returns undefined if the partition has nothing to report. */
 function lookAt(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: FetchRequest,
   entry: PartitionFetch,
 ): FirstLook | undefined {
-  const hosted = parts.partitions.find(entry)
-  if (hosted !== undefined && request.isolation === 'committed')
-    resignIfUnsure(parts, hosted, entry)
-  const error = refusalOf(parts, hosted, entry)
+  const hosted = deps.partitions.find(entry)
+  if (hosted !== undefined && request.isolation === 'committed') resignIfUnsure(deps, hosted, entry)
+  const error = refusalOf(deps, hosted, entry)
   if (hosted === undefined) return { entry, ...(error && { error }) }
   if (error !== undefined) return { entry, hosted, error }
   const upTo = endOf(hosted, request)
@@ -193,15 +192,15 @@ function lookAt(
   }
   if (request.isolation === 'uncommitted') return { entry, hosted, upTo }
   const unsure = hosted.producers.unsureFrom(entry.fetchOffset)
-  if (unsure === entry.fetchOffset) return { entry, hosted, error: unsureAt(parts, hosted, unsure) }
+  if (unsure === entry.fetchOffset) return { entry, hosted, error: unsureAt(deps, hosted, unsure) }
   const sure = offset(Math.min(upTo, unsure ?? upTo))
   return { entry, hosted, upTo: sure, aborted: hosted.producers.abortedIn(entry.fetchOffset, sure) }
 }
 
 /** Rejects a read of records whose marker may lie in a corrupt range, like a read of the range itself. */
-function unsureAt(parts: BrokerParts, hosted: HostedPartition, at: Offset): ItemError {
+function unsureAt(deps: BrokerDeps, hosted: HostedPartition, at: Offset): ItemError {
   const what = `offset ${at} may belong to an aborted transaction whose marker is corrupt on disk`
-  if (!parts.storage.readFailed(hosted, new StorageFault('corrupt', what)))
+  if (!deps.storage.readFailed(hosted, new StorageFault('corrupt', what)))
     return { code: 'KAFKA_STORAGE_ERROR', message: what }
   return lostForGood(what)
 }
@@ -215,13 +214,13 @@ function lostForGood(what: string): ItemError {
  * A corrupt range may hide the marker of earlier records, so this leader could mistake an aborted transaction for part
  * of the producer's next one. It resigns before serving those records, rather than when the consumer reaches the range.
  */
-function resignIfUnsure(parts: BrokerParts, hosted: HostedPartition, entry: PartitionFetch): void {
+function resignIfUnsure(deps: BrokerDeps, hosted: HostedPartition, entry: PartitionFetch): void {
   const isBefore = hosted.log.damagedRanges().some(({ first }) => entry.fetchOffset < first)
-  if (isBefore && hosted.state.leader() !== undefined) parts.storage.considerDamage(hosted)
+  if (isBefore && hosted.state.leader() !== undefined) deps.storage.considerDamage(hosted)
 }
 
 async function readTogether(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: FetchRequest,
   { looks, room }: { readonly looks: readonly FirstLook[]; readonly room: AnswerRoom },
 ): Promise<readonly PartitionFetched[]> {
@@ -230,7 +229,7 @@ async function readTogether(
     looks.map(async ({ entry, hosted, upTo }) =>
       hosted === undefined || upTo === undefined || !hasRoom
         ? undefined
-        : readOne(parts, hosted, { entry, upTo, bytesMax: room.bytesLeft }),
+        : readOne(deps, hosted, { entry, upTo, bytesMax: room.bytesLeft }),
     ),
   )
   return looks.flatMap(({ entry, hosted, error, upTo, aborted }, index) => {
@@ -252,7 +251,7 @@ async function readTogether(
 }
 
 async function readOne(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   hosted: HostedPartition,
   what: { readonly entry: PartitionFetch; readonly upTo: Offset; readonly bytesMax: number },
 ): Promise<LogRead | OldRead | ItemError> {
@@ -275,7 +274,7 @@ async function readOne(
     // The local log start offset may have passed these records during the read.
     const passed = readOld(hosted, query)
     if (passed !== undefined) return passed
-    if (!parts.storage.readFailed(hosted, cause))
+    if (!deps.storage.readFailed(hosted, cause))
       return { code: 'KAFKA_STORAGE_ERROR', message: cause.message }
     return lostForGood(`offset ${entry.fetchOffset} is corrupt on disk`)
   }
@@ -306,11 +305,11 @@ function shown(
 }
 
 function refusalOf(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   hosted: HostedPartition | undefined,
   entry: PartitionFetch,
 ): ItemError | undefined {
-  if (hosted === undefined) return notHosted(parts, entry)
+  if (hosted === undefined) return notHosted(deps, entry)
   const name = `${hosted.topicName}-${hosted.partition}`
   const verdict = hosted.state.checkEpoch(entry.leaderEpoch)
   if (verdict !== 'right')
@@ -318,8 +317,8 @@ function refusalOf(
       code: verdict,
       message: `${name} is not led by this broker in the requested leader epoch`,
     }
-  if (!parts.standing.isServing()) {
-    return { code: 'NOT_LEADER_OR_FOLLOWER', message: `broker ${parts.identity.nodeId} is fenced` }
+  if (!deps.standing.isServing()) {
+    return { code: 'NOT_LEADER_OR_FOLLOWER', message: `broker ${deps.identity.nodeId} is fenced` }
   }
   const [start, end] = [hosted.firstOffset(), hosted.log.endOffset()]
   // An offset between the high watermark and the log end offset is valid. The consumer waits for it to be committed.

@@ -19,7 +19,7 @@ import { type RequestContext } from '../../../core/api/request-context.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
 import { type TopicImage } from '../../../core/metadata/image/image.ts'
 import { countMachines } from '../../../core/metadata/machines.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { forward } from './forward.ts'
 
 /** Each coordinator's topic, and the prefix of its partition count and replication factor settings. */
@@ -35,12 +35,11 @@ type Found = FindCoordinatorResponse['coordinators'][number]
 
 /** Responds from this broker's image. Other brokers may learn of a new coordinator sooner. */
 export async function findCoordinator(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   { type, keys }: FindCoordinatorRequest,
   context: RequestContext,
 ): Promise<Outcome<FindCoordinatorResponse>> {
-  const topic =
-    coordinatorTopic(parts, type) ?? (await createCoordinatorTopic(parts, type, context))
+  const topic = coordinatorTopic(deps, type) ?? (await createCoordinatorTopic(deps, type, context))
   if (!('id' in topic)) return topic
   const coordinators = keys.map((key): Found => {
     const nodeId = topic.partitions[coordinatorPartition(key, topic.partitions.length)]?.leader
@@ -53,7 +52,7 @@ export async function findCoordinator(
 
 /** The internal topic of a coordinator type, or undefined if it does not exist yet. */
 export function coordinatorTopic(
-  { metadata }: BrokerParts,
+  { metadata }: BrokerDeps,
   type: CoordinatorType,
 ): TopicImage | undefined {
   const image = metadata.current()
@@ -67,12 +66,12 @@ export function coordinatorTopic(
  * list would otherwise look complete.
  */
 export function withAwaited<T extends { readonly awaitedBrokers?: readonly NodeId[] }>(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   type: CoordinatorType,
   listed: Outcome<T>,
 ): Outcome<T> {
-  const { brokers } = parts.metadata.current()
-  const awaited = (coordinatorTopic(parts, type)?.partitions ?? []).flatMap(
+  const { brokers } = deps.metadata.current()
+  const awaited = (coordinatorTopic(deps, type)?.partitions ?? []).flatMap(
     ({ leader, replicas }) => {
       if (leader !== undefined) return []
       const down = replicas.filter((id) => brokers.get(id)?.isFenced !== false)
@@ -85,11 +84,11 @@ export function withAwaited<T extends { readonly awaitedBrokers?: readonly NodeI
 
 /** Creates the topic and waits until it is in this broker's image. Another broker may create it concurrently. */
 export async function createCoordinatorTopic(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   type: CoordinatorType,
   context: RequestContext,
 ): Promise<TopicImage | Refusal> {
-  const { metadata, ports, viewer } = parts
+  const { metadata, ports, viewer } = deps
   const { settings } = viewer
   const { name, keys } = topics[type]
   const partitionCount = settings[`${keys}.num.partitions`]
@@ -108,18 +107,17 @@ export async function createCoordinatorTopic(
     ],
     validateOnly: false,
   }
-  const outcome = await forward(parts, 'create-topics', request, context)
+  const outcome = await forward(deps, 'create-topics', request, context)
   const error = outcome.ok ? outcome.value.topics[0]?.error : outcome
   if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') {
     const message = `Cannot create the topic ${name}, which stores every ${type}: ${error.message}`
     return refuse('COORDINATOR_NOT_AVAILABLE', message)
   }
   const ms = context.deadlineAtMs - ports.clock.nowMs()
-  await metadata.published.until(() => coordinatorTopic(parts, type) !== undefined, {
+  await metadata.published.until(() => coordinatorTopic(deps, type) !== undefined, {
     timeout: { clock: ports.clock, ms },
   })
   return (
-    coordinatorTopic(parts, type) ??
-    refuse('COORDINATOR_NOT_AVAILABLE', `${name} is being created.`)
+    coordinatorTopic(deps, type) ?? refuse('COORDINATOR_NOT_AVAILABLE', `${name} is being created.`)
   )
 }

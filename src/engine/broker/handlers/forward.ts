@@ -8,18 +8,18 @@ import { refuse, type Outcome } from '../../../core/api/error-code.ts'
 import { operationOf } from '../../../core/api/operations.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { faultOutcome, TransportFault } from '../../ports/fault.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 
 const retryMs = 100
 const answerMarginMsMax = 100
 
 export async function forward<A extends ApiName>(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   api: A,
   request: Apis[A]['request'],
   context: Pick<RequestContext, 'deadlineAtMs' | 'signal'>,
 ): Promise<Outcome<Apis[A]['response']>> {
-  const { clock } = parts.ports
+  const { clock } = deps.ports
   const budgetMs = context.deadlineAtMs - clock.nowMs()
   // Reserves time to respond that no controller was found.
   const answerMarginMs = Math.min(answerMarginMsMax, budgetMs / 10)
@@ -31,15 +31,15 @@ export async function forward<A extends ApiName>(
         'no active controller is known to the brokers: check that a majority of the controllers is running, then retry',
       )
     }
-    const outcome = await tryOnce(parts, api, request, { leftMs, context })
+    const outcome = await tryOnce(deps, api, request, { leftMs, context })
     if (outcome !== 'again') return outcome
     const timeout = { clock, ms: Math.min(retryMs, leftMs) }
-    await parts.controllerMoved.wait({ timeout, ...(context.signal && { signal: context.signal }) })
+    await deps.controllerMoved.wait({ timeout, ...(context.signal && { signal: context.signal }) })
   }
 }
 
 async function tryOnce<A extends ApiName>(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   api: A,
   request: Apis[A]['request'],
   how: { readonly leftMs: number; readonly context: Pick<RequestContext, 'signal'> },
@@ -47,7 +47,7 @@ async function tryOnce<A extends ApiName>(
   const { signal } = how.context
   try {
     const options = { timeoutMs: how.leftMs, ...(signal !== undefined && { signal }) }
-    const outcome = await parts.adminLink.request(api, request, options)
+    const outcome = await deps.adminLink.request(api, request, options)
     return !outcome.ok && outcome.code === 'NOT_CONTROLLER' ? 'again' : outcome
   } catch (cause) {
     if (!(cause instanceof TransportFault)) throw cause

@@ -5,12 +5,12 @@
 import { type Outcome } from '../../../core/api/error-code.ts'
 import { type InitProducerIdResponse } from '../../../core/api/producer-ids.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 
 export async function initProducerId(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   context: RequestContext,
 ): Promise<Outcome<InitProducerIdResponse>> {
-  const taken = await parts.producerIds.take(context)
+  const taken = await deps.producerIds.take(context)
   return taken.ok ? { ok: true, value: { producerId: taken.value, producerEpoch: 0 } } : taken
 }

@@ -1,12 +1,12 @@
 /** The leadership checks that are shared by the handlers of leader-only requests. */
 import { type Epoch } from '../../../base/id.ts'
 import { type ErrorCode } from '../../../core/api/error-code.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 
 /** Returns an error code unless this broker is the unfenced leader, in `leaderEpoch` if one is given. */
 export function leaderRefusal(
-  { standing }: Pick<BrokerParts, 'standing'>,
+  { standing }: Pick<BrokerDeps, 'standing'>,
   hosted: HostedPartition,
   leaderEpoch?: Epoch,
 ): ErrorCode | undefined {

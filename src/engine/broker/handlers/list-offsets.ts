@@ -14,7 +14,7 @@ import { type Isolation } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { ObjectStoreFault } from '../../ports/object-store.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type RecordTime } from '../../partitions/time-lookup.ts'
 import { knowsEnd, leaderRefusal } from './leader-refusal.ts'
@@ -28,50 +28,50 @@ type AskedOffset = ListOffsetsRequest['partitions'][number]
 const openingMsMax = 500
 
 export async function listOffsets(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: ListOffsetsRequest,
   { deadlineAtMs }: RequestContext,
 ): Promise<Outcome<ListOffsetsResponse>> {
   const partitions: ListedOffset[] = []
   const { isolation } = request
-  const openByMs = Math.min(deadlineAtMs, parts.ports.clock.nowMs() + openingMsMax)
+  const openByMs = Math.min(deadlineAtMs, deps.ports.clock.nowMs() + openingMsMax)
   for (const asked of request.partitions) {
-    if (parts.partitions.find(asked) === undefined) await parts.replicas.opened(asked, openByMs)
-    partitions.push(await answer(parts, asked, { deadlineAtMs, isolation }))
+    if (deps.partitions.find(asked) === undefined) await deps.replicas.opened(asked, openByMs)
+    partitions.push(await answer(deps, asked, { deadlineAtMs, isolation }))
   }
   return { ok: true, value: { partitions } }
 }
 
 async function answer(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   asked: AskedOffset,
   how: { readonly deadlineAtMs: number; readonly isolation: Isolation | undefined },
 ): Promise<ListedOffset> {
   const { topicId, partition } = asked
-  const hosted = parts.partitions.find(asked)
+  const hosted = deps.partitions.find(asked)
   if (hosted === undefined) {
     const unknown = { leaderEpoch: epoch(0), highWatermark: offset(0) }
-    return { topicId, partition, ...unknown, error: notHosted(parts, asked) }
+    return { topicId, partition, ...unknown, error: notHosted(deps, asked) }
   }
   const leaderEpoch = hosted.state.registration()?.leaderEpoch ?? epoch(0)
   const common = { topicId, partition, leaderEpoch, highWatermark: hosted.state.highWatermark() }
-  const code = refusalOf(parts, hosted, asked)
+  const code = refusalOf(deps, hosted, asked)
   if (code !== undefined)
     return {
       ...common,
       error: { code, message: `cannot list the offsets of ${hosted.topicName}-${partition}` },
     }
   if (asked.isLocal === true) return { ...common, offset: hosted.log.startOffset() }
-  const found = await find(parts, hosted, { question: asked.question, ...how })
+  const found = await find(deps, hosted, { question: asked.question, ...how })
   return 'code' in found ? { ...common, error: found } : { ...common, ...found }
 }
 
 function refusalOf(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   hosted: HostedPartition,
   asked: AskedOffset,
 ): ErrorCode | undefined {
-  const code = leaderRefusal(parts, hosted, asked.leaderEpoch)
+  const code = leaderRefusal(deps, hosted, asked.leaderEpoch)
   if (code !== undefined) return code
   const canSay = asked.question.type === 'earliest' || knowsEnd(hosted)
   return canSay ? undefined : 'LEADER_NOT_AVAILABLE'
@@ -79,7 +79,7 @@ function refusalOf(
 
 /** Returns the requested offset, with its timestamp for a lookup by time, or an error. */
 async function find(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   hosted: HostedPartition,
   wanted: {
     readonly question: OffsetQuestion
@@ -101,8 +101,8 @@ async function find(
   try {
     const found =
       question.type === 'max-timestamp'
-        ? await parts.times.greatest(log, bound)
-        : await parts.times.firstAt(log, question.timestampMs, bound)
+        ? await deps.times.greatest(log, bound)
+        : await deps.times.firstAt(log, question.timestampMs, bound)
     if (found === 'none') return {}
     if (found !== 'late') return { offset: found.offset, timestampMs: found.timestampMs }
     const message = `${nameOf(hosted)}: the timestamp lookup timed out, because too many batch timestamps do not match their records: seek by offset`
@@ -114,7 +114,7 @@ async function find(
     const message = `${nameOf(hosted)}: ${cause.message}`
     // The log was deleted during the search.
     if (cause.code === 'not-found') return { code: 'NOT_READY', message }
-    parts.storage.readFailed(hosted, cause)
+    deps.storage.readFailed(hosted, cause)
     return { code: 'KAFKA_STORAGE_ERROR', message }
   }
 }

@@ -13,24 +13,23 @@ import { asksForStore } from '../../../core/tiered/policy.ts'
 import { isStoreRequired } from '../../../core/config/effective-config.ts'
 import { type LogDirectory } from '../../storage/log-directory.ts'
 import { StorageFault } from '../../ports/fault.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { knowsPresent } from './not-hosted.ts'
 
 export async function describeLogDirs(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   { topics }: DescribeLogDirsRequest,
 ): Promise<Outcome<DescribeLogDirsResponse>> {
-  const { directories } = parts
+  const { directories } = deps
   const wanted = topics === undefined ? undefined : new Set(topics)
   const described: DescribedLogDir[] = []
-  for (const directory of directories.all())
-    described.push(await describe(parts, directory, wanted))
+  for (const directory of directories.all()) described.push(await describe(deps, directory, wanted))
   const unopened = directories.unopened.map(({ path, state }) => ({ path, state, logs: [] }))
   return { ok: true, value: { directories: [...described, ...unopened] } }
 }
 
 async function describe(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   directory: LogDirectory,
   wanted: ReadonlySet<string> | undefined,
 ): Promise<DescribedLogDir> {
@@ -38,10 +37,10 @@ async function describe(
   const logs: DescribedLog[] = []
   for (const copy of directory.copies()) {
     const { topicId, partition, row, end } = copy.state
-    const topic = parts.metadata.current().topics.get(topicId)?.name
+    const topic = deps.metadata.current().topics.get(topicId)?.name
     if (topic === undefined || wanted?.has(topic) === false || directory.hasLeft(row)) continue
     const isFuture = row.role === 'future'
-    const hosted = parts.partitions.find({ topicId, partition })
+    const hosted = deps.partitions.find({ topicId, partition })
     const due = isFuture ? hosted?.log.endOffset() : hosted?.state.highWatermark()
     const bytes = copy.state.segments().reduce((sum, segment) => sum + segment.bytes, 0)
     const offsetLag = Math.max(0, (due ?? end) - end)
@@ -49,7 +48,7 @@ async function describe(
   }
   const disk = await orNone(async () => directory.space())
   const scrub = directory.scrubProgress()
-  const objectStore = objectStoreOf(parts, path)
+  const objectStore = objectStoreOf(deps, path)
   const more = {
     ...(disk && { disk }),
     ...(scrub && { scrub }),
@@ -62,7 +61,7 @@ async function describe(
  * Also reports a topic with `remote.storage.enable` that is not being uploaded, because its owner relies on a backup.
  */
 function objectStoreOf(
-  { tiers, partitions, metadata }: BrokerParts,
+  { tiers, partitions, metadata }: BrokerDeps,
   path: string,
 ): ObjectStoreState | undefined {
   const state = tiers?.stateOf(path)
@@ -99,13 +98,12 @@ async function orNone<T>(ask: () => Promise<T>): Promise<T | undefined> {
 
 /** Validates and queues the moves, which run in the background. */
 export function alterReplicaLogDirs(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   { moves }: AlterReplicaLogDirsRequest,
 ): Outcome<AlterReplicaLogDirsResponse> {
-  if (!knowsPresent(parts))
-    return refuse('NOT_READY', `broker ${parts.identity.nodeId} is starting`)
+  if (!knowsPresent(deps)) return refuse('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
   const answers = moves.map((move) => {
-    const error = takeOn(parts, move)
+    const error = takeOn(deps, move)
     const { topic, partition } = move
     return { topic, partition, ...(error !== undefined && { error }) }
   })
@@ -113,10 +111,10 @@ export function alterReplicaLogDirs(
 }
 
 function takeOn(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   { topic, partition, path }: AlterReplicaLogDirsRequest['moves'][number],
 ): ItemError | undefined {
-  const { directories, partitions, identity, metadata } = parts
+  const { directories, partitions, identity, metadata } = deps
   const topicId = metadata.current().topicIds.get(topic)
   const hosted = topicId === undefined ? undefined : partitions.find({ topicId, partition })
   const name = `${topic}-${partition}`
@@ -134,6 +132,6 @@ function takeOn(
     const where = to.state() === 'online' ? hosted.log.home() : to
     return { code: 'KAFKA_STORAGE_ERROR', message: `${where.path} is ${where.state()}` }
   }
-  parts.moves.request(hosted, to.directoryId)
+  deps.moves.request(hosted, to.directoryId)
   return undefined
 }

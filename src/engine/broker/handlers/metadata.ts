@@ -18,20 +18,20 @@ import {
 } from '../../../core/metadata/image/image.ts'
 import { refuseName } from '../../../core/controller/topics/limits.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { createTopics, topicsToCreate } from './auto-create.ts'
 import { knowsPresent } from './not-hosted.ts'
 
 /** Responds immediately unless topics have to be created first (`auto-create.ts`). */
 export async function metadata(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: MetadataRequest,
   context: RequestContext,
 ): Promise<Outcome<MetadataResponse>> {
-  const topics = knowsPresent(parts) ? topicsToCreate(parts, request) : []
-  if (topics.length === 0) return describe(parts, request, context)
-  const refused = await createTopics(parts, topics, context)
-  const outcome = describe(parts, request, context)
+  const topics = knowsPresent(deps) ? topicsToCreate(deps, request) : []
+  if (topics.length === 0) return describe(deps, request, context)
+  const refused = await createTopics(deps, topics, context)
+  const outcome = describe(deps, request, context)
   if (!outcome.ok || refused.size === 0) return outcome
   const described = outcome.value.topics.map((topic) => {
     const error = refused.get(topic.name)
@@ -45,18 +45,17 @@ export async function metadata(
  * for all brokers.
  */
 function describe(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: MetadataRequest,
   { listener }: Pick<RequestContext, 'listener'>,
 ): Outcome<MetadataResponse> {
-  const image = parts.metadata.current()
-  if (!knowsPresent(parts))
-    return refuse('NOT_READY', `broker ${parts.identity.nodeId} is starting`)
-  const { leaderId, isSilent } = parts.leadership()
+  const image = deps.metadata.current()
+  if (!knowsPresent(deps)) return refuse('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
+  const { leaderId, isSilent } = deps.leadership()
   return {
     ok: true,
     value: {
-      clusterId: parts.identity.clusterId,
+      clusterId: deps.identity.clusterId,
       ...(leaderId !== undefined && isSilent !== true && { controllerId: leaderId }),
       metadataOffset: image.offset,
       brokers: [...image.brokers.values()]

@@ -4,9 +4,9 @@
  */
 import { type ErrorCode } from '../../../core/api/error-code.ts'
 import { type PartitionId } from '../../../core/replica/fetch-plan.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 
-type Knowing = Pick<BrokerParts, 'identity' | 'metadata'>
+type Knowing = Pick<BrokerDeps, 'identity' | 'metadata'>
 
 /** Whether the latest image contains this incarnation's registration. A restarted broker first replays older images. */
 export function knowsPresent({ identity, metadata }: Knowing): boolean {

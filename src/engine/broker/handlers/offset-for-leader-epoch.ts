@@ -8,25 +8,25 @@ import {
   type OffsetForLeaderEpochRequest,
   type OffsetForLeaderEpochResponse,
 } from '../../../core/api/offset-for-leader-epoch.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { leaderRefusal } from './leader-refusal.ts'
 import { notHosted } from './not-hosted.ts'
 
 type EpochQuestion = OffsetForLeaderEpochRequest['partitions'][number]
 
 export function offsetForLeaderEpoch(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   { partitions }: OffsetForLeaderEpochRequest,
 ): Outcome<OffsetForLeaderEpochResponse> {
-  return { ok: true, value: { partitions: partitions.map((asked) => answer(parts, asked)) } }
+  return { ok: true, value: { partitions: partitions.map((asked) => answer(deps, asked)) } }
 }
 
-function answer(parts: BrokerParts, asked: EpochQuestion): LeaderEpochEnd {
+function answer(deps: BrokerDeps, asked: EpochQuestion): LeaderEpochEnd {
   const { topicId, partition, epoch } = asked
   const place = { topicId, partition }
-  const hosted = parts.partitions.find(asked)
-  if (hosted === undefined) return { ...place, error: notHosted(parts, asked) }
-  const code = leaderRefusal(parts, hosted, asked.leaderEpoch)
+  const hosted = deps.partitions.find(asked)
+  if (hosted === undefined) return { ...place, error: notHosted(deps, asked) }
+  const code = leaderRefusal(deps, hosted, asked.leaderEpoch)
   const message = `cannot look up the leader epoch in ${hosted.topicName}-${partition}`
   if (code !== undefined) return { ...place, error: { code, message } }
   const leaderEpoch = hosted.state.registration()?.leaderEpoch

@@ -27,7 +27,7 @@ import { claimOf } from '../../../core/replica/producer-state.ts'
 import { stampAppendTime } from '../../../core/replica/append-time.ts'
 import { lateAppendCode } from '../../../core/replica/delayed.ts'
 import { type Leader } from '../../../core/replica/leader.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { type WritingTransaction } from '../../partitions/transaction-entrance.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type AppendEnd } from '../../partitions/purgatory.ts'
@@ -50,7 +50,7 @@ interface RecordsToAppend {
 }
 
 interface ProduceRun {
-  readonly parts: BrokerParts
+  readonly deps: BrokerDeps
   readonly acks: Acks
   readonly deadlineAtMs: number
   readonly caller: RequestContext
@@ -63,18 +63,18 @@ interface AnsweredEntry {
 }
 
 export async function produce(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: ProduceRequest,
   context: RequestContext,
 ): Promise<Outcome<ProduceResponse>> {
-  if (!parts.purgatory.hasRoom('append')) {
+  if (!deps.purgatory.hasRoom('append')) {
     return refuse('THROTTLED', 'too many requests are pending on this broker; nothing was appended')
   }
   const { acks, transactionalId, addsPartitions = false } = request
-  const run: ProduceRun = { parts, acks, deadlineAtMs: context.deadlineAtMs, caller: context }
+  const run: ProduceRun = { deps, acks, deadlineAtMs: context.deadlineAtMs, caller: context }
   const entries = request.partitions.map((entry): AnsweredEntry | Promise<AnsweredEntry> => {
-    const hosted = parts.partitions.find(entry)
-    if (hosted !== undefined && parts.verifier.mustWait(hosted, entry.records, transactionalId)) {
+    const hosted = deps.partitions.find(entry)
+    if (hosted !== undefined && deps.verifier.mustWait(hosted, entry.records, transactionalId)) {
       const writing = transactionalId !== undefined && { transactionalId, addsPartitions }
       return placeInTransaction(run, { entry, hosted, writing })
     }
@@ -92,7 +92,7 @@ function mustBeRepacked(
   hosted: HostedPartition,
   { records }: PartitionProduce,
 ): boolean {
-  return isScheduled(hosted) || run.parts.repacker.mustWait(repackFor(run, hosted), records)
+  return isScheduled(hosted) || run.deps.repacker.mustWait(repackFor(run, hosted), records)
 }
 
 /** Appends an entry and waits for its acks, once the coordinator has added the partition to the transaction. */
@@ -105,13 +105,13 @@ async function placeInTransaction(
   },
 ): Promise<AnsweredEntry> {
   const { entry, hosted, writing } = what
-  const { parts, deadlineAtMs } = run
+  const { deps, deadlineAtMs } = run
   if (writing === false) {
     const message = `${nameOf(hosted)}: transactional records were sent without a transactional ID`
     return { answer: answerOf(entry, { error: refusal('INVALID_REQUEST', message) }) }
   }
   const asked = { ...writing, deadlineAtMs, records: entry.records }
-  return parts.verifier.run(hosted, asked, async (refused) => {
+  return deps.verifier.run(hosted, asked, async (refused) => {
     if (refused !== undefined) {
       const error = refusal(refused.code, `${nameOf(hosted)}: ${refused.message}`)
       return { answer: answerOf(entry, { error }) }
@@ -123,14 +123,14 @@ async function placeInTransaction(
   })
 }
 
-function repackFor({ parts, deadlineAtMs }: ProduceRun, hosted: HostedPartition): RepackFor {
+function repackFor({ deps, deadlineAtMs }: ProduceRun, hosted: HostedPartition): RepackFor {
   const { key, topicName: topic } = hosted
   const validate: RepackFor['validate'] = async (batch) =>
-    parts.schemas.validation.refusal({ ...batch, topic, deadlineAtMs })
+    deps.schemas.validation.refusal({ ...batch, topic, deadlineAtMs })
   if (!isScheduled(hosted)) return { key, validate, config: () => hosted.config(), deadlineAtMs }
   // Scheduled records are decoded one by one, and only then receive their keys (`core/schedule/admit.ts`).
   const opened = { 'compression.type': 'uncompressed', 'cleanup.policy': 'delete' } as const
-  const hasRoom = async (): Promise<void> => parts.schedules.hasRoom(hosted.partition, deadlineAtMs)
+  const hasRoom = async (): Promise<void> => deps.schedules.hasRoom(hosted.partition, deadlineAtMs)
   return { key, config: () => ({ ...hosted.config(), ...opened }), deadlineAtMs, hasRoom }
 }
 
@@ -150,7 +150,7 @@ async function placeLater(
   entry: PartitionProduce,
   hosted: HostedPartition,
 ): Promise<AnsweredEntry> {
-  const { repacker } = run.parts
+  const { repacker } = run.deps
   const placed = await repacker.run(
     repackFor(run, hosted),
     entry.records,
@@ -171,17 +171,17 @@ async function placeLater(
 
 /** Wakes followers and consumers, waits according to `acks`, and replaces the responses of appends that fail. */
 async function settle(run: ProduceRun, entries: readonly AnsweredEntry[]): Promise<void> {
-  const { parts, acks, deadlineAtMs } = run
+  const { deps, acks, deadlineAtMs } = run
   const appends = entries.flatMap((placed) =>
     placed.append === undefined ? [] : [{ placed, append: placed.append }],
   )
-  for (const { append } of appends) parts.announcer.moved(append.hosted)
-  parts.announcer.flush()
+  for (const { append } of appends) deps.announcer.moved(append.hosted)
+  deps.announcer.flush()
   if (acks === 0 || appends.length === 0) return
   await new Promise<void>((resolve) => {
     let leftCount = appends.length
     for (const { placed, append } of appends) {
-      parts.purgatory.parkAppend(append.hosted, {
+      deps.purgatory.parkAppend(append.hosted, {
         leaderEpoch: append.leaderEpoch,
         endOffset: append.endOffset,
         until: acks === 'all' ? 'committed' : 'durable',
@@ -198,34 +198,34 @@ async function settle(run: ProduceRun, entries: readonly AnsweredEntry[]): Promi
 
 /** Validates and appends one entry synchronously. */
 function appendEntry(
-  { parts, acks, caller }: ProduceRun,
+  { deps, acks, caller }: ProduceRun,
   entry: PartitionProduce,
 ): Appended | ItemError {
-  const hosted = parts.partitions.find(entry)
-  if (hosted === undefined) return notHosted(parts, entry)
+  const hosted = deps.partitions.find(entry)
+  if (hosted === undefined) return notHosted(deps, entry)
   if (hosted.isInternal && !isScheduled(hosted))
     return refusal('INVALID_TOPIC_EXCEPTION', `${nameOf(hosted)} is written by coordinators only`)
-  if (keepsSchemas(parts.metadata.current(), hosted.topicName))
+  if (keepsSchemas(deps.metadata.current(), hosted.topicName))
     return refusal(
       'INVALID_TOPIC_EXCEPTION',
       `${nameOf(hosted)} is written by the cluster's schema registry only`,
     )
-  const refused = parts.appender.refusal(hosted)
+  const refused = deps.appender.refusal(hosted)
   if (refused !== undefined) return refusal(refused.code, refused.message)
   const leader = present(hosted.state.leader(), 'the leader of a writable partition')
   const config = hosted.config()
-  const sound = validateClaim(entry.records, claimLimitsOf(config, parts.time))
+  const sound = validateClaim(entry.records, claimLimitsOf(config, deps.time))
   if (!sound.ok) return refusal(sound.code, `${nameOf(hosted)}: ${sound.message}`)
   if (hosted.log.endOffset() + sound.recordCount > Number.MAX_SAFE_INTEGER)
     return refusal('INVALID_RECORD', `${nameOf(hosted)} has no offsets left: use another topic`)
-  const known = judgeProducer(parts, { hosted, leader, records: entry.records })
+  const known = judgeProducer(deps, { hosted, leader, records: entry.records })
   if (known !== 'new') return known
   const unsafe = whyNotKept(hosted, leader, acks)
   if (unsafe !== undefined) return unsafe
-  if (!isScheduled(hosted)) return append(parts, { hosted, leader, records: entry.records }, acks)
-  const entries = parts.schedules.admit(hosted.partition, entry.records, caller)
+  if (!isScheduled(hosted)) return append(deps, { hosted, leader, records: entry.records }, acks)
+  const entries = deps.schedules.admit(hosted.partition, entry.records, caller)
   if (!entries.ok) return refusal(entries.code, entries.message)
-  return append(parts, { hosted, leader, records: entries.value }, acks)
+  return append(deps, { hosted, leader, records: entries.value }, acks)
 }
 
 /** Returns an error if the leader cannot provide the durability that `acks` requires. */
@@ -239,7 +239,7 @@ function whyNotKept(hosted: HostedPartition, leader: Leader, acks: Acks): ItemEr
 
 /** Validates the producer's sequence numbers. Returns `new`, the original offsets of a duplicate, or an error. */
 function judgeProducer(
-  { verifier }: BrokerParts,
+  { verifier }: BrokerDeps,
   { hosted, leader, records }: RecordsToAppend,
 ): Appended | ItemError | 'new' {
   const claim = claimOf(records)
@@ -269,14 +269,14 @@ function judgeProducer(
 }
 
 function append(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   { hosted, leader, records }: RecordsToAppend,
   acks: Acks,
 ): Appended {
   const isBrokerTime = hosted.config()['message.timestamp.type'] === 'LogAppendTime'
-  const logAppendTimeMs = isBrokerTime ? parts.ports.clock.wallMs() : undefined
+  const logAppendTimeMs = isBrokerTime ? deps.ports.clock.wallMs() : undefined
   if (logAppendTimeMs !== undefined) stampAppendTime(records, logAppendTimeMs)
-  const placed = parts.appender.append(hosted, leader, records)
+  const placed = deps.appender.append(hosted, leader, records)
   if (acks !== 'all') leader.promised(placed.endOffset)
   return { hosted, logAppendTimeMs, ...placed }
 }

@@ -8,10 +8,10 @@ import {
   type ReplicaFetchResponse,
 } from '../../../core/api/replica-fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 
 export async function replicaFetch(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: ReplicaFetchRequest,
   context: RequestContext,
 ): Promise<Outcome<ReplicaFetchResponse>> {
@@ -21,12 +21,12 @@ export async function replicaFetch(
   }
   // An epoch above the registered one means that this image is behind. The follower can join the ISR once the image has
   // that epoch.
-  const known = parts.metadata.current().brokers.get(replicaId)
+  const known = deps.metadata.current().brokers.get(replicaId)
   if (known !== undefined && brokerEpoch < known.epoch) {
     return refuse(
       'STALE_BROKER_EPOCH',
       `broker ${replicaId} has registered again with a newer epoch`,
     )
   }
-  return parts.sessions.fetch(request, context)
+  return deps.sessions.fetch(request, context)
 }

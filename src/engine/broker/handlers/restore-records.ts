@@ -11,18 +11,18 @@ import {
   type RestoreRecordsResponse,
 } from '../../../core/api/restore-records.ts'
 import { checkCopied } from '../../../core/record/copied-batches.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { moveStart } from './delete-records.ts'
 import { notHosted } from './not-hosted.ts'
 
 export async function restoreRecords(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   request: RestoreRecordsRequest,
   context: RequestContext,
 ): Promise<Outcome<RestoreRecordsResponse>> {
-  const { appender, announcer, purgatory } = parts
-  const hosted = parts.partitions.find(request)
-  if (hosted === undefined) return { ok: false, ...notHosted(parts, request) }
+  const { appender, announcer, purgatory } = deps
+  const hosted = deps.partitions.find(request)
+  if (hosted === undefined) return { ok: false, ...notHosted(deps, request) }
   const name = `${hosted.topicName}-${hosted.partition}`
   if (!hosted.isRestoring) return refuse('POLICY_VIOLATION', `${name} is not being restored`)
   const refusal = appender.copyRefusal(hosted)
@@ -54,7 +54,7 @@ export async function restoreRecords(
   if (!isCommitted || hosted.state.leader() !== leader)
     return refuse('UNKNOWN_OUTCOME', `${name}: appended, but not confirmed as committed`)
   const start = offset(Math.min(request.finalStart ?? 0, copiedEnd))
-  const error = start > 0 ? await moveStart(parts, hosted, { start, until: context }) : undefined
+  const error = start > 0 ? await moveStart(deps, hosted, { start, until: context }) : undefined
   return error === undefined
     ? { ok: true, value: { endOffset: landed.endOffset } }
     : { ok: false, ...error }

@@ -14,10 +14,10 @@ import {
 } from '../../../core/api/transactions.ts'
 import { encodeMarker } from '../../../core/record/transaction-marker.ts'
 import { type GroupCoordinator } from '../../coordinator/group-coordinator.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { abortByOperator } from './abort-by-operator.ts'
 
-export interface MarkingParts extends BrokerParts {
+export interface MarkerDeps extends BrokerDeps {
   readonly groups: Pick<GroupCoordinator, 'endTransaction'>
   readonly transactionTimeoutMsMax: number
 }
@@ -29,7 +29,7 @@ type MarkerToWrite = WriteTransactionMarkersRequest['markers'][number]
  * already begun or is about to.
  */
 export async function writeTransactionMarkers(
-  parts: MarkingParts,
+  deps: MarkerDeps,
   { markers }: WriteTransactionMarkersRequest,
   { deadlineAtMs, broker }: RequestContext,
 ): Promise<Outcome<WriteTransactionMarkersResponse>> {
@@ -41,19 +41,19 @@ export async function writeTransactionMarkers(
         const what = { marker, topic, partition, deadlineAtMs }
         const error =
           broker === undefined
-            ? await abortByOperator(parts, what, async () => writeOne(parts, what))
-            : await writeOne(parts, { ...what, isOfCoordinator: true })
+            ? await abortByOperator(deps, what, async () => writeOne(deps, what))
+            : await writeOne(deps, { ...what, isOfCoordinator: true })
         const { producerId } = marker
         return error === undefined ? [] : [{ producerId, topic, partition, error }]
       }),
     ),
   )
-  parts.announcer.flush() // Flush once, so that each follower gets all markers in one response.
+  deps.announcer.flush() // Flush once, so that each follower gets all markers in one response.
   return { ok: true, value: { failed: (await Promise.all(written)).flat() } }
 }
 
 async function writeOne(
-  parts: MarkingParts,
+  deps: MarkerDeps,
   what: {
     readonly marker: MarkerToWrite
     readonly topic: string
@@ -65,11 +65,11 @@ async function writeOne(
 ): Promise<ItemError | undefined> {
   const { marker, topic, partition, deadlineAtMs } = what
   if (topic === offsetsTopic) {
-    const outcome = await parts.groups.endTransaction(partition, marker, deadlineAtMs)
+    const outcome = await deps.groups.endTransaction(partition, marker, deadlineAtMs)
     if (!outcome.ok) return outcome
     return outcome.value.hasNext ? hasNext : undefined
   }
-  const { metadata, partitions, appender, purgatory, announcer, verifier, ports } = parts
+  const { metadata, partitions, appender, purgatory, announcer, verifier, ports } = deps
   const topicId = metadata.current().topicIds.get(topic)
   const hosted = topicId === undefined ? undefined : partitions.find({ topicId, partition })
   const leader = hosted?.state.leader()
@@ -82,7 +82,7 @@ async function writeOne(
   if (refused !== undefined) return refused
   if (hosted.producers.isLate(marker)) return hasNext
   const seen = what.isOfCoordinator && hosted.producers.lastCoordinator(marker.producerId)
-  const stale = seen && refuseStaleMarker(marker, seen, parts.transactionTimeoutMsMax)
+  const stale = seen && refuseStaleMarker(marker, seen, deps.transactionTimeoutMsMax)
   if (stale !== undefined) return stale
   const { producerId, producerEpoch, hasNewEpoch } = marker
   // On a retry after a lost response, the marker is not written again, but it may not be committed yet.

@@ -23,7 +23,7 @@ import { type SetAside } from '../../../core/replica/share/share-partition.ts'
 import { openBatch } from '../../ports/compressor.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type LeaderLookup } from '../../term/leader-calls.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { type LedShare } from './led-share.ts'
 
 const timeoutMs = 10_000
@@ -45,20 +45,20 @@ interface Writing {
 type Content = Omit<RecordToEncode, 'timestampMs'>
 
 /** Writes dead-letter records, one source batch at a time, until none is pending or this broker loses ownership. */
-export async function writeDeadLetters(parts: BrokerParts, writing: Writing): Promise<void> {
+export async function writeDeadLetters(deps: BrokerDeps, writing: Writing): Promise<void> {
   const { share, config, signal } = writing
-  const { clock, telemetry } = parts.ports
+  const { clock, telemetry } = deps.ports
   const leader: LeaderLookup = () =>
-    targetOf(parts, share, config()['errors.deadletterqueue.topic.name'])?.leader
-  let retries = parts.leaderCalls.retries(leader, { signal })
+    targetOf(deps, share, config()['errors.deadletterqueue.topic.name'])?.leader
+  let retries = deps.leaderCalls.retries(leader, { signal })
   let warnAtMs: number | undefined
   while (!signal.aborted && share.isLed()) {
     const due = share.state.nextSetAside()
     if (due === undefined) return
-    const error = await writeSome(parts, writing, due)
+    const error = await writeSome(deps, writing, due)
     share.touched()
     if (error === undefined) {
-      retries = parts.leaderCalls.retries(leader, { signal })
+      retries = deps.leaderCalls.retries(leader, { signal })
       warnAtMs = undefined
       continue
     }
@@ -74,11 +74,11 @@ export async function writeDeadLetters(parts: BrokerParts, writing: Writing): Pr
 }
 
 async function writeSome(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   { share, config, signal }: Writing,
   due: SetAside,
 ): Promise<ItemError | undefined> {
-  const { clock } = parts.ports
+  const { clock } = deps.ports
   const caller = { principal: ownNode, listener: '', clientId: '', peer: '' }
   const context = { ...caller, deadlineAtMs: clock.nowMs() + timeoutMs, signal }
   const read = await share.read({ from: due.first, bytesMax: 1, isolation: 'uncommitted' }, context)
@@ -89,16 +89,16 @@ async function writeSome(
   const topic = config()['errors.deadletterqueue.topic.name']
   // The dead-letter topic was unset while these records were pending.
   if (topic === '') share.tellGivenUp({ ...due, ...range })
-  const contents = topic === '' ? [] : await recordsOf(parts, batch, range)
+  const contents = topic === '' ? [] : await recordsOf(deps, batch, range)
   for (const [at, record] of contents) {
     const content = contentOf(record)
     const headers = headersOf(share, due, at)
     const whole = { ...content, headers: [...(content.headers ?? []), ...headers] }
     const isCopied = config()['errors.deadletterqueue.copy.record.enable']
-    let error = await send(parts, { share, topic, signal }, isCopied ? whole : { headers })
+    let error = await send(deps, { share, topic, signal }, isCopied ? whole : { headers })
     // If the record is too large or lacks a required key, write only the headers that locate the original.
     if (isCopied && (error?.code === 'MESSAGE_TOO_LARGE' || error?.code === 'INVALID_RECORD'))
-      error = await send(parts, { share, topic, signal }, { headers })
+      error = await send(deps, { share, topic, signal }, { headers })
     if (error !== undefined) return error
     share.state.pass({ first: due.first, last: offset(at) })
   }
@@ -108,7 +108,7 @@ async function writeSome(
 
 /** Returns a batch's records in a range, by offset. If the batch cannot be decoded, its offsets map to undefined. */
 async function recordsOf(
-  { ports }: BrokerParts,
+  { ports }: BrokerDeps,
   batch: Uint8Array,
   { first, last }: { readonly first: number; readonly last: number },
 ): Promise<ReadonlyMap<number, RecordView | undefined>> {
@@ -150,7 +150,7 @@ function headersOf(
 
 /** The partition of the dead-letter topic that receives the records of `share`. Undefined if the topic does not exist. */
 function targetOf(
-  { metadata }: BrokerParts,
+  { metadata }: BrokerDeps,
   share: LedShare,
   topic: string,
 ):
@@ -169,17 +169,17 @@ function targetOf(
 }
 
 async function send(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   to: { readonly share: LedShare; readonly topic: string; readonly signal: AbortSignal },
   letter: Content,
 ): Promise<ItemError | undefined> {
-  const { metadata, leaderCalls, ports } = parts
-  const target = targetOf(parts, to.share, to.topic)
+  const { metadata, leaderCalls, ports } = deps
+  const target = targetOf(deps, to.share, to.topic)
   const why = whyNoDeadLetters(metadata.current(), to.topic)
   if (target === undefined || why !== undefined)
     return { code: 'INVALID_CONFIG', message: why ?? '' }
   const { topicId, partition } = target
-  const leader: LeaderLookup = () => targetOf(parts, to.share, to.topic)?.leader
+  const leader: LeaderLookup = () => targetOf(deps, to.share, to.topic)?.leader
   const records = encodeBatch({
     records: [{ ...letter, timestampMs: Math.floor(ports.clock.wallMs()) }],
     baseOffset: offset(0),

@@ -16,7 +16,7 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { Gate } from '../../runtime/gate.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { leaderRefusal } from '../handlers/leader-refusal.ts'
 import { listOffsets } from '../handlers/list-offsets.ts'
 import { notHosted } from '../handlers/not-hosted.ts'
@@ -34,7 +34,7 @@ interface Unclaimed {
 export class LedGroup {
   /** The number of requests in flight. The group is dropped once it has no requests and no share-partitions. */
   userCount = 0
-  readonly #parts: BrokerParts
+  readonly #deps: BrokerDeps
   readonly #groupId: string
   readonly #left: () => void
   readonly #shares = new Map<string, LedShare>()
@@ -46,8 +46,8 @@ export class LedGroup {
   #config: { readonly of: MetadataImage['configs']; readonly value: GroupConfig } | undefined
 
   /** `onShareEnded` is called whenever a share-partition is closed. */
-  constructor(parts: BrokerParts, groupId: string, left: () => void) {
-    this.#parts = parts
+  constructor(deps: BrokerDeps, groupId: string, left: () => void) {
+    this.#deps = deps
     this.#groupId = groupId
     this.#left = left
   }
@@ -61,9 +61,9 @@ export class LedGroup {
   }
 
   config(): GroupConfig {
-    const image = this.#parts.metadata.current()
+    const image = this.#deps.metadata.current()
     if (this.#config?.of !== image.configs) {
-      const value = groupConfig(image, this.#parts.viewer, this.#groupId)
+      const value = groupConfig(image, this.#deps.viewer, this.#groupId)
       this.#config = { of: image.configs, value }
     }
     return this.#config.value
@@ -106,9 +106,9 @@ export class LedGroup {
 
   /** Returns undefined if this broker leads the partition but has not claimed its state. */
   #find(entry: PartitionShare): LedShare | ItemError | undefined {
-    const hosted = this.#parts.partitions.find(entry)
-    if (hosted === undefined) return notHosted(this.#parts, entry)
-    const code = leaderRefusal(this.#parts, hosted)
+    const hosted = this.#deps.partitions.find(entry)
+    if (hosted === undefined) return notHosted(this.#deps, entry)
+    const code = leaderRefusal(this.#deps, hosted)
     if (code !== undefined)
       return { code, message: `${hosted.topicName}-${hosted.partition} is not led by this broker` }
     const share = this.#shares.get(hosted.key)
@@ -121,18 +121,18 @@ export class LedGroup {
     isolation: Isolation,
     context: RequestContext,
   ): Promise<Unclaimed | ItemError> {
-    const parts = this.#parts
-    const hosted = parts.partitions.find({ topicId, partition })
+    const deps = this.#deps
+    const hosted = deps.partitions.find({ topicId, partition })
     const leader = hosted?.state.leader()
     if (hosted === undefined || leader === undefined) return notLed
     const rule = from ?? startRuleOf(this.config()['share.auto.offset.reset']) ?? 'latest'
     const start: OffsetQuestion =
       typeof rule === 'string'
         ? { type: rule }
-        : { type: 'at-time', timestampMs: Math.floor(parts.ports.clock.wallMs() - rule.agoMs) }
+        : { type: 'at-time', timestampMs: Math.floor(deps.ports.clock.wallMs() - rule.agoMs) }
     const questions: readonly OffsetQuestion[] = [{ type: 'earliest' }, { type: 'latest' }, start]
     const partitions = questions.map((question) => ({ topicId, partition, question }))
-    const listed = await listOffsets(parts, { isolation, partitions }, context)
+    const listed = await listOffsets(deps, { isolation, partitions }, context)
     if (!listed.ok) return listed
     const error = listed.value.partitions.find((one) => one.error !== undefined)?.error
     const [logStartOffset, end, startOffset = end] = listed.value.partitions.map(
@@ -141,7 +141,7 @@ export class LedGroup {
     if (error !== undefined || logStartOffset === undefined || startOffset === undefined)
       return error ?? notLed
     const { leaderEpoch } = leader.registration()
-    const partitionCount = parts.metadata.current().topics.get(topicId)?.partitions.length ?? 0
+    const partitionCount = deps.metadata.current().topics.get(topicId)?.partitions.length ?? 0
     const claim = { topicId, partition, leaderEpoch, startOffset, logStartOffset, partitionCount }
     return { hosted, leader, claim }
   }
@@ -151,8 +151,8 @@ export class LedGroup {
     const partitions = unclaimed.map(({ claim }) => claim)
     let claimId = ''
     // Each attempt has a unique ID, so that a delayed attempt cannot be mistaken for the one that succeeded.
-    const outcome = await askKeeper(this.#parts, groupId, () => {
-      claimId = this.#parts.ports.entropy.uuid()
+    const outcome = await askKeeper(this.#deps, groupId, () => {
+      claimId = this.#deps.ports.entropy.uuid()
       return { api: 'claim-share-state', request: { groupId, claimId, partitions } }
     })
     for (const [index, { hosted, leader }] of unclaimed.entries()) {
@@ -162,11 +162,11 @@ export class LedGroup {
         errors.set(hosted.key, { code, message })
         continue
       }
-      if (this.#parts.background.isClosing) return
+      if (this.#deps.background.isClosing) return
       // Loading clamps the state to the log end offset. A former leader's log may be truncated or deleted while its
       // claim is still valid, so it must not load the state.
       if (hosted.state.leader() !== leader || hosted.isDropped()) continue
-      const share = new LedShare(this.#parts, {
+      const share = new LedShare(this.#deps, {
         groupId,
         hosted,
         leader,
@@ -187,7 +187,7 @@ export class LedGroup {
 
   /** Saves and writes dead-letter records in the background. The share-partition's timer retries failures. */
   #tend(share: LedShare): void {
-    const { background } = this.#parts
+    const { background } = this.#deps
     if (share.isSaveDue() && !this.#isSaveSpawned) {
       this.#isSaveSpawned = true
       background.spawn('save-shares', async () => this.save())
@@ -195,20 +195,20 @@ export class LedGroup {
     if (this.#writingLetters.has(share) || share.state.nextSetAside() === undefined) return
     this.#writingLetters.add(share)
     background.spawn('dead-letters', async (signal) => {
-      await writeDeadLetters(this.#parts, { share, config: () => this.config(), signal })
+      await writeDeadLetters(this.#deps, { share, config: () => this.config(), signal })
       this.#writingLetters.delete(share)
     })
   }
 
   async #saveAll(): Promise<void> {
     // Yield first, so that a request's acknowledgements and the records it then acquires share one write.
-    await sleep(this.#parts.ports.clock, 0)
+    await sleep(this.#deps.ports.clock, 0)
     this.#isSaveSpawned = false
     const due = this.shares().filter((share) => share.isSaveDue())
     if (due.length === 0) return
     const saves = due.map((share) => ({ share, save: share.toSave() }))
     const request = { groupId: this.#groupId, partitions: saves.map(({ save }) => save) }
-    const saving = askKeeper(this.#parts, this.#groupId, () => ({
+    const saving = askKeeper(this.#deps, this.#groupId, () => ({
       api: 'save-share-state',
       request,
     }))

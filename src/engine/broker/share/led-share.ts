@@ -25,7 +25,7 @@ import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { Gate } from '../../runtime/gate.ts'
 import { type WheelEntry } from '../../runtime/timer-wheel.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { fetch } from '../handlers/fetch.ts'
 
 /** A claimed state and its context. */
@@ -65,7 +65,7 @@ export class LedShare {
   ringCount = 0
   /** When records were last acquired. */
   servedAtMs = 0
-  readonly #parts: BrokerParts
+  readonly #deps: BrokerDeps
   readonly #claimed: Omit<Claimed, 'state'>
   /** Serializes reads, because concurrent members would read the same records. */
   readonly #turns = new Gate({ widthMax: 1, queueCountMax: Infinity })
@@ -82,10 +82,10 @@ export class LedShare {
   /** A moving average of the record size, which keeps reads no larger than necessary. */
   #recordBytes = 1024
 
-  constructor(parts: BrokerParts, { state, ...claimed }: Claimed) {
-    const { clock } = parts.ports
+  constructor(deps: BrokerDeps, { state, ...claimed }: Claimed) {
+    const { clock } = deps.ports
     const { hosted } = claimed
-    this.#parts = parts
+    this.#deps = deps
     this.#claimed = claimed
     this.hosted = hosted
     this.groupId = claimed.groupId
@@ -96,7 +96,7 @@ export class LedShare {
       logEndOffset: hosted.log.endOffset(),
     })
     let seenEnds = -1
-    this.#unwatch = parts.purgatory.watch(hosted, () => {
+    this.#unwatch = deps.purgatory.watch(hosted, () => {
       const ends = hosted.state.highWatermark() + hosted.lastStableOffset()
       if (this.isLed() && ends !== seenEnds) this.#notify()
       seenEnds = ends
@@ -123,7 +123,7 @@ export class LedShare {
   rules(): ShareRules {
     const config = this.#claimed.config()
     return {
-      nowMs: this.#parts.ports.clock.nowMs(),
+      nowMs: this.#deps.ports.clock.nowMs(),
       openCountMax: config['share.partition.max.record.locks'],
       deliveryCountMax: config['share.delivery.count.limit'],
       releaseWaitMs: (deliveryCount) => releaseWaitMs(config, deliveryCount),
@@ -136,7 +136,7 @@ export class LedShare {
    * group, so the next member is a new one, and its first request triggers a save that confirms the claim.
    */
   meet(memberId: string): void {
-    const nowMs = this.#parts.ports.clock.nowMs()
+    const nowMs = this.#deps.ports.clock.nowMs()
     this.#usedAtMs = nowMs
     if (nowMs - this.#confirmedAtMs >= confirmMs) this.#isConfirmDue = true
     if (this.#members.has(memberId)) return
@@ -180,7 +180,7 @@ export class LedShare {
         given.add(read.records, from, this.rules())
         this.#noteSize(read.records, given.position - from)
       }
-      if (given.acquired.length > 0) this.servedAtMs = this.#parts.ports.clock.nowMs()
+      if (given.acquired.length > 0) this.servedAtMs = this.#deps.ports.clock.nowMs()
       if (this.state.version !== versionBefore) this.touched()
       return { given, ...(error && { error }) }
     })
@@ -198,7 +198,7 @@ export class LedShare {
     const ask = async (suspicion: Pick<PartitionFetch, 'isSuspect'>): ReturnType<typeof fetch> => {
       const partitions = [{ topicId, partition, fetchOffset: from, bytesMax, ...suspicion }]
       const request = { waitMsMax: 0, bytesMin: 0, bytesMax, isolation, partitions }
-      return fetch(this.#parts, request, context)
+      return fetch(this.#deps, request, context)
     }
     let outcome = await ask({})
     // A member cannot refetch a corrupt batch as a consumer does, so the broker does it. A verified read is only the
@@ -211,7 +211,7 @@ export class LedShare {
     if (read.error.code !== 'OFFSET_OUT_OF_RANGE' || read.logStartOffset <= from) return read
     const { groupId } = this
     const reason = `Records of ${topic}-${partition} from offset ${from} to ${read.logStartOffset - 1} were deleted before share group ${groupId} had processed them.`
-    this.#parts.ports.telemetry.log('warn', 'share-records-gone', { groupId, reason })
+    this.#deps.ports.telemetry.log('warn', 'share-records-gone', { groupId, reason })
     this.state.pass({ first: from, last: offset(read.logStartOffset - 1) })
     return { records: [] }
   }
@@ -222,7 +222,7 @@ export class LedShare {
 
   /** Returns the current state to send to the share coordinator. Call `completeSave` with the result. */
   toSave(): Save {
-    const { clock } = this.#parts.ports
+    const { clock } = this.#deps.ports
     const { topicId, partition } = this.hosted
     this.#isConfirmDue = false
     this.#confirmedAtMs = clock.nowMs()
@@ -266,7 +266,7 @@ export class LedShare {
 
   /** Sets the timer, unless it is already set to fire earlier. */
   #arm(): void {
-    const { ports, wheel } = this.#parts
+    const { ports, wheel } = this.#deps
     const nowMs = ports.clock.nowMs()
     const atMs = Math.min(this.state.nextDeadlineMs(nowMs), nowMs + confirmMs)
     if (this.#wake !== undefined && this.#wake.atMs <= atMs) return
@@ -295,7 +295,7 @@ export class LedShare {
     const { groupId, hosted } = this
     const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`
     const reason = `Share group ${groupId} discarded ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, set errors.deadletterqueue.topic.name on the group.`
-    this.#parts.ports.telemetry.log('warn', 'share-records-given-up', { groupId, reason })
+    this.#deps.ports.telemetry.log('warn', 'share-records-given-up', { groupId, reason })
   }
 }
 

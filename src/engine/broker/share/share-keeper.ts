@@ -22,7 +22,7 @@ import { type Decision } from '../../../core/term/machine.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type Coordinator } from '../../term/coordinator.ts'
 import { type MachinePlan } from '../../term/seat.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { coordinatorTopic } from '../handlers/find-coordinator.ts'
 
 /** The state machine that runs on each partition of `__share_group_state`. */
@@ -38,15 +38,15 @@ const changeCountMax = 10_000
 const tokenLifeMs = 5000
 
 export class ShareKeeper {
-  readonly #parts: BrokerParts
+  readonly #deps: BrokerDeps
   readonly #coordinator: Coordinator<ShareStates, ShareStateRecord>
   /** The IDs of the most recently committed resets. */
   readonly #changes = new RecentMap<string, true>(changeCountMax)
   /** Revisions of different state machine instances are not comparable, so a token identifies its instance. */
   readonly #machineIds = new WeakMap<ShareStates, string>()
 
-  constructor(parts: BrokerParts, coordinator: Coordinator<ShareStates, ShareStateRecord>) {
-    this.#parts = parts
+  constructor(deps: BrokerDeps, coordinator: Coordinator<ShareStates, ShareStateRecord>) {
+    this.#deps = deps
     this.#coordinator = coordinator
   }
 
@@ -56,7 +56,7 @@ export class ShareKeeper {
     context: RequestContext,
     decide: (states: ShareStates) => Decision<ShareStateRecord, T>,
   ): Promise<Outcome<T>> {
-    const topic = coordinatorTopic(this.#parts, 'share group')
+    const topic = coordinatorTopic(this.#deps, 'share group')
     if (topic === undefined)
       return refuse('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
     const shard = this.#coordinator.seat(coordinatorPartition(groupId, topic.partitions.length))
@@ -71,7 +71,7 @@ export class ShareKeeper {
     let added: Pick<ResetShareStateResponse, 'token' | 'isStale'> = {}
     const outcome = await this.ask(request, context, (states) => {
       const isDone = changeId !== undefined && this.#changes.get(changeId) === true
-      const { clock, entropy } = this.#parts.ports
+      const { clock, entropy } = this.#deps.ports
       const machineId = this.#machineIds.get(states) ?? entropy.uuid()
       this.#machineIds.set(states, machineId)
       const version = `${machineId}/${states.revisionOf(request.groupId)}`
@@ -95,7 +95,7 @@ export class ShareKeeper {
    * it is missing in two consecutive sweeps and the broker is unfenced.
    */
   async run(signal: AbortSignal): Promise<void> {
-    const { ports, metadata, standing } = this.#parts
+    const { ports, metadata, standing } = this.#deps
     let missedBefore = new Set<TopicId>()
     for (;;) {
       await sleep(ports.clock, sweepPauseMs, signal)

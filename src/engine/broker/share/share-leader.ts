@@ -23,7 +23,7 @@ import { partitionKey } from '../../../core/replica/fetch-plan.ts'
 import { type HandOut, type HandOutRoom, hasRoom } from '../../../core/replica/share/hand-out.ts'
 import { type Holder } from '../../../core/replica/share/share-partition.ts'
 import { Notifier } from '../../runtime/bell.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { LedGroup } from './led-group.ts'
 import { LedShare } from './led-share.ts'
 
@@ -57,13 +57,13 @@ interface ShareCall {
 }
 
 export class ShareLeader {
-  readonly #parts: BrokerParts
+  readonly #deps: BrokerDeps
   readonly #groups = new Map<string, LedGroup>()
   readonly #lines = new WeakMap<AbortSignal, number>()
   #lineCount = 0
 
-  constructor(parts: BrokerParts) {
-    this.#parts = parts
+  constructor(deps: BrokerDeps) {
+    this.#deps = deps
   }
 
   async fetch(
@@ -78,7 +78,7 @@ export class ShareLeader {
     const forgetIfUnused = (): void => {
       if (this.#groups.get(groupId)?.isUnused === true) this.#groups.delete(groupId)
     }
-    const group = this.#groups.get(groupId) ?? new LedGroup(this.#parts, groupId, forgetIfUnused)
+    const group = this.#groups.get(groupId) ?? new LedGroup(this.#deps, groupId, forgetIfUnused)
     this.#groups.set(groupId, group)
     group.userCount += 1
     try {
@@ -115,7 +115,7 @@ export class ShareLeader {
     visits: readonly Visit[],
     { request, context, holder, isolation }: ShareCall,
   ): Promise<void> {
-    const { ports, metadata, viewer } = this.#parts
+    const { ports, metadata, viewer } = this.#deps
     const { clock } = ports
     const untilMs = Math.min(context.deadlineAtMs - answerMs, clock.nowMs() + request.waitMsMax)
     const bytesMax = dynamicSetting(metadata.current(), viewer, 'fetch.max.bytes')
@@ -146,7 +146,7 @@ export class ShareLeader {
         shares.some((share) => !share.isLed())
       const leftMs = untilMs - clock.nowMs()
       if (hasNews || leftMs <= 0 || context.signal?.aborted === true) return
-      if (this.#parts.background.isClosing) return
+      if (this.#deps.background.isClosing) return
       const isStuck = hasRecords()
       const ms = !isStuck ? leftMs : ringCount() === seenCount ? Math.min(leftMs, readAgainMs) : 0
       const wait = { ...(context.signal && { signal: context.signal }), timeout: { clock, ms } }
@@ -178,8 +178,8 @@ export class ShareLeader {
     const line = ++this.#lineCount
     this.#lines.set(connection, line)
     const hurry = (): void => {
-      if (this.#parts.background.isClosing) return
-      const atMs = this.#parts.ports.clock.nowMs() + comeBackMs
+      if (this.#deps.background.isClosing) return
+      const atMs = this.#deps.ports.clock.nowMs() + comeBackMs
       for (const share of [...this.#groups.values()].flatMap((group) => group.shares())) {
         share.state.hurry(line, atMs)
         share.touched()

@@ -9,7 +9,7 @@ import { coordinatorPartition } from '../../../core/coordinator/coordinator-part
 import { refuseExtension } from '../../../core/metadata/features.ts'
 import { type ShareStorage } from '../../coordinator/share-offsets.ts'
 import { type LeaderLookup } from '../../term/leader-calls.ts'
-import { type BrokerParts } from '../broker-parts.ts'
+import { type BrokerDeps } from '../broker-parts.ts'
 import { endsOf } from '../group-progress.ts'
 import { coordinatorTopic, createCoordinatorTopic } from '../handlers/find-coordinator.ts'
 import { knowsPresent } from '../handlers/not-hosted.ts'
@@ -21,17 +21,17 @@ const patienceMs = 4000
 
 /** Returns the share coordinator's response, or `COORDINATOR_NOT_AVAILABLE`. `newCall` runs once per attempt. */
 export async function askKeeper<A extends KeeperApi>(
-  parts: BrokerParts,
+  deps: BrokerDeps,
   groupId: string,
   newCall: () => { readonly api: A; readonly request: Apis[A]['request'] },
   untilMs = Infinity,
 ): Promise<Outcome<Apis[A]['response']>> {
-  const deadlineAtMs = Math.min(untilMs, parts.ports.clock.nowMs() + patienceMs)
+  const deadlineAtMs = Math.min(untilMs, deps.ports.clock.nowMs() + patienceMs)
   const coordinator: LeaderLookup = () => {
-    const partitions = coordinatorTopic(parts, 'share group')?.partitions
+    const partitions = coordinatorTopic(deps, 'share group')?.partitions
     return partitions?.[coordinatorPartition(groupId, partitions.length)]?.leader
   }
-  const outcome = await parts.leaderCalls.call(coordinator, newCall, { deadlineAtMs })
+  const outcome = await deps.leaderCalls.call(coordinator, newCall, { deadlineAtMs })
   if (outcome === undefined) {
     const message = `The leader of the group's partition of ${shareStateTopic} does not respond.`
     return refuse('COORDINATOR_NOT_AVAILABLE', message)
@@ -42,23 +42,22 @@ export async function askKeeper<A extends KeeperApi>(
 }
 
 /** The group coordinator's interface to the stored state of share groups. */
-export function shareStorage(parts: BrokerParts): ShareStorage {
+export function shareStorage(deps: BrokerDeps): ShareStorage {
   return {
     prepare: async (context) => {
-      if (coordinatorTopic(parts, 'share group') !== undefined) return undefined
-      if (!knowsPresent(parts))
-        return refuse('COORDINATOR_NOT_AVAILABLE', 'The broker is starting.')
+      if (coordinatorTopic(deps, 'share group') !== undefined) return undefined
+      if (!knowsPresent(deps)) return refuse('COORDINATOR_NOT_AVAILABLE', 'The broker is starting.')
       const made =
-        refuseExtension(parts.metadata.current(), 'A share group') ??
-        (await createCoordinatorTopic(parts, 'share group', context))
+        refuseExtension(deps.metadata.current(), 'A share group') ??
+        (await createCoordinatorTopic(deps, 'share group', context))
       return 'id' in made ? undefined : made
     },
     reset: async (request, { deadlineAtMs }) => {
       const isChange = request.partitions.length > 0 || request.forgetsAll === true
-      const named = isChange ? { ...request, changeId: parts.ports.entropy.uuid() } : request
+      const named = isChange ? { ...request, changeId: deps.ports.entropy.uuid() } : request
       const call = { api: 'reset-share-state', request: named } as const
-      return askKeeper(parts, request.groupId, () => call, deadlineAtMs)
+      return askKeeper(deps, request.groupId, () => call, deadlineAtMs)
     },
-    endsOf: async (places, type) => endsOf(parts, places, type),
+    endsOf: async (places, type) => endsOf(deps, places, type),
   }
 }

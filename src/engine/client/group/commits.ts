@@ -14,7 +14,7 @@ import { type CoordinatorCalls } from '../coordinator-calls.ts'
 import { type GroupPartition } from './group-partition.ts'
 import { type Membership } from './membership.ts'
 
-export interface CommitParts {
+export interface CommitDeps {
   readonly ports: ClientPorts
   readonly calls: CoordinatorCalls
   readonly membership: () => Membership | undefined
@@ -35,7 +35,7 @@ export const epochPatienceMs = 1000
 
 /** Commits the offsets of one member. */
 export class Commits {
-  readonly #parts: CommitParts
+  readonly #deps: CommitDeps
   readonly #rounds: Coalescer
   #commitCount = 0
   /**
@@ -43,8 +43,8 @@ export class Commits {
    */
   readonly #deferred = new Set<(() => void)[]>()
 
-  constructor(parts: CommitParts) {
-    this.#parts = parts
+  constructor(deps: CommitDeps) {
+    this.#deps = deps
     this.#rounds = new Coalescer(async () => this.#commitAll())
   }
 
@@ -110,7 +110,7 @@ export class Commits {
   }
 
   async #commitDue(refused: Refused): Promise<void> {
-    const { calls, ports, timeoutMs } = this.#parts
+    const { calls, ports, timeoutMs } = this.#deps
     const atMs = ports.clock.nowMs() + timeoutMs
     for (;;) {
       // After a seek, a committed offset may move backward. Such partitions get a separate request, so that the others
@@ -118,7 +118,7 @@ export class Commits {
       const all = this.#due().filter(({ partition }) => !refused.has(partition))
       const goesBack = all.some(isBack)
       const due = goesBack ? all.filter(isBack) : all
-      const membership = this.#parts.membership()
+      const membership = this.#deps.membership()
       const member = membership?.claim()
       if (due.length === 0 || membership === undefined || member === undefined) return
       const partitions = due.map(({ partition, offset }) => ({
@@ -154,7 +154,7 @@ export class Commits {
   }
 
   #due(): readonly DueCommit[] {
-    return [...this.#parts.partitions()].flatMap((partition) => {
+    return [...this.#deps.partitions()].flatMap((partition) => {
       const offset = partition.committable()
       return offset === undefined || isAt(partition, offset) ? [] : [{ partition, offset }]
     })

@@ -124,7 +124,7 @@ interface TypedGroup {
   readonly isShare: boolean
 }
 
-export interface GroupAdminParts {
+export interface GroupAdminDeps {
   readonly cluster: ClusterView
   readonly timeoutMs: number
   /** Looks up offsets in some partitions of a topic (`admin.listOffsets`). */
@@ -137,17 +137,17 @@ export interface GroupAdminParts {
 
 /** Manages groups. Available as `client.admin.groups`. Every call accepts `signal` and `timeoutMs`. */
 export class GroupAdmin {
-  readonly #parts: GroupAdminParts
+  readonly #deps: GroupAdminDeps
 
-  constructor(parts: GroupAdminParts) {
-    this.#parts = parts
+  constructor(deps: GroupAdminDeps) {
+    this.#deps = deps
   }
 
   /** Lists all groups, sorted by name. With `onSilentBroker`, tolerates brokers that do not respond. */
   async list(options: ListOptions = {}): Promise<readonly ListedGroup[]> {
     const asking = { deadline: this.#deadline(options), options }
     const request = { knowsShareGroups: true } as const
-    const lists = await askEveryBroker(this.#parts.cluster, 'list-groups', request, asking)
+    const lists = await askEveryBroker(this.#deps.cluster, 'list-groups', request, asking)
     const groups = new Map(
       lists.flatMap((one) => one.groups.map((group) => [group.groupId, group])),
     )
@@ -158,7 +158,7 @@ export class GroupAdmin {
   async describe(group: string, options: CallOptions = {}): Promise<GroupDetail> {
     const deadline = this.#deadline(options)
     const described = await this.#describe(group, deadline)
-    const topics = await topicsById(this.#parts.cluster, deadline)
+    const topics = await topicsById(this.#deps.cluster, deadline)
     const members = described.members.map((member) => ({
       memberId: member.memberId,
       ...(member.instanceId !== undefined && { instanceId: member.instanceId }),
@@ -192,10 +192,10 @@ export class GroupAdmin {
     to: GroupOffsetTarget,
     options: ResetOffsetsOptions = {},
   ): Promise<readonly ResetOffset[]> {
-    checkReset(to, options, this.#parts.cluster.passedOver)
+    checkReset(to, options, this.#deps.cluster.passedOver)
     const deadline = this.#deadline(options)
     const required = options.topic === undefined ? [] : [nameOf(options.topic)]
-    const topics = await topicsById(this.#parts.cluster, deadline, required)
+    const topics = await topicsById(this.#deps.cluster, deadline, required)
     const isShare = await this.#isShare(group, deadline)
     const committed = await this.#committed({ group, isShare }, topics, deadline)
     const places = this.#placesOf([...topics.values()], [...committed.values()], options)
@@ -230,7 +230,7 @@ export class GroupAdmin {
   ): Promise<void> {
     checkSelector('groups.applyReset', options)
     const deadline = this.#deadline(options)
-    const topics = await topicsById(this.#parts.cluster, deadline, [...byTopic(resets).keys()])
+    const topics = await topicsById(this.#deps.cluster, deadline, [...byTopic(resets).keys()])
     for (const [topic, partitions] of byTopic(resets))
       this.#placesOf([...topics.values()], [], { topic, partitions }) // throws for an unknown topic or partition
     const wrong = resets.find(({ to }) => !Number.isSafeInteger(to) || to < 0)
@@ -247,7 +247,7 @@ export class GroupAdmin {
   /** Deletes an inactive group and its offsets. `NON_EMPTY_GROUP`, `GROUP_ID_NOT_FOUND`. */
   async delete(group: string, options: CallOptions = {}): Promise<void> {
     checkSelector('groups.delete', options)
-    const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
+    const calls = new CoordinatorCalls(this.#deps.cluster, { type: 'group', key: group })
     const outcome = await calls.ask('delete-groups', { groupIds: [group] }, this.#deadline(options))
     const error = outcome.ok ? outcome.value.groups[0]?.error : outcome
     // After a lost response, `GROUP_ID_NOT_FOUND` means that the earlier attempt deleted the group.
@@ -259,16 +259,16 @@ export class GroupAdmin {
     checkSelector('groups.deleteOffsets', options)
     const topic = nameOf(given)
     const deadline = this.#deadline(options)
-    const topics = await topicsById(this.#parts.cluster, deadline, [topic])
+    const topics = await topicsById(this.#deps.cluster, deadline, [topic])
     const found = topicNamed(topics.values(), topic)
     const partitions = Array.from({ length: found.partitionCount }, (_, index) => ({
       topicId: found.id,
       partition: partitionIndex(index),
     }))
     const request = { groupId: group, partitions }
-    const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
+    const calls = new CoordinatorCalls(this.#deps.cluster, { type: 'group', key: group })
     const isShare = await this.#isShare(group, deadline)
-    await retryUnknownTopic(this.#parts.cluster.ports.clock, deadline, async () => {
+    await retryUnknownTopic(this.#deps.cluster.ports.clock, deadline, async () => {
       const outcome = isShare
         ? await alterShareOffsets(calls, request, deadline)
         : await calls.ask('delete-offsets', request, deadline)
@@ -278,7 +278,7 @@ export class GroupAdmin {
   }
 
   #deadline(options: CallOptions): Deadline {
-    return deadlineOf(this.#parts.cluster.ports.clock, options, this.#parts.timeoutMs)
+    return deadlineOf(this.#deps.cluster.ports.clock, options, this.#deps.timeoutMs)
   }
 
   async #ask<A extends AnsweredBy<'group-coordinator'>>(
@@ -287,7 +287,7 @@ export class GroupAdmin {
     request: Apis[A]['request'],
     deadline: Deadline,
   ): Promise<Apis[A]['response']> {
-    const outcome = await new CoordinatorCalls(this.#parts.cluster, {
+    const outcome = await new CoordinatorCalls(this.#deps.cluster, {
       type: 'group',
       key: group,
     }).ask(api, request, deadline)
@@ -359,7 +359,7 @@ export class GroupAdmin {
     { signal, timeoutMs }: CallOptions,
   ): Promise<ReadonlyMap<number, Offset | undefined>> {
     const wait = { ...(signal && { signal }), ...(timeoutMs !== undefined && { timeoutMs }) }
-    const found = await this.#parts.listOffsets(topic, question, { ...wait, partitions })
+    const found = await this.#deps.listOffsets(topic, question, { ...wait, partitions })
     return new Map(found.map(({ partition, offset: at }) => [partition, at]))
   }
 
@@ -419,9 +419,9 @@ export class GroupAdmin {
     const starts = partitions.map(({ topicId, partition, offset: startOffset }) => {
       return { topicId, partition, startOffset }
     })
-    const calls = new CoordinatorCalls(this.#parts.cluster, { type: 'group', key: group })
+    const calls = new CoordinatorCalls(this.#deps.cluster, { type: 'group', key: group })
     // The coordinator may learn of a new topic later than the broker that returned its metadata.
-    await retryUnknownTopic(this.#parts.cluster.ports.clock, deadline, async () => {
+    await retryUnknownTopic(this.#deps.cluster.ports.clock, deadline, async () => {
       const outcome = isShare
         ? await alterShareOffsets(calls, { groupId: group, partitions: starts }, deadline)
         : await calls.ask('commit-offsets', request, deadline)

@@ -8,7 +8,7 @@ import { type FailureHandler, type RecordWriter } from '../handler/failure-handl
 import { delayMsOf, type Failure, nextStep } from '../handler/retry-policy.ts'
 import { type RecordHandler } from './run-options.ts'
 
-export interface RecordWorkParts<K, V> {
+export interface RecordProcessorDeps<K, V> {
   readonly ports: ClientPorts
   readonly handler: RecordHandler<K, V>
   readonly failures: FailureHandler<K, V>
@@ -43,10 +43,10 @@ export interface FailedTry {
 
 /** Takes a record through its handler, its retries and the failure policy. */
 export class RecordWork<K, V> {
-  readonly #parts: RecordWorkParts<K, V>
+  readonly #deps: RecordProcessorDeps<K, V>
 
-  constructor(parts: RecordWorkParts<K, V>) {
-    this.#parts = parts
+  constructor(deps: RecordProcessorDeps<K, V>) {
+    this.#deps = deps
   }
 
   /**
@@ -57,7 +57,7 @@ export class RecordWork<K, V> {
     const failure = await this.#try(record, host)
     if (failure === undefined) return true
     if (failure === 'ended' || host.signals.stopping.aborted) return false
-    const { failures, producer } = this.#parts
+    const { failures, producer } = this.#deps
     await failures.giveUp(() => host.again(record), failure, producer())
     return true
   }
@@ -66,7 +66,7 @@ export class RecordWork<K, V> {
     record: ConsumedRecord<K, V>,
     { signals: { ending, stopping }, again, inTurn, failed }: WorkHost<K, V>,
   ): Promise<Failure | 'ended' | undefined> {
-    const { ports, handler, failures } = this.#parts
+    const { ports, handler, failures } = this.#deps
     let sinceMs: number | undefined
     let attempt = 1
     for (let delayCount = 0; ; delayCount++) {

@@ -29,7 +29,7 @@ const handlerCountMax = 64
  */
 const waitingBytesMin = 1_048_576
 
-export interface RunParts<K, V> {
+export interface RunDeps<K, V> {
   readonly handles: Handles<K, V>
   readonly work: RecordWork<K, V>
   readonly clock: Clock
@@ -42,7 +42,7 @@ export interface RunParts<K, V> {
 /** One call of `run`. */
 export class HandlerRun<K, V> {
   readonly #session: GroupSession
-  readonly #parts: RunParts<K, V>
+  readonly #deps: RunDeps<K, V>
   readonly #byKey: boolean
   readonly #handlerCountMax: number
   readonly #gate: Gate
@@ -53,9 +53,9 @@ export class HandlerRun<K, V> {
   readonly #stopping = new AbortController()
   #failure: SluiceError | undefined
 
-  constructor(session: GroupSession, parts: RunParts<K, V>, { concurrency }: RunOptions<K, V>) {
+  constructor(session: GroupSession, deps: RunDeps<K, V>, { concurrency }: RunOptions<K, V>) {
     this.#session = session
-    this.#parts = parts
+    this.#deps = deps
     this.#byKey = concurrency?.by === 'key'
     this.#handlerCountMax = concurrency?.max ?? handlerCountMax
     this.#gate = new Gate({ widthMax: this.#handlerCountMax, queueCountMax: Infinity })
@@ -83,7 +83,7 @@ export class HandlerRun<K, V> {
     }
     this.#ending.abort()
     ending.release()
-    const { clock, handlerMsMax } = this.#parts
+    const { clock, handlerMsMax } = this.#deps
     const patience = clock.after(handlerMsMax, () => {
       this.#stopping.abort()
     })
@@ -138,7 +138,7 @@ export class HandlerRun<K, V> {
     const { generation } = reader
     const { reading } = this.#session
     const stored = reader.peek()
-    const given = this.#parts.handles.get(reader.topic)
+    const given = this.#deps.handles.get(reader.topic)
     if (stored === undefined || given === undefined) return
     const opened = await reading.open(stored)
     const topic = hasSchemas(given) ? await reading.schemas.topicFor(given, [opened]) : given
@@ -160,7 +160,7 @@ export class HandlerRun<K, V> {
       },
     }
     const bytesMax = (): number =>
-      Math.max(waitingBytesMin, this.#parts.waitingBytesMax / this.#loops.size)
+      Math.max(waitingBytesMin, this.#deps.waitingBytesMax / this.#loops.size)
     for (;;) {
       await lanes.hasRoom(bytesMax)
       if (!isCurrent()) return
@@ -179,7 +179,7 @@ export class HandlerRun<K, V> {
 
   async #deal(record: ConsumedRecord<K, V>, host: WorkHost<K, V>): Promise<void> {
     try {
-      if (await this.#parts.work.deal(record, host)) record.done()
+      if (await this.#deps.work.deal(record, host)) record.done()
     } catch (cause) {
       this.#fail(sluiceErrorOf(cause, 'processing a record'))
     }

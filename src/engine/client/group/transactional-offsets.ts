@@ -6,10 +6,10 @@ import { type Offset } from '../../../base/id.ts'
 import { type TransactionOf } from '../../../core/api/transactions.ts'
 import { errorOfRefusal, SluiceError } from '../errors.ts'
 import { before, type Deadline } from '../waiting.ts'
-import { type CommitParts, type Commits, epochPatienceMs } from './commits.ts'
+import { type CommitDeps, type Commits, epochPatienceMs } from './commits.ts'
 import { type GroupPartition } from './group-partition.ts'
 
-export interface TransactionalParts extends Omit<CommitParts, 'timeoutMs'> {
+export interface TransactionalDeps extends Omit<CommitDeps, 'timeoutMs'> {
   /** The member's non-transactional committer, if it has one. */
   readonly commits?: Commits
   /** True if a partition was reassigned to another member while its records were in progress. */
@@ -27,7 +27,7 @@ interface HandedOver {
 
 /** The offsets for one transaction, captured at construction. */
 export class TransactionalOffsets {
-  readonly #parts: TransactionalParts
+  readonly #deps: TransactionalDeps
   #work: readonly HandedOver[]
   /**
    * An attempt opens the transaction at its coordinator even if the group rejects the commit, so the transaction must
@@ -35,9 +35,9 @@ export class TransactionalOffsets {
    */
   #isTried = false
 
-  constructor(parts: TransactionalParts) {
-    this.#parts = parts
-    this.#work = [...parts.partitions()].flatMap((partition) => {
+  constructor(deps: TransactionalDeps) {
+    this.#deps = deps
+    this.#work = [...deps.partitions()].flatMap((partition) => {
       const from = partition.committable()
       const to = partition.reader.position
       if (from === undefined || to === undefined || partition.phase === 'starting') return []
@@ -47,12 +47,12 @@ export class TransactionalOffsets {
 
   /** True if there are no uncommitted delivered records and no offsets were sent. */
   isEmpty(): boolean {
-    return this.#work.length === 0 && !this.#parts.isRobbed && !this.#isTried
+    return this.#work.length === 0 && !this.#deps.isRobbed && !this.#isTried
   }
 
   /** Adds the offsets to the transaction. They take effect when it commits. */
   async commitIn(transaction: TransactionOf, deadline: Deadline): Promise<void> {
-    const { calls, ports, membership, isRobbed, commits } = this.#parts
+    const { calls, ports, membership, isRobbed, commits } = this.#deps
     if (this.isEmpty()) return
     if (commits !== undefined) {
       const cleared = commits.clearWayFor(this.#work.map(({ partition }) => partition))
@@ -62,7 +62,7 @@ export class TransactionalOffsets {
     for (;;) {
       // A released partition may be assigned to this member again before the next attempt, with a much higher committed
       // offset.
-      const held = new Set(this.#parts.partitions())
+      const held = new Set(this.#deps.partitions())
       this.#work = this.#work.filter((each) => held.has(each.partition) || !leftClean(each))
       if (this.#work.length === 0 && !isRobbed) return
       const isGone = ({ partition }: HandedOver): boolean =>
@@ -104,7 +104,7 @@ export class TransactionalOffsets {
    * Called when the transaction has aborted or its outcome is unknown. The consumer resumes from the committed offsets.
    */
   goBack(): void {
-    this.#parts.startAgain(this.#work.map(({ partition }) => partition))
+    this.#deps.startAgain(this.#work.map(({ partition }) => partition))
   }
 }
 

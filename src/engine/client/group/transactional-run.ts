@@ -28,7 +28,7 @@ import { isFencedPermanently } from '../transactional-identity.ts'
 import { type GroupPartition } from './group-partition.ts'
 import { type TransactionalHandler, type TransactionalRunOptions } from './run-options.ts'
 
-export interface TransactionalRunParts<K, V> {
+export interface TransactionalRunDeps<K, V> {
   readonly ports: ClientPorts
   readonly waits: LongWaits
   readonly consumer: OffsetSource
@@ -74,7 +74,7 @@ interface TransactionProgress<K, V> {
 
 /** One call of `run`. */
 export class TransactionalRun<K, V> {
-  readonly #parts: TransactionalRunParts<K, V>
+  readonly #deps: TransactionalRunDeps<K, V>
   readonly #options: TransactionalRunOptions<K, V>
   readonly #pauses: Backoff
   /** Keyed by partition name. */
@@ -83,10 +83,10 @@ export class TransactionalRun<K, V> {
   readonly #aloneTo = new Map<string, Offset>()
   #waitsSinceMs: number | undefined
 
-  constructor(parts: TransactionalRunParts<K, V>, options: TransactionalRunOptions<K, V>) {
-    this.#parts = parts
+  constructor(deps: TransactionalRunDeps<K, V>, options: TransactionalRunOptions<K, V>) {
+    this.#deps = deps
     this.#options = options
-    this.#pauses = new Backoff(parts.failures.policy.transientBackoff, parts.ports.entropy)
+    this.#pauses = new Backoff(deps.failures.policy.transientBackoff, deps.ports.entropy)
   }
 
   /**
@@ -94,7 +94,7 @@ export class TransactionalRun<K, V> {
    * `CANCELLED`.
    */
   async toEnd(producer: Producer, signal: AbortSignal | undefined): Promise<void> {
-    const { batches, consumer, partitionOf, ports } = this.#parts
+    const { batches, consumer, partitionOf, ports } = this.#deps
     for await (const batch of batches) {
       const progress: TransactionProgress<K, V> = {
         startedAtMs: ports.clock.nowMs(),
@@ -136,7 +136,7 @@ export class TransactionalRun<K, V> {
     },
   ): Promise<void> {
     const { transaction, progress, producer, signal } = how
-    const { reading } = this.#parts
+    const { reading } = this.#deps
     const { partition } = progress
     if (partition === undefined) return // the transaction will fail, since its records may belong to another member
     const owner = partition.owner()
@@ -167,7 +167,7 @@ export class TransactionalRun<K, V> {
     const place = partitionText(record)
     const aloneFrom = this.#failing.get(place)?.offset ?? Infinity
     if (record.offset >= aloneFrom || record.offset <= (this.#aloneTo.get(place) ?? -1)) return true
-    const tookMs = this.#parts.ports.clock.nowMs() - startedAtMs
+    const tookMs = this.#deps.ports.clock.nowMs() - startedAtMs
     return tookMs >= Math.min(transactionMs, timeoutMs / 2)
   }
 
@@ -180,7 +180,7 @@ export class TransactionalRun<K, V> {
     },
   ): Promise<void> {
     const { signal, transaction, again } = how
-    const { handler, failures } = this.#parts
+    const { handler, failures } = this.#deps
     const failing = this.#failing.get(partitionText(record))
     const known = failing?.offset === record.offset ? failing : undefined
     const isFinal = known !== undefined && nextStep(known, failures.policy).type === 'give-up'
@@ -205,7 +205,7 @@ export class TransactionalRun<K, V> {
     transaction: Transaction,
   ): Promise<void> {
     try {
-      await this.#parts.failures.giveUpOnce(record, failure, transaction)
+      await this.#deps.failures.giveUpOnce(record, failure, transaction)
     } catch (error) {
       if (!(error instanceof DeadLetterTooLarge))
         throw new FinalError('the run is stopping', { cause: error })
@@ -230,7 +230,7 @@ export class TransactionalRun<K, V> {
    * Throws if the run must stop.
    */
   #judge(cause: unknown, progress: TransactionProgress<K, V>, timeoutMs: number): number {
-    const { ports, waits } = this.#parts
+    const { ports, waits } = this.#deps
     const { count, last, startedAtMs, partition } = progress
     const tookMs = ports.clock.nowMs() - startedAtMs
     // A delay by the cluster says nothing about the handler.
@@ -243,7 +243,7 @@ export class TransactionalRun<K, V> {
     if (errorClass === 'transient' || last === undefined) {
       if (errorClass !== 'transient') throw error
       this.#waitsSinceMs ??= startedAtMs
-      if (last !== undefined) this.#parts.failures.reportTransient(last, error, this.#waitsSinceMs)
+      if (last !== undefined) this.#deps.failures.reportTransient(last, error, this.#waitsSinceMs)
       return this.#pauses.nextMs()
     }
     if (!isHandlers && errorClass === 'fatal') throw error
@@ -262,7 +262,7 @@ export class TransactionalRun<K, V> {
       readonly partition: GroupPartition | undefined
     },
   ): void {
-    const { ports, reading, failures } = this.#parts
+    const { ports, reading, failures } = this.#deps
     const { error, errorClass, partition } = how
     const place = partitionText(record)
     const before = this.#failing.get(place)
@@ -282,9 +282,9 @@ export class TransactionalRun<K, V> {
   /** Sets the size of the next batch, so that it takes about `transactionMs`. */
   #fit({ count, startedAtMs }: TransactionProgress<K, V>): void {
     const { recordCountMax = Infinity } = this.#options
-    const tookMs = Math.max(1, this.#parts.ports.clock.nowMs() - startedAtMs)
+    const tookMs = Math.max(1, this.#deps.ports.clock.nowMs() - startedAtMs)
     const fitting = Math.ceil((count * transactionMs) / tookMs)
-    this.#parts.cut.recordCountMax = Math.min(recordCountMax, Math.max(1, fitting))
+    this.#deps.cut.recordCountMax = Math.min(recordCountMax, Math.max(1, fitting))
   }
 }
 

@@ -29,7 +29,7 @@ export interface FinalFailure extends Failure {
 /** The dead-letter topic rejected the whole record. The caller tries again with `isLocationOnly`. */
 export class DeadLetterTooLarge extends Error {}
 
-export interface FailureHandlerParts<K, V> {
+export interface FailureHandlerDeps<K, V> {
   readonly cluster: Pick<ClusterView, 'ports' | 'waits'>
   readonly group: string
   readonly options: FailureOptions<K, V>
@@ -38,18 +38,18 @@ export interface FailureHandlerParts<K, V> {
 
 export class FailureHandler<K, V> {
   readonly policy: RetryPolicy
-  readonly #parts: FailureHandlerParts<K, V>
+  readonly #deps: FailureHandlerDeps<K, V>
   #hasLoggedDeadLetter = false
 
-  constructor(parts: FailureHandlerParts<K, V>) {
-    this.policy = parts.policy
-    this.#parts = parts
+  constructor(deps: FailureHandlerDeps<K, V>) {
+    this.policy = deps.policy
+    this.#deps = deps
   }
 
   /** Reports a transient error. It is logged once it has lasted for a while. */
   reportTransient(record: ConsumedRecord<K, V>, error: unknown, sinceMs: number): void {
     const what = `the handler of ${record.topic}-${record.partition}`
-    this.#parts.cluster.waits.failed({ what, why: sluiceErrorOf(error, what), sinceMs })
+    this.#deps.cluster.waits.failed({ what, why: sluiceErrorOf(error, what), sinceMs })
   }
 
   /**
@@ -78,7 +78,7 @@ export class FailureHandler<K, V> {
     const content = copyOf({ ...record.raw(), headers: record.headers })
     const decoded = decode(record)
     const shown = 'error' in decoded ? fieldsWithoutContent(record) : decoded
-    const chosen: unknown = this.#parts.options.onFailure?.(failure.error, shown)
+    const chosen: unknown = this.#deps.options.onFailure?.(failure.error, shown)
     const action = chosen ?? defaultAction(failure, this.policy)
     if (action === 'stop') throw finalError(record, failure)
     if (action === 'dead-letter') await this.#writeDeadLetter(record, content, failure, writer)
@@ -92,7 +92,7 @@ export class FailureHandler<K, V> {
     { error, attemptCount, isLocationOnly = false }: FinalFailure,
     writer: RecordWriter,
   ): Promise<void> {
-    const { options, group } = this.#parts
+    const { options, group } = this.#deps
     if (options.deadLetter === undefined) {
       const message = 'onFailure returned dead-letter, but the deadLetter option is not set'
       throw new SluiceError('INVALID_ARGUMENT', message, { cause: error })
@@ -118,13 +118,13 @@ export class FailureHandler<K, V> {
   #logFirstDeadLetter(record: ConsumedRecord<K, V>, to: string, error: unknown): void {
     if (this.#hasLoggedDeadLetter) return
     this.#hasLoggedDeadLetter = true
-    const { cluster, group } = this.#parts
+    const { cluster, group } = this.#deps
     const reason = `Group ${group} sent ${positionOf(record)} to dead-letter topic ${to}: ${reasonOf(error)}. Further dead-letter records are not logged.`
     cluster.ports.telemetry.log('warn', 'first-dead-letter', { group, reason })
   }
 
   #logDiscarded(record: ConsumedRecord<K, V>, error: unknown): void {
-    const { cluster, group } = this.#parts
+    const { cluster, group } = this.#deps
     const reason = `Group ${group} discarded ${positionOf(record)}: ${reasonOf(error)}. To keep such records, set the deadLetter option of run.`
     cluster.ports.telemetry.log('warn', 'record-given-up', { group, reason })
   }

@@ -26,7 +26,7 @@ import { type Original, originalOf, retryOf } from './retry-topic.ts'
 /** The acknowledgement that the worker sends for a record. */
 export type Verdict = Pick<Acknowledgement, 'type' | 'waitMs'>
 
-export interface JobWorkParts<K, V> {
+export interface JobProcessorDeps<K, V> {
   readonly cluster: ClusterView
   readonly group: string
   readonly topic: TopicHandle<K, V>
@@ -57,18 +57,18 @@ export function needsRetryTopic(options: FailureOptions): boolean {
 }
 
 export class JobWork<K, V> {
-  readonly #parts: JobWorkParts<K, V>
+  readonly #deps: JobProcessorDeps<K, V>
   /** The attempt in which a record is processed in isolation, after workers crashed during the earlier ones. */
   readonly #loneAttempt: number
   readonly #failures: FailureHandler<K, V>
   /** Notified when `ending` aborts. With one abort listener per waiting record, Node.js 20 would warn of a leak. */
   readonly #ended = new Notifier()
 
-  constructor(parts: JobWorkParts<K, V>) {
-    const { cluster, group, options } = parts
+  constructor(deps: JobProcessorDeps<K, V>) {
+    const { cluster, group, options } = deps
     const policy = queuePolicy(options)
-    this.#parts = parts
-    parts.ending.addEventListener('abort', () => {
+    this.#deps = deps
+    deps.ending.addEventListener('abort', () => {
       this.#ended.notify()
     })
     this.#loneAttempt = Math.max(policy.attempts, deathCountMin) + 1
@@ -89,7 +89,7 @@ export class JobWork<K, V> {
    * lock and as the same attempt.
    */
   async deal(job: Job<K, V>): Promise<Verdict> {
-    const { cluster, handler, ending } = this.#parts
+    const { cluster, handler, ending } = this.#deps
     const { clock, entropy } = cluster.ports
     let sinceMs: number | undefined
     for (let repeatCount = 0; ; repeatCount++) {
@@ -116,7 +116,7 @@ export class JobWork<K, V> {
   }
 
   async #retry(job: Job<K, V>, step: RetryStep, triedCount: number): Promise<Verdict> {
-    const { cluster, group, producer, retryTopic } = this.#parts
+    const { cluster, group, producer, retryTopic } = this.#deps
     const delayMs = Math.ceil(delayMsOf(step, triedCount - 1, cluster.ports.entropy))
     if (delayMs <= releaseWaitMsMax) return { type: 'release', waitMs: delayMs }
     const original = this.#originalOf(job, job.again())
@@ -133,7 +133,7 @@ export class JobWork<K, V> {
   async #reject(job: Job<K, V>, failure: Failure): Promise<Verdict> {
     const read = (): ConsumedRecord<K, V> => this.#originalOf(job, job.again()).record
     try {
-      await this.#failures.giveUp(read, failure, this.#parts.producer())
+      await this.#failures.giveUp(read, failure, this.#deps.producer())
     } catch (cause) {
       throw withWayOut(cause, failure)
     }
@@ -141,12 +141,12 @@ export class JobWork<K, V> {
   }
 
   #isRetry({ source }: Job<K, V>): boolean {
-    return source.topic !== this.#parts.topic
+    return source.topic !== this.#deps.topic
   }
 
   #originalOf(job: Job<K, V>, record: ConsumedRecord<K, V>): Original<K, V> {
     const { topicId, partition } = job.source
-    const original = this.#isRetry(job) ? originalOf(record, this.#parts.topic) : undefined
+    const original = this.#isRetry(job) ? originalOf(record, this.#deps.topic) : undefined
     return original ?? { id: `${topicId}:${partition}:${record.offset}`, record, triedCount: 0 }
   }
 }

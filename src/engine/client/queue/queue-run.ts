@@ -23,7 +23,7 @@ import { type QueueOptions } from './queue-options.ts'
 import { lifecycleOf, type SharedTopic, ShareFetcher } from './share-fetcher.ts'
 import { type ShareMember } from './share-member.ts'
 
-export interface QueueRunParts<K, V> {
+export interface QueueRunDeps<K, V> {
   readonly cluster: ClusterView
   readonly options: Required<QueueOptions>
   readonly topics: readonly SharedTopic<K, V>[]
@@ -54,7 +54,7 @@ const abortedMsMax = 2000
 const flushMs = 10_000
 
 export class QueueRun<K, V> {
-  readonly #parts: QueueRunParts<K, V>
+  readonly #deps: QueueRunDeps<K, V>
   readonly #clock: Clock
   readonly #fetcher: ShareFetcher<K, V>
   readonly #turns: Turns
@@ -73,13 +73,13 @@ export class QueueRun<K, V> {
   #resting: Promise<void> | undefined
   #failure: SluiceError | undefined
 
-  constructor(parts: QueueRunParts<K, V>) {
-    const { cluster, options, topics, member } = parts
+  constructor(deps: QueueRunDeps<K, V>) {
+    const { cluster, options, topics, member } = deps
     const { group: groupId, lockMs, isolation } = options
     const fail = (cause: unknown): void => {
       this.#fail(cause)
     }
-    this.#parts = parts
+    this.#deps = deps
     this.#clock = cluster.ports.clock
     this.#turns = new Turns(this.#clock, handlerSliceMs)
     this.#background = lifecycleOf(fail)
@@ -100,7 +100,7 @@ export class QueueRun<K, V> {
 
   /** Resolves after `ending` aborts, once all handlers have finished and all records are acknowledged. */
   async toEnd(): Promise<void> {
-    const { ending, member, options } = this.#parts
+    const { ending, member, options } = this.#deps
     const clock = this.#clock
     const fetcher = this.#fetcher
     this.#background.spawn('heartbeats', async (signal) => member.stay(signal))
@@ -131,12 +131,12 @@ export class QueueRun<K, V> {
   }
 
   #fail(cause: unknown): void {
-    this.#failure ??= sluiceErrorOf(cause, `consuming in share group ${this.#parts.options.group}`)
-    this.#parts.ending.abort()
+    this.#failure ??= sluiceErrorOf(cause, `consuming in share group ${this.#deps.options.group}`)
+    this.#deps.ending.abort()
   }
 
   async #tick(signal: AbortSignal): Promise<void> {
-    const { cluster, options } = this.#parts
+    const { cluster, options } = this.#deps
     const pauseMs = Math.min(tickMs, options.lockMs / 4)
     for (;;) {
       await sleep(this.#clock, pauseMs, signal)
@@ -160,11 +160,11 @@ export class QueueRun<K, V> {
   }
 
   #wantedCount(): number {
-    if (this.#alone !== undefined || this.#parts.ending.signal.aborted) return 0
+    if (this.#alone !== undefined || this.#deps.ending.signal.aborted) return 0
     this.#age()
     const aheadCount = Math.floor(this.#recent.count)
     const heldCount = this.#running.size + this.#waiting.length - this.#head
-    const count = this.#parts.concurrency + aheadCount - heldCount
+    const count = this.#deps.concurrency + aheadCount - heldCount
     // A busy worker waits until it can fetch many records at once.
     return count >= aheadCount / 2 ? count : 0
   }
@@ -180,7 +180,7 @@ export class QueueRun<K, V> {
   }
 
   #take(jobs: readonly Job<K, V>[]): void {
-    const { work, concurrency, ending } = this.#parts
+    const { work, concurrency, ending } = this.#deps
     this.#waiting = this.#waiting.slice(this.#head).concat(jobs)
     this.#head = 0
     const alone = this.#alone ?? jobs.find((job) => work.mustBeAlone(job))
@@ -198,7 +198,7 @@ export class QueueRun<K, V> {
   /** A lane starts its first handler synchronously, and that handler may end the run. */
   #usefulLaneCount(): number {
     const waitingCount = this.#waiting.length - this.#head
-    return waitingCount === 0 || this.#parts.ending.signal.aborted
+    return waitingCount === 0 || this.#deps.ending.signal.aborted
       ? 0
       : waitingCount + this.#running.size
   }
@@ -227,7 +227,7 @@ export class QueueRun<K, V> {
       // Lanes that yielded together resume one by one, so each checks again whether the previous one ran for long.
       while (this.#resting !== undefined || this.#turns.isPauseDue())
         await (this.#resting ??= this.#rest())
-      const job = this.#parts.ending.signal.aborted ? undefined : this.#waiting[this.#head]
+      const job = this.#deps.ending.signal.aborted ? undefined : this.#waiting[this.#head]
       if (job === undefined) return
       this.#head += 1
       if (!job.isLost) await this.#work(job)
@@ -235,7 +235,7 @@ export class QueueRun<K, V> {
   }
 
   async #workAlone(job: Job<K, V>): Promise<void> {
-    const { signal } = this.#parts.ending
+    const { signal } = this.#deps.ending
     await this.#idle.until(() => this.#laneCount === 1, { signal })
     await sleep(this.#clock, 0) // the response that carried the record may carry others too
     await this.#fetcher.changed.until(() => this.#fetcher.isQuiet(), { signal })
@@ -255,13 +255,10 @@ export class QueueRun<K, V> {
   async #work(job: Job<K, V>): Promise<void> {
     const hasLock = (): boolean => !job.isLost
     assert(
-      hasLock() && !this.#parts.ending.signal.aborted,
+      hasLock() && !this.#deps.ending.signal.aborted,
       'a handler started without its lock or after the end',
     )
-    assert(
-      this.#running.size < this.#parts.concurrency,
-      'more handlers run than concurrency allows',
-    )
+    assert(this.#running.size < this.#deps.concurrency, 'more handlers run than concurrency allows')
     assert(
       this.#alone === undefined || (job === this.#alone && this.#running.size === 0),
       'another record is in progress beside the one that must be tried alone',
@@ -269,7 +266,7 @@ export class QueueRun<K, V> {
     let verdict = handBack
     this.#running.add(job)
     try {
-      verdict = await this.#parts.work.deal(job)
+      verdict = await this.#deps.work.deal(job)
     } finally {
       this.#running.delete(job)
       this.#recent.count += 1
@@ -301,12 +298,12 @@ export class QueueRun<K, V> {
     }
     if (jobs.length === 0) return
     const what = `${recordsText(jobs)}, may be redelivered to other workers: their locks expired.`
-    const why = `The event loop was blocked, or the broker was unreachable, for more than lockMs (${this.#parts.options.lockMs}).`
+    const why = `The event loop was blocked, or the broker was unreachable, for more than lockMs (${this.#deps.options.lockMs}).`
     this.#warn('queue-locks-lost', `${what} ${why}`)
   }
 
   #warn(event: string, reason: string): void {
-    const { cluster, options } = this.#parts
+    const { cluster, options } = this.#deps
     cluster.ports.telemetry.log('warn', event, { group: options.group, reason })
   }
 }

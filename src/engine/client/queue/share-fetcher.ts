@@ -29,7 +29,7 @@ export interface SharedTopic<K, V> {
   readonly from: 'earliest' | 'latest'
 }
 
-export interface ShareFetcherParts<K, V> {
+export interface ShareFetcherDeps<K, V> {
   readonly cluster: ClusterView
   readonly topics: readonly SharedTopic<K, V>[]
   readonly member: Pick<ShareFetchRequest, 'groupId' | 'memberId' | 'worker'>
@@ -66,7 +66,7 @@ const headStartMs = 100
 export class ShareFetcher<K, V> {
   /** Notified when a request has ended. */
   readonly changed = new Notifier()
-  readonly #parts: ShareFetcherParts<K, V>
+  readonly #deps: ShareFetcherDeps<K, V>
   readonly #fetches: Lifecycle
   readonly #tellings: Lifecycle
   readonly #partitions = new Map<string, SharedPartition<K, V>>()
@@ -78,10 +78,10 @@ export class ShareFetcher<K, V> {
   #missingSinceMs: number | undefined
   #headStartUntilMs = 0
 
-  constructor(parts: ShareFetcherParts<K, V>) {
-    this.#parts = parts
-    this.#fetches = lifecycleOf(parts.fail)
-    this.#tellings = lifecycleOf(parts.fail)
+  constructor(deps: ShareFetcherDeps<K, V>) {
+    this.#deps = deps
+    this.#fetches = lifecycleOf(deps.fail)
+    this.#tellings = lifecycleOf(deps.fail)
   }
 
   /** True if no request is in flight and no acknowledgement is pending. */
@@ -111,7 +111,7 @@ export class ShareFetcher<K, V> {
   /** Sends the requests that are due, after this event loop turn or after `ms`. */
   lookSoon(ms = 0): void {
     if (this.#next?.atMs === 0 || this.#tellings.isClosing) return
-    const { clock } = this.#parts.cluster.ports
+    const { clock } = this.#deps.cluster.ports
     const atMs = ms === 0 ? 0 : clock.nowMs() + ms
     if (this.#next !== undefined && this.#next.atMs <= atMs) return
     this.#next?.timer.cancel()
@@ -139,9 +139,9 @@ export class ShareFetcher<K, V> {
   }
 
   #look(): void {
-    const nowMs = this.#parts.cluster.ports.clock.nowMs()
+    const nowMs = this.#deps.cluster.ports.clock.nowMs()
     const byLeader = this.#byLeader()
-    const recordCountMax = Math.ceil(this.#parts.wantedCount() / byLeader.size)
+    const recordCountMax = Math.ceil(this.#deps.wantedCount() / byLeader.size)
     const unasked = new Map<NodeId, readonly SharedPartition<K, V>[]>()
     for (const [leader, all] of byLeader) {
       for (const { retryAtMs } of all) if (retryAtMs > nowMs) this.lookSoon(retryAtMs - nowMs)
@@ -178,7 +178,7 @@ export class ShareFetcher<K, V> {
 
   /** Groups the topics' current partitions by leader. Partitions of a deleted topic are dropped. */
   #byLeader(): ReadonlyMap<NodeId, readonly SharedPartition<K, V>[]> {
-    const { cluster, topics } = this.#parts
+    const { cluster, topics } = this.#deps
     const byLeader = new Map<NodeId, SharedPartition<K, V>[]>()
     let missing: ItemError | undefined
     for (const { topic, from } of topics) {
@@ -209,14 +209,14 @@ export class ShareFetcher<K, V> {
   }
 
   #noteMissing(error: ItemError | undefined): void {
-    const { clock } = this.#parts.cluster.ports
+    const { clock } = this.#deps.cluster.ports
     this.#missingSinceMs = error && (this.#missingSinceMs ?? clock.nowMs())
     if (error !== undefined) this.#wait(error, this.#missingSinceMs ?? 0)
   }
 
   /** Reports why the worker is waiting, or stops it if the error is not retriable. */
   #wait({ code, message }: ItemError, sinceMs: number): void {
-    const { cluster, member, fail } = this.#parts
+    const { cluster, member, fail } = this.#deps
     const why = new SluiceError(code, message)
     if (!isRetriable(code) && code !== 'UNKNOWN_SERVER_ERROR') fail(why)
     else cluster.waits.failed({ what: `the queue of group ${member.groupId}`, why, sinceMs })
@@ -259,7 +259,7 @@ export class ShareFetcher<K, V> {
     unopened: Map<SharedPartition<K, V>, PartitionShared>,
     signal: AbortSignal,
   ): Promise<void> {
-    const { cluster, arrived } = this.#parts
+    const { cluster, arrived } = this.#deps
     const stalled = (): void => {
       for (const [partition, { acquired }] of unopened)
         for (const range of acquired) partition.say({ ...range, type: 'return' })
@@ -282,7 +282,7 @@ export class ShareFetcher<K, V> {
 
   /** Returns the records that are new to the worker. A record that it already holds continues under its new lock. */
   #hold({ held }: SharedPartition<K, V>, jobs: readonly Job<K, V>[]): readonly Job<K, V>[] {
-    const nowMs = this.#parts.cluster.ports.clock.nowMs()
+    const nowMs = this.#deps.cluster.ports.clock.nowMs()
     return jobs.filter((job) => {
       const known = held.get(job.record.offset)
       job.takenAtMs = nowMs
@@ -309,7 +309,7 @@ export class ShareFetcher<K, V> {
       const answer = answers.get(partition.source.key)
       const error = outcome.ok ? answer?.acknowledgeError : outcome
       partition.isTelling = false
-      if (error === undefined) this.#parts.lost(partition.answered(words, answer?.lost ?? []))
+      if (error === undefined) this.#deps.lost(partition.answered(words, answer?.lost ?? []))
       else this.#failed(partition, words, error)
     }
     this.#telling.delete(leader)
@@ -321,7 +321,7 @@ export class ShareFetcher<K, V> {
     words: readonly Acknowledgement[],
     error: ItemError,
   ): void {
-    const { cluster } = this.#parts
+    const { cluster } = this.#deps
     const { clock, entropy } = cluster.ports
     partition.failed(words, { nowMs: clock.nowMs(), chance: entropy.random() })
     cluster.refreshSoon()
@@ -333,7 +333,7 @@ export class ShareFetcher<K, V> {
     wish: FetchWish,
     options: { readonly timeoutMs: number; readonly signal?: AbortSignal },
   ): Promise<Outcome<ShareFetchResponse>> {
-    const { cluster, member } = this.#parts
+    const { cluster, member } = this.#deps
     // The broker reserves this much memory for the response.
     const request = { ...member, ...wish, bytesMax: wish.recordCountMax > 0 ? bytesMax : 0 }
     try {

@@ -37,7 +37,7 @@ export interface WrittenTopic<K, V> extends TopicHandle<K, V> {
   readonly awaited?: AwaitedIds
 }
 
-interface WritingParts {
+interface ProducerSchemasDeps {
   readonly lifecycle: Lifecycle
   readonly timeoutMs: number
   /** Called when a lookup has succeeded or failed. */
@@ -46,7 +46,7 @@ interface WritingParts {
 
 export class WritingSchemas {
   readonly #cluster: ClusterView
-  readonly #parts: WritingParts
+  readonly #deps: ProducerSchemasDeps
   /** Keyed by the serdes and then by topic name, because a program may create a new handle for each send. */
   readonly #topics = new WeakMap<
     object,
@@ -54,9 +54,9 @@ export class WritingSchemas {
   >()
   readonly #byHandle = new WeakMap<object, WrittenTopic<unknown, unknown>>()
 
-  constructor(cluster: ClusterView, parts: WritingParts) {
+  constructor(cluster: ClusterView, deps: ProducerSchemasDeps) {
     this.#cluster = cluster
-    this.#parts = parts
+    this.#deps = deps
   }
 
   /** Binds a topic's serdes to this cluster. Returns the topic unchanged if it has no schemas. */
@@ -81,7 +81,7 @@ export class WritingSchemas {
     topic: TopicHandle<unknown, unknown>,
     byName: Map<string, WrittenTopic<unknown, unknown>>,
   ): WrittenTopic<unknown, unknown> {
-    const { lifecycle, timeoutMs, onKnown } = this.#parts
+    const { lifecycle, timeoutMs, onKnown } = this.#deps
     const { name } = topic
     const awaited: AwaitedIds = {}
     const known = knownSchemas(this.#cluster)

@@ -63,7 +63,7 @@ const initial: MarkState = {
   end: undefined,
 }
 
-export interface CommitMarkParts {
+export interface CommitMarkDeps {
   readonly clock: Clock
   readonly guard: Guard
 }
@@ -102,7 +102,7 @@ export class CommitMark {
   #written: MarkState
   #isBothWanted = false
 
-  private constructor(file: TwoSlotFile, by: CommitMarkParts) {
+  private constructor(file: TwoSlotFile, by: CommitMarkDeps) {
     this.#file = file
     this.#clock = by.clock
     this.#state = stateIn(file)
@@ -118,7 +118,7 @@ export class CommitMark {
     await file.close()
   }
 
-  static async open(files: FileStore, directory: string, by: CommitMarkParts): Promise<CommitMark> {
+  static async open(files: FileStore, directory: string, by: CommitMarkDeps): Promise<CommitMark> {
     return new CommitMark(await openMark(files, directory, 'write'), by)
   }
 

@@ -11,13 +11,13 @@ import { type CreateLog } from '../directory-options.ts'
 import { SegmentRemoval } from '../files/segment-removal.ts'
 import { SharedSpace } from '../files/shared-space.ts'
 import { SharedWriters } from '../files/shared-writers.ts'
-import { GroupCommit, type GroupCommitParts } from '../journal/group-commit.ts'
+import { GroupCommit, type GroupCommitDeps } from '../journal/group-commit.ts'
 import { IntervalFlush } from '../journal/interval-flush.ts'
 import { JournalRing, type RecoveredRing } from '../journal/journal-ring.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { LogReader } from '../log/log-reader.ts'
 import { type LogState, logStateOf, nameOf } from '../log/log-state.ts'
-import { OpenLog, type OpenLogParts } from '../log/open-log.ts'
+import { OpenLog, type OpenLogDeps } from '../log/open-log.ts'
 import { ChunkPool, TailCache } from '../log/tail.ts'
 import { type TableLog } from '../recovery/read-table.ts'
 import { idKey } from '../table/keys.ts'
@@ -29,10 +29,10 @@ import { Mover } from '../upkeep/mover.ts'
 import { Scrubber } from '../upkeep/scrubber.ts'
 import { Settler } from '../upkeep/settler.ts'
 import { type Guard } from './guard.ts'
-import { type LifeParts } from './life-parts.ts'
+import { type IncarnationDeps } from './life-parts.ts'
 
 /** The result of recovery, from which an incarnation starts. */
-export interface FoundDirectory extends LifeParts, FoundTable {
+export interface FoundDirectory extends IncarnationDeps, FoundTable {
   readonly directoryId: DirectoryId
   readonly store: KeyValueStore
   /** The live and written bytes of each shared file, by file ID. */
@@ -48,8 +48,8 @@ export class DirectoryLife {
   readonly shared: SharedSpace
   readonly removal: SegmentRemoval
   readonly #found: FoundDirectory
-  readonly #logParts: OpenLogParts
-  readonly #commitParts: GroupCommitParts
+  readonly #logParts: OpenLogDeps
+  readonly #commitParts: GroupCommitDeps
   readonly #states = new Set<LogState>()
   readonly #byName = new Map<string, OpenLog>()
   readonly #creating = new Map<string, Promise<OpenLog>>()

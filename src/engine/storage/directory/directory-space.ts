@@ -24,7 +24,7 @@ export interface DiskSpace {
   readonly reserveBytes: number
 }
 
-export interface DirectorySpaceParts {
+export interface DirectorySpaceDeps {
   readonly files: FileStore
   readonly clock: Clock
   readonly telemetry: Telemetry
@@ -53,9 +53,9 @@ export function reserveBytesOf(setting: number, totalBytes: number): number {
  * Storage faults are ignored, because opening the directory reports them.
  */
 export async function releaseBallastIfFull(
-  parts: Pick<DirectorySpaceParts, 'files' | 'telemetry' | 'path' | 'settings'>,
+  deps: Pick<DirectorySpaceDeps, 'files' | 'telemetry' | 'path' | 'settings'>,
 ): Promise<boolean> {
-  const { files, telemetry, path, settings } = parts
+  const { files, telemetry, path, settings } = deps
   if (settings.ballastBytes === 0) return false
   try {
     if ((await files.space(path)).freeBytes > bytesToOpen(settings)) return false
@@ -77,7 +77,7 @@ function bytesToOpen(settings: StorageSettings): number {
 export class DirectorySpace {
   /** Notified when the level changes. */
   readonly changed: Notifier
-  readonly #parts: DirectorySpaceParts
+  readonly #deps: DirectorySpaceDeps
   readonly #due = new Notifier()
   #unseenBytes = 0
   #level: SpaceLevel = 'roomy'
@@ -87,9 +87,9 @@ export class DirectorySpace {
    */
   #borrowedBytes = 0
 
-  constructor(parts: DirectorySpaceParts) {
-    this.changed = parts.changed
-    this.#parts = parts
+  constructor(deps: DirectorySpaceDeps) {
+    this.changed = deps.changed
+    this.#deps = deps
   }
 
   /** Returns the level at the last poll. */
@@ -99,7 +99,7 @@ export class DirectorySpace {
 
   /** Polls the free space until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, files, path } = this.#parts
+    const { clock, files, path } = this.#deps
     if (!this.#isWatched()) return
     this.#hasBallast = await files.exists(`${path}/${ballastName}`)
     while (!signal.aborted) {
@@ -118,7 +118,7 @@ export class DirectorySpace {
 
   /** Reads the free space and updates the level. Creates the ballast file once there is ample space. */
   async look(): Promise<void> {
-    const { settings, telemetry, path } = this.#parts
+    const { settings, telemetry, path } = this.#deps
     const space = await this.#spaceIfKnown()
     if (space === undefined) return
     const level = this.#levelOf({ ...space, freeBytes: space.freeBytes - this.#borrowedBytes })
@@ -138,15 +138,15 @@ export class DirectorySpace {
 
   /** Returns the disk's current free, total and reserved bytes. */
   async space(): Promise<DiskSpace> {
-    const { files, path, settings } = this.#parts
+    const { files, path, settings } = this.#deps
     const space = await files.space(path)
     return { ...space, reserveBytes: reserveBytesOf(settings.reserveBytes, space.totalBytes) }
   }
 
   /** Called before the directory is opened, because another program may have filled the disk meanwhile. */
   async makeRoomToOpen(): Promise<void> {
-    if (await releaseBallastIfFull(this.#parts))
-      this.#borrowedBytes = this.#parts.settings.ballastBytes
+    if (await releaseBallastIfFull(this.#deps))
+      this.#borrowedBytes = this.#deps.settings.ballastBytes
   }
 
   /**
@@ -155,13 +155,13 @@ export class DirectorySpace {
    */
   async hasRoomToOpen(): Promise<boolean> {
     const space = await this.#spaceIfKnown()
-    return space !== undefined && space.freeBytes > bytesToOpen(this.#parts.settings)
+    return space !== undefined && space.freeBytes > bytesToOpen(this.#deps.settings)
   }
 
   /** Deletes the ballast file. Returns true if there was one. */
   async releaseBallast(): Promise<boolean> {
     if (!this.#hasBallast) return false
-    const { files, path, telemetry } = this.#parts
+    const { files, path, telemetry } = this.#deps
     this.#hasBallast = false
     await files.remove(`${path}/${ballastName}`)
     telemetry.log('warn', 'ballast-released', { path })
@@ -180,19 +180,19 @@ export class DirectorySpace {
 
   /** False if there is neither a reserve nor a ballast. The directory then counts as full only when a write fails. */
   #isWatched(): boolean {
-    const { reserveBytes, ballastBytes } = this.#parts.settings
+    const { reserveBytes, ballastBytes } = this.#deps.settings
     return reserveBytes !== 0 || ballastBytes !== 0
   }
 
   #levelOf({ freeBytes, reserveBytes }: DiskSpace): SpaceLevel {
     if (!this.#isWatched()) return 'roomy'
-    const floorBytes = Math.max(reserveBytes / 8, this.#parts.settings.journalFirstBytes)
+    const floorBytes = Math.max(reserveBytes / 8, this.#deps.settings.journalFirstBytes)
     if (freeBytes <= floorBytes) return 'full'
     return freeBytes <= reserveBytes ? 'low' : 'roomy'
   }
 
   async #takeBallast(): Promise<void> {
-    const { files, path, settings, telemetry } = this.#parts
+    const { files, path, settings, telemetry } = this.#deps
     if (this.#hasBallast || settings.ballastBytes === 0) return
     this.#hasBallast = true
     try {

@@ -10,7 +10,7 @@ import { type CommitMark } from './commit-mark.ts'
 import { type DirectorySpace } from './directory-space.ts'
 import { type Guard } from './guard.ts'
 
-export interface LifeParts {
+export interface IncarnationDeps {
   readonly clock: Clock
   readonly telemetry: Telemetry
   /** The path of the log directory. */

@@ -10,7 +10,7 @@ import { StorageFault } from '../../ports/fault.ts'
 import { Throttle } from '../../runtime/throttle.ts'
 import { idKey } from '../table/keys.ts'
 import { remove } from '../table/log-table.ts'
-import { type DoomedFile, type TableParts } from '../table/segment-table.ts'
+import { type DoomedFile, type TableDeps } from '../table/segment-table.ts'
 
 const stepBytes = 8 * 1024 * 1024
 const bytesPerSecondMin = 20_000_000
@@ -26,18 +26,18 @@ interface DueFile {
 }
 
 export class SegmentRemoval {
-  readonly #parts: TableParts
+  readonly #deps: TableDeps
   readonly #throttle: Throttle
   /** Files whose delete delay has not yet passed. */
   #delayed: { readonly fileId: number; readonly dueAtMs: number }[] = []
   readonly #due: DueFile[] = []
   #dueBytes = 0
 
-  constructor(parts: TableParts) {
-    this.#parts = parts
-    this.#throttle = new Throttle(parts.clock, () =>
+  constructor(deps: TableDeps) {
+    this.#deps = deps
+    this.#throttle = new Throttle(deps.clock, () =>
       // While disk space is low and producers are rejected, files are deleted at full speed.
-      parts.disk.level() === 'roomy'
+      deps.disk.level() === 'roomy'
         ? Math.max(bytesPerSecondMin, this.#dueBytes / spreadSeconds)
         : Infinity,
     )
@@ -45,7 +45,7 @@ export class SegmentRemoval {
 
   /** Deletes the files that the table marks obsolete, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { table, guard, clock } = this.#parts
+    const { table, guard, clock } = this.#deps
     while (!signal.aborted && guard.isWritable()) {
       const fileIds = this.#takeDue(table.takeDoomed())
       const [first] = this.#due
@@ -64,8 +64,8 @@ export class SegmentRemoval {
 
   /** Deletes files immediately, then queues the removal of the rows that mark them obsolete. */
   async remove(fileIds: readonly number[]): Promise<void> {
-    await this.#parts.files.remove(fileIds)
-    this.#parts.table.enqueue({ rows: fileIds.map((id) => remove({ key: idKey('doomed', id) })) })
+    await this.#deps.files.remove(fileIds)
+    this.#deps.table.enqueue({ rows: fileIds.map((id) => remove({ key: idKey('doomed', id) })) })
   }
 
   /** Frees up to 8 MiB, by truncating one large file or deleting several small ones. Returns the bytes freed. */
@@ -74,7 +74,7 @@ export class SegmentRemoval {
     if (first.bytes > stepBytes) {
       bytes = ((first.bytes - 1) % stepBytes) + 1
       first.bytes -= bytes
-      await this.#parts.files.shorten(first.fileId, first.bytes)
+      await this.#deps.files.shorten(first.fileId, first.bytes)
     } else {
       const fileIds: number[] = []
       for (let file; (file = this.#due[0]) !== undefined && bytes + file.bytes <= stepBytes;) {
@@ -90,7 +90,7 @@ export class SegmentRemoval {
 
   /** Adds newly obsolete files to the delayed list, and returns those whose delay has passed. */
   #takeDue(doomed: readonly DoomedFile[]): readonly number[] {
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     const all = this.#delayed
     for (const { fileId, delayMs } of doomed) all.push({ fileId, dueAtMs: nowMs + delayMs })
     this.#delayed = all.filter(({ dueAtMs }) => dueAtMs > nowMs)
@@ -99,7 +99,7 @@ export class SegmentRemoval {
 
   async #weigh(fileIds: readonly number[]): Promise<void> {
     for (const fileId of fileIds) {
-      const size = this.#parts.files.use(fileId, async (file) => file.size())
+      const size = this.#deps.files.use(fileId, async (file) => file.size())
       const bytes = await size.catch((cause: unknown) => {
         if (cause instanceof StorageFault && cause.code === 'not-found') return 0
         throw cause

@@ -6,7 +6,7 @@
  * written twice. A log that is checkpointed into shared files also has segments, but they get a dedicated file only
  * once the log makes a large write.
  */
-import { type LifeParts } from '../directory/life-parts.ts'
+import { type IncarnationDeps } from '../directory/life-parts.ts'
 import { type LogPolicy } from '../log-policy.ts'
 import { type LogRow } from '../table/rows.ts'
 import { segmentHeaderBytes, type Reservation, type SegmentOwner } from './segment-files.ts'
@@ -56,7 +56,7 @@ export interface WrittenLog extends SegmentOwner {
 
 export class SegmentWriter {
   readonly #log: WrittenLog
-  readonly #parts: LifeParts
+  readonly #deps: IncarnationDeps
   #current: Segment | undefined
   #next: Segment | undefined
   #isPreparing = false
@@ -65,9 +65,9 @@ export class SegmentWriter {
   #abandonCount = 0
 
   /** `last` is the ID of the log's last segment, which the writer continues. */
-  constructor(log: WrittenLog, last: number | undefined, parts: LifeParts) {
+  constructor(log: WrittenLog, last: number | undefined, deps: IncarnationDeps) {
     this.#log = log
-    this.#parts = parts
+    this.#deps = deps
     this.#current = last === undefined ? undefined : this.#found(last)
   }
 
@@ -79,7 +79,7 @@ export class SegmentWriter {
     if (this.segmentNow(wanted) === undefined) return undefined
     const current = this.#current
     if (current?.file !== 'open') return undefined
-    const handle = this.#parts.files.holdWriter(current.fileId)
+    const handle = this.#deps.files.holdWriter(current.fileId)
     if (handle === undefined) return undefined
     const { position } = current
     current.position += wanted.bytes
@@ -123,14 +123,14 @@ export class SegmentWriter {
     if (segment === undefined) return
     segment.bytes += wanted.bytes
     if (wanted.newestMs >= 0) segment.firstMs ??= wanted.newestMs
-    segment.begunAtMs ??= this.#parts.clock.nowMs()
+    segment.begunAtMs ??= this.#deps.clock.nowMs()
   }
 
   /** Starts the next segment in the background. With `request`, also prepares a dedicated file with space for it. */
   prepareSoon(wanted?: WantedRoom): void {
     if (this.#isPreparing) return
     this.#isPreparing = true
-    const { lifecycle, guard, room } = this.#parts
+    const { lifecycle, guard, room } = this.#deps
     lifecycle.spawn('prepare-segment', async () => {
       await guard.run(async () => (wanted === undefined ? this.#begin() : this.#prepare(wanted)))
       this.#isPreparing = false
@@ -164,12 +164,12 @@ export class SegmentWriter {
     const { segmentBytes, segmentMs } = this.#log.policy
     const { firstMs = newestMs, begunAtMs = Infinity } = segment
     // Also use elapsed time: after a clock is set back, new records have older timestamps than the first one.
-    const ageMs = Math.max(newestMs - firstMs, this.#parts.clock.nowMs() - begunAtMs)
+    const ageMs = Math.max(newestMs - firstMs, this.#deps.clock.nowMs() - begunAtMs)
     return ageMs <= segmentMs && segment.bytes + bytes <= segmentBytes
   }
 
   async #begin(): Promise<void> {
-    const fileId = await this.#parts.mark.takeId('file')
+    const fileId = await this.#deps.mark.takeId('file')
     this.#next ??= segmentOf(fileId, 'none')
   }
 
@@ -180,7 +180,7 @@ export class SegmentWriter {
     const ready = isRoomy ? current : this.#next
     if (ready !== undefined && (await this.#openFile(ready))) return
     const abandonCount = this.#abandonCount
-    const segment = segmentOf(await this.#parts.mark.takeId('file'), 'none')
+    const segment = segmentOf(await this.#deps.mark.takeId('file'), 'none')
     await this.#openFile(segment)
     if (abandonCount !== this.#abandonCount) return
     if (this.#current === undefined) this.#current = segment
@@ -189,7 +189,7 @@ export class SegmentWriter {
 
   /** Opens or creates a segment's file. Returns false if the existing file cannot be continued. */
   async #openFile(segment: Segment): Promise<boolean> {
-    const { files } = this.#parts
+    const { files } = this.#deps
     const isDurable = this.#log.row.flush === 'ack'
     const place =
       segment.file === 'none'

@@ -6,12 +6,12 @@
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { put } from '../table/log-table.ts'
 import { sharedRow } from '../table/rows.ts'
-import { type TableParts } from '../table/segment-table.ts'
+import { type TableDeps } from '../table/segment-table.ts'
 import { sharedOwner, type Reservation, type SegmentHandle } from './segment-files.ts'
 import { type SharedRoom } from './segment-writer.ts'
 import { type SharedSpace } from './shared-space.ts'
 
-export interface SharedWriterParts extends TableParts {
+export interface SharedWriterDeps extends TableDeps {
   readonly shared: SharedSpace
 }
 
@@ -22,15 +22,15 @@ interface Output {
 }
 
 export class SharedWriter implements SharedRoom {
-  readonly #parts: SharedWriterParts
+  readonly #deps: SharedWriterDeps
   readonly #preparing: Coalescer
   #mayGoOn: boolean
   #current: Output | undefined
   #next: Output | undefined
 
   /** With `mayResume`, the writer continues the last shared file of the previous incarnation. */
-  constructor(parts: SharedWriterParts, mayGoOn: boolean) {
-    this.#parts = parts
+  constructor(deps: SharedWriterDeps, mayGoOn: boolean) {
+    this.#deps = deps
     this.#mayGoOn = mayGoOn
     this.#preparing = new Coalescer(async () => this.#prepare())
   }
@@ -44,7 +44,7 @@ export class SharedWriter implements SharedRoom {
     let place = this.reserve(bytes)
     for (; place === undefined; place = this.reserve(bytes)) await this.#preparing.run()
     const { handle, position } = place
-    await this.#parts.guard.run(async () => {
+    await this.#deps.guard.run(async () => {
       await handle.file.write(position, slices)
       if (isDurable) await handle.file.sync()
     })
@@ -56,12 +56,12 @@ export class SharedWriter implements SharedRoom {
    * no file is ready.
    */
   reserve(bytes: number): Reservation | undefined {
-    const { shared, settings } = this.#parts
+    const { shared, settings } = this.#deps
     if (!this.#hasRoom()) this.#roll()
     const current = this.#current
     const isNearlyFull = current === undefined || current.position > settings.sharedFileBytes * 0.75
     if (this.#next === undefined && isNearlyFull)
-      this.#parts.lifecycle.spawn('prepare-shared', async () => this.#preparing.run())
+      this.#deps.lifecycle.spawn('prepare-shared', async () => this.#preparing.run())
     if (current === undefined || !this.#hasRoom()) return undefined
     const { handle, position } = current
     current.position += bytes
@@ -72,7 +72,7 @@ export class SharedWriter implements SharedRoom {
 
   /** Stops writing to the current file if it is mostly dead, so that its space can be reclaimed. */
   leaveWaste(): void {
-    const { shared, files, table } = this.#parts
+    const { shared, files, table } = this.#deps
     const left = this.#current
     if (left === undefined || !shared.isWorthLeaving(left.handle.fileId)) return
     this.#current = undefined
@@ -83,7 +83,7 @@ export class SharedWriter implements SharedRoom {
   }
 
   #hasRoom(): boolean {
-    const { sharedFileBytes } = this.#parts.settings
+    const { sharedFileBytes } = this.#deps.settings
     return this.#current !== undefined && this.#current.position < sharedFileBytes
   }
 
@@ -93,8 +93,8 @@ export class SharedWriter implements SharedRoom {
     this.#current = this.#next
     this.#next = undefined
     if (full === undefined) return
-    this.#parts.shared.close(full.handle.fileId)
-    this.#parts.files.release(full.handle)
+    this.#deps.shared.close(full.handle.fileId)
+    this.#deps.files.release(full.handle)
   }
 
   async #prepare(): Promise<void> {
@@ -104,7 +104,7 @@ export class SharedWriter implements SharedRoom {
 
   /** Reopens the last file of the previous incarnation. Returns undefined if it cannot be resumed. */
   async #reopenLast(): Promise<Output | undefined> {
-    const { shared, files } = this.#parts
+    const { shared, files } = this.#deps
     const fileId = this.#mayGoOn ? shared.lastFound() : undefined
     this.#mayGoOn = false
     if (fileId === undefined) return undefined
@@ -116,7 +116,7 @@ export class SharedWriter implements SharedRoom {
 
   /** Creates a file after making its row durable, so that no crash leaves a file unknown to the table. */
   async #create(): Promise<Output> {
-    const { files, table, mark, guard, shared } = this.#parts
+    const { files, table, mark, guard, shared } = this.#deps
     const fileId = await guard.run(async () => mark.takeId('file'))
     table.enqueue({ rows: [put(sharedRow(fileId, { live: 0, written: 0 }))] })
     await table.flush()

@@ -6,7 +6,7 @@
 import { utf8 } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { type TopicId } from '../../../base/id.ts'
-import { SharedWriter, type SharedWriterParts } from './shared-writer.ts'
+import { SharedWriter, type SharedWriterDeps } from './shared-writer.ts'
 
 export class SharedWriters {
   readonly forSettling: SharedWriter
@@ -14,11 +14,11 @@ export class SharedWriters {
   readonly forMoving: SharedWriter
   readonly #ofTopics: readonly SharedWriter[]
 
-  constructor(parts: SharedWriterParts) {
-    const { topicWriterCount } = parts.settings
-    this.forSettling = new SharedWriter(parts, true)
-    this.forMoving = new SharedWriter(parts, false)
-    this.#ofTopics = Array.from({ length: topicWriterCount }, () => new SharedWriter(parts, false))
+  constructor(deps: SharedWriterDeps) {
+    const { topicWriterCount } = deps.settings
+    this.forSettling = new SharedWriter(deps, true)
+    this.forMoving = new SharedWriter(deps, false)
+    this.#ofTopics = Array.from({ length: topicWriterCount }, () => new SharedWriter(deps, false))
   }
 
   /** Returns the writer for the direct writes of a topic's logs. */

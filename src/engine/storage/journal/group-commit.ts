@@ -23,7 +23,7 @@ import { type HeldEntry, type LogState } from '../log/log-state.ts'
 import { extentBytesMax, extentsOf, newestOf } from '../log/placement.ts'
 import { type TailCache, type TailEntry } from '../log/tail.ts'
 import { type Extent, isShared } from '../table/extent.ts'
-import { type TableParts } from '../table/segment-table.ts'
+import { type TableDeps } from '../table/segment-table.ts'
 import { type Settler } from '../upkeep/settler.ts'
 import { type IntervalFlush } from './interval-flush.ts'
 import { type CutEntry, tableBytes, type JournalEntry } from './journal-group.ts'
@@ -62,7 +62,7 @@ interface WriteGroup {
   readonly slices: readonly Uint8Array[]
 }
 
-export interface GroupCommitParts extends TableParts {
+export interface GroupCommitDeps extends TableDeps {
   readonly cache: TailCache
   readonly interval: IntervalFlush
   readonly settler: Settler
@@ -70,14 +70,14 @@ export interface GroupCommitParts extends TableParts {
 
 export class GroupCommit {
   readonly ring: JournalRing
-  readonly #parts: GroupCommitParts
+  readonly #deps: GroupCommitDeps
   #waiting: WaitingWrite[] = []
   #isRunning = false
   #inFlight: WriteGroup | undefined
 
-  constructor(ring: JournalRing, parts: GroupCommitParts) {
+  constructor(ring: JournalRing, deps: GroupCommitDeps) {
     this.ring = ring
-    this.#parts = parts
+    this.#deps = deps
   }
 
   /** Commits an append. Resolves with the log's durable offset. */
@@ -112,12 +112,12 @@ export class GroupCommit {
       item.reject(cause)
       item.log.finish()
     }
-    this.#parts.room.notify()
+    this.#deps.room.notify()
   }
 
   /** Throws if the directory does not accept writes, which rejects the promise that the caller is constructing. */
   #submit(item: WaitingWrite): void {
-    const { guard, lifecycle, room } = this.#parts
+    const { guard, lifecycle, room } = this.#deps
     guard.assertWritable()
     item.log.begin()
     this.#waiting.push(item)
@@ -134,7 +134,7 @@ export class GroupCommit {
       await Promise.resolve() // Let all appends of this tick join the same group.
       while (this.#waiting.length > 0 && !signal.aborted) {
         const group = this.#form()
-        if (group === undefined) await this.#parts.room.wait({ signal })
+        if (group === undefined) await this.#deps.room.wait({ signal })
         else await this.#write(group)
       }
     } finally {
@@ -163,13 +163,13 @@ export class GroupCommit {
     }
     const { bytes, place, isNewLife } = this.ring.encode(entries, bodiesBytes)
     // Checkpoint every log that keeps a journal file other than the newest two in use.
-    if (isNewLife) this.#parts.settler.settleAllSoon(this.ring.staleLives())
+    if (isNewLife) this.#deps.settler.settleAllSoon(this.ring.staleLives())
     return { journaled, direct, place, slices: [bytes, ...bodies] }
   }
 
   /** True while appends must wait for journal capacity. Also triggers the checkpoints that free it. */
   #isHeldBack(): boolean {
-    const { settings, settler, interval, table } = this.#parts
+    const { settings, settler, interval, table } = this.#deps
     const { unsettledBytesMax, journalCountMax } = settings
     const { unsettledBytes } = settler
     const isTooLong = this.ring.lives().length > journalCountMax
@@ -198,7 +198,7 @@ export class GroupCommit {
     for (const [log, all] of byLog) {
       const items = withinSegment(log, all)
       if (items.length === 0) {
-        this.#parts.settler.settleSoon(log)
+        this.#deps.settler.settleSoon(log)
         left.push(...all)
         continue
       }
@@ -219,7 +219,7 @@ export class GroupCommit {
 
   /** Groups the waiting writes by log, and sets `writesDirectly` on each log that has enough bytes. */
   #waitingByLog(): ReadonlyMap<LogState, readonly WaitingWrite[]> {
-    const { directBytesMin, directSyncBytesMin } = this.#parts.settings
+    const { directBytesMin, directSyncBytesMin } = this.#deps.settings
     const byLog = new Map<LogState, WaitingWrite[]>()
     for (const item of this.#waiting) {
       const items = byLog.get(item.log)
@@ -246,7 +246,7 @@ export class GroupCommit {
    */
   #goStraight(log: LogState, items: readonly WaitingWrite[], budget: Budget): Direct | undefined {
     if (!log.goesStraight) return undefined
-    if (this.#parts.settler.isSettling(log)) return undefined
+    if (this.#deps.settler.isSettling(log)) return undefined
     if (log.held.some(({ entry }) => entry === undefined)) return undefined
     const entryCount = budget.entryCount + items.length + log.held.length
     if (!this.ring.hasRoom(tableBytes(entryCount) + budget.bodiesBytes)) return undefined
@@ -269,7 +269,7 @@ export class GroupCommit {
     const { writer } = log
     const bytes = entries.reduce((sum, entry) => sum + entry.bytes.length, 0)
     const wanted = { bytes, newestMs: newestOf(entries) }
-    if (bytes >= Math.min(this.#parts.settings.ownFileBytesMin, this.ring.bodiesBytesMax())) {
+    if (bytes >= Math.min(this.#deps.settings.ownFileBytesMin, this.ring.bodiesBytesMax())) {
       const own = writer.reserve(wanted)
       if (own !== undefined) return { ...own, segmentId: own.handle.fileId }
       writer.prepareSoon(wanted)
@@ -291,7 +291,7 @@ export class GroupCommit {
       const length = entry?.bytes.length ?? 0
       if (length > budget.bodiesMax) {
         // Too large for the journal. It is written directly once the log is checkpointed.
-        this.#parts.settler.settleSoon(log)
+        this.#deps.settler.settleSoon(log)
         return index
       }
       const bodiesBytes = budget.bodiesBytes + length
@@ -344,9 +344,9 @@ export class GroupCommit {
    * mark is written.
    */
   async #mark({ place, journaled, direct }: WriteGroup): Promise<void> {
-    const { mark } = this.#parts
+    const { mark } = this.#deps
     mark.noteRing('ack', { answered: place.header.number })
-    if (!this.#parts.markEachGroup) return
+    if (!this.#deps.markEachGroup) return
     const items = [...journaled, ...direct.flatMap((each) => each.items)]
     const last = items.findLast(({ entry }) => entry !== undefined)?.entry
     if (last === undefined) return
@@ -357,7 +357,7 @@ export class GroupCommit {
   }
 
   #complete({ place, journaled, direct, slices }: WriteGroup): void {
-    const { clock, settler, interval, disk, settings } = this.#parts
+    const { clock, settler, interval, disk, settings } = this.#deps
     const { life } = place
     const done: CommittedGroup = { number: place.header.number, life }
     const atMs = clock.nowMs()
@@ -393,12 +393,12 @@ export class GroupCommit {
     log.moveStart(offset)
     // An exclusive start change has switched the log to a new segment, so the last segment may be dropped too.
     const act = { type: 'start' as const, offset, mayDropLast: log.phase === 'alone' }
-    this.#parts.table.enqueue({ log, act, row: log.row, holds: [life] })
+    this.#deps.table.enqueue({ log, act, row: log.row, holds: [life] })
   }
 
   /** Records the extents of a direct write. Returns the number of bytes that the journal no longer needs to hold. */
   #completeDirect(direct: Direct, { number, life }: CommittedGroup): number {
-    const { cache, interval, disk } = this.#parts
+    const { cache, interval, disk } = this.#deps
     const { log, items, absorbed, entries, extents, handle } = direct
     log.place(extents)
     for (const entry of entries) cache.add(entry)

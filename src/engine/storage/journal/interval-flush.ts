@@ -10,7 +10,7 @@ import { mapBounded } from '../../runtime/gate.ts'
 import { type SegmentHandle } from '../files/segment-files.ts'
 import { type LogState } from '../log/log-state.ts'
 import { type Extent } from '../table/extent.ts'
-import { type TableParts } from '../table/segment-table.ts'
+import { type TableDeps } from '../table/segment-table.ts'
 import { type CommittedGroup, type JournalLife } from './journal-ring.ts'
 
 const syncBytes = 16 * 1024 * 1024
@@ -47,7 +47,7 @@ interface UnsyncedWrite {
 }
 
 export class IntervalFlush {
-  readonly #parts: TableParts
+  readonly #deps: TableDeps
   readonly #dirty = new Map<File, Dirty>()
   readonly #waiting = new Map<LogState, UnsyncedWrite[]>()
   readonly #flushing = new Coalescer(async () => this.#flush())
@@ -56,8 +56,8 @@ export class IntervalFlush {
   #isDue = false
   #lastGroup = 0
 
-  constructor(parts: TableParts) {
-    this.#parts = parts
+  constructor(deps: TableDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -66,7 +66,7 @@ export class IntervalFlush {
    */
   place(handle: SegmentHandle, written: readonly PlacedExtents[], isDurable: boolean): void {
     if (isDurable) {
-      this.#parts.files.release(handle)
+      this.#deps.files.release(handle)
       for (const placed of written) this.follow(placed)
       return
     }
@@ -113,7 +113,7 @@ export class IntervalFlush {
 
   /** Syncs dirty files every `log.flush.interval.ms`, or sooner after `expedite`, until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, guard, settings } = this.#parts
+    const { clock, guard, settings } = this.#deps
     const timeout = { clock, ms: settings.flushIntervalMs }
     while (!signal.aborted && guard.failure() === undefined)
       if (this.#dirty.size === 0) await this.#arrival.wait({ signal })
@@ -138,7 +138,7 @@ export class IntervalFlush {
   }
 
   async #flush(): Promise<void> {
-    const { mark } = this.#parts
+    const { mark } = this.#deps
     const through = this.#lastGroup
     await mapBounded(syncsAtOnce, [...this.#dirty.values()], async ({ syncing }) => syncing.run())
     if (through > mark.state().rings.interval.answered)
@@ -150,7 +150,7 @@ export class IntervalFlush {
     if (dirty === undefined) {
       const fresh: Dirty = {
         file,
-        syncing: new Coalescer(async () => this.#parts.guard.run(async () => this.#sync(fresh))),
+        syncing: new Coalescer(async () => this.#deps.guard.run(async () => this.#sync(fresh))),
         life: undefined,
         handles: [],
         writes: [],
@@ -167,7 +167,7 @@ export class IntervalFlush {
   #syncSoon(dirty: Dirty): void {
     if (dirty.bytes < syncBytes) return
     dirty.bytes = 0
-    this.#parts.lifecycle.spawn('interval-sync', async () => dirty.syncing.run())
+    this.#deps.lifecycle.spawn('interval-sync', async () => dirty.syncing.run())
   }
 
   async #sync(dirty: Dirty): Promise<void> {
@@ -183,7 +183,7 @@ export class IntervalFlush {
     await dirty.file.sync()
     for (const waiting of writes) waiting.isSynced = true
     for (const { placed } of writes) this.#release(placed.log)
-    for (const handle of handles) this.#parts.files.release(handle)
+    for (const handle of handles) this.#deps.files.release(handle)
     if (dirty.notedCount === notedCount) this.#dirty.delete(dirty.file)
   }
 
@@ -199,6 +199,6 @@ export class IntervalFlush {
 
   #toTable({ log, extents, group, holds }: PlacedExtents): void {
     const act = { type: 'extents' as const, extents }
-    this.#parts.table.enqueue({ log, act, settledThrough: group, holds })
+    this.#deps.table.enqueue({ log, act, settledThrough: group, holds })
   }
 }

@@ -14,7 +14,7 @@ import { type DirectoryId } from '../../../base/id.ts'
 import { type File } from '../../ports/file-store.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { closeOnFailure } from '../directory/guard.ts'
-import { type LifeParts } from '../directory/life-parts.ts'
+import { type IncarnationDeps } from '../directory/life-parts.ts'
 import {
   aligned,
   encodeGroup,
@@ -83,7 +83,7 @@ const groupBytesMax = 8 * 1024 * 1024
 
 export class JournalRing {
   readonly mode: FlushMode
-  readonly #parts: LifeParts
+  readonly #deps: IncarnationDeps
   readonly #directory: string
   readonly #seed: number
   readonly #retiring: Coalescer
@@ -100,10 +100,10 @@ export class JournalRing {
   /** The generation that this process writes to. Recovered generations are read-only. */
   #current: JournalLife | undefined
 
-  private constructor(parts: LifeParts, { mode, directoryId, recovered }: OpenRing) {
+  private constructor(deps: IncarnationDeps, { mode, directoryId, recovered }: OpenRing) {
     this.mode = mode
-    this.#parts = parts
-    this.#directory = `${parts.path}/journal`
+    this.#deps = deps
+    this.#directory = `${deps.path}/journal`
     this.#seed = ringSeed(directoryId, mode)
     this.#lives = recovered.lives.map((life) => lifeIn(this, life))
     this.#fileCount = recovered.fileCount
@@ -118,8 +118,8 @@ export class JournalRing {
    * Opens the ring and starts a new generation. Its first group is synced before anything else is written. That group
    * records the last group kept from the previous generation, so discarded groups can never reappear.
    */
-  static async open(parts: LifeParts, options: OpenRing): Promise<JournalRing> {
-    const ring = new JournalRing(parts, options)
+  static async open(deps: IncarnationDeps, options: OpenRing): Promise<JournalRing> {
+    const ring = new JournalRing(deps, options)
     try {
       await ring.#begin(options.recovered.freeFiles)
       return ring
@@ -137,7 +137,7 @@ export class JournalRing {
     for (const file of [...cut, ...spare.splice(freeCountMax)]) await this.#discard(file)
     for (const file of spare) await this.#addFree(file)
     // Start small, because opening the directory waits for this file. Larger files follow on demand.
-    if (this.#free.length === 0) await this.#prepare(this.#parts.settings.journalFirstBytes)
+    if (this.#free.length === 0) await this.#prepare(this.#deps.settings.journalFirstBytes)
     const { bytes, place } = this.encode([], 0)
     await place.life.file.file.write(place.position, [bytes])
     await place.life.file.file.sync()
@@ -145,7 +145,7 @@ export class JournalRing {
 
   /** False for a file that is too short, because its allocation ran out of space or it was truncated externally. */
   #isWhole({ capacity }: RingFile): boolean {
-    return capacity >= this.#parts.settings.journalFirstBytes
+    return capacity >= this.#deps.settings.journalFirstBytes
   }
 
   /** Returns the number of the last encoded group. */
@@ -181,7 +181,7 @@ export class JournalRing {
     const isHalfFull = newest.position + bytes > newest.file.capacity / 2
     if (isHalfFull && this.#free.length === 0 && !this.#isPreparing) {
       this.#isPreparing = true
-      this.#parts.lifecycle.spawn('prepare-journal', async () => this.#prepare(this.#wantedBytes()))
+      this.#deps.lifecycle.spawn('prepare-journal', async () => this.#prepare(this.#wantedBytes()))
     }
     const length = aligned(bytes)
     if (this.#current !== undefined && newest.position + length <= newest.file.capacity) return true
@@ -200,7 +200,7 @@ export class JournalRing {
     const header: GroupHeader = {
       life: life.life,
       number,
-      answered: this.#parts.mark.state().rings[this.mode].answered,
+      answered: this.#deps.mark.state().rings[this.mode].answered,
       previousLife: this.#previousLife,
       keptThrough: this.#keptThrough,
       previousCrc: this.#previousCrc,
@@ -242,7 +242,7 @@ export class JournalRing {
     const newest = this.#newest()
     if (this.#lives.length > 1 || newest.heldCount > 0) return
     const last = this.lastGroup()
-    this.#parts.mark.noteRing(this.mode, { answered: last, floor: last + 1 })
+    this.#deps.mark.noteRing(this.mode, { answered: last, floor: last + 1 })
   }
 
   async close(): Promise<void> {
@@ -270,11 +270,11 @@ export class JournalRing {
     const oldest = this.#lives[0]
     if (oldest === undefined || oldest.heldCount > 0 || this.#lives.length === 1) return
     if (!this.#mayRetire) return
-    this.#parts.lifecycle.spawn('retire-journal', async () => this.#retiring.run())
+    this.#deps.lifecycle.spawn('retire-journal', async () => this.#retiring.run())
   }
 
   async #retire(): Promise<void> {
-    while (await this.#retireOldest()) this.#parts.room.notify()
+    while (await this.#retireOldest()) this.#deps.room.notify()
   }
 
   /** Retires the oldest generations that hold no entries. Returns false if the oldest is still needed. */
@@ -286,15 +286,15 @@ export class JournalRing {
     }
     const next = this.#lives[retired.length]
     if (retired.length === 0 || next === undefined) return false
-    const { answered } = this.#parts.mark.state().rings[this.mode]
+    const { answered } = this.#deps.mark.state().rings[this.mode]
     const floor = next.firstGroup
-    this.#parts.mark.noteRing(this.mode, { answered: Math.max(answered, floor - 1), floor })
-    await this.#parts.mark.writeBoth()
+    this.#deps.mark.noteRing(this.mode, { answered: Math.max(answered, floor - 1), floor })
+    await this.#deps.mark.writeBoth()
     this.#lives.splice(0, retired.length)
     for (const life of retired) {
       const { file } = life
       life.isRetired = true
-      const isSmall = file.capacity < this.#parts.settings.journalBytes && this.#free.length > 0
+      const isSmall = file.capacity < this.#deps.settings.journalBytes && this.#free.length > 0
       if (isSmall || !this.#isWhole(file) || this.#free.length >= freeCountMax)
         await this.#discard(file)
       else await this.#addFree(file)
@@ -304,35 +304,35 @@ export class JournalRing {
 
   #wantedBytes(): number {
     const largest = this.#lives.reduce((most, { file }) => Math.max(most, file.capacity), 0)
-    const { journalBytes, journalFirstBytes } = this.#parts.settings
+    const { journalBytes, journalFirstBytes } = this.#deps.settings
     return Math.min(journalBytes, Math.max(journalFirstBytes, largest * growthFactor))
   }
 
   async #prepare(capacity: number): Promise<void> {
     this.#fileCount += 1
     const path = `${this.#directory}/${this.mode}-${String(this.#fileCount).padStart(6, '0')}.journal`
-    const file = await this.#parts.fileStore.open(path, {
+    const file = await this.#deps.fileStore.open(path, {
       mode: 'create',
       durable: this.mode === 'ack',
     })
     await closeOnFailure(file, async () => {
       await file.allocate(capacity)
       await file.sync()
-      await this.#parts.fileStore.syncDirectory(this.#directory)
+      await this.#deps.fileStore.syncDirectory(this.#directory)
       await this.#addFree({ path, file, capacity })
     })
     this.#isPreparing = false
-    this.#parts.room.notify()
+    this.#deps.room.notify()
   }
 
   async #addFree(file: RingFile): Promise<void> {
-    const life = await this.#parts.mark.takeId('life')
+    const life = await this.#deps.mark.takeId('life')
     this.#free.push({ ...file, life })
   }
 
   async #discard(file: RingFile): Promise<void> {
     await file.file.close()
-    await this.#parts.fileStore.remove(file.path)
+    await this.#deps.fileStore.remove(file.path)
   }
 }
 

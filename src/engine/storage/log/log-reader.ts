@@ -19,7 +19,7 @@ import { ReadsAhead } from './reads-ahead.ts'
 import { RecentExtents } from './recent-extents.ts'
 import { RecentReads } from './recent-reads.ts'
 import { cutRun, greater, isRun, lesser } from './run.ts'
-import { type TableParts } from '../table/segment-table.ts'
+import { type TableDeps } from '../table/segment-table.ts'
 
 /** Enough for several 1 MiB responses, even if the extents are small. */
 const extentsPerSeek = 64
@@ -34,16 +34,16 @@ export interface CheckedRange {
 }
 
 export class LogReader {
-  readonly #parts: TableParts
+  readonly #deps: TableDeps
   readonly #recent = new RecentReads()
   readonly #extents = new RecentExtents()
   readonly #reads: SegmentReads
   readonly #ahead: ReadsAhead
 
-  constructor(parts: TableParts) {
-    this.#parts = parts
-    this.#reads = new SegmentReads(parts.files)
-    this.#ahead = new ReadsAhead(parts, async (log, query) => this.#fromDisk(log, query))
+  constructor(deps: TableDeps) {
+    this.#deps = deps
+    this.#reads = new SegmentReads(deps.files)
+    this.#ahead = new ReadsAhead(deps, async (log, query) => this.#fromDisk(log, query))
   }
 
   /** Returns synchronously if the batches are in memory, and otherwise reads them from disk. */
@@ -121,7 +121,7 @@ export class LogReader {
       if (tryCount < 3) continue
       const missing = await this.#missing(log, query.from)
       if (layout !== log.layout) continue
-      await quarantine(this.#parts, log, { range: missing })
+      await quarantine(this.#deps, log, { range: missing })
       if (layout !== log.layout) continue
       throw new StorageFault('corrupt', `no row for offset ${query.from} of ${nameOf(log)}`)
     }
@@ -150,7 +150,7 @@ export class LogReader {
     try {
       if (last === undefined) {
         const range = await this.#missing(log, at)
-        if (layout === log.layout && at >= log.start) await quarantine(this.#parts, log, { range })
+        if (layout === log.layout && at >= log.start) await quarantine(this.#deps, log, { range })
         return checked([], at, false)
       }
       await this.#bytesOf(log, extents, { layout, provesBodies: true })
@@ -163,7 +163,7 @@ export class LogReader {
 
   /** Returns the range from an offset that has no row up to the next valid row. */
   async #missing(log: LogState, from: Offset): Promise<DamagedRange> {
-    const row = await this.#parts.table.nextSound(log.logId, from)
+    const row = await this.#deps.table.nextSound(log.logId, from)
     return { first: from, next: row !== undefined && row.first > from ? row.first : log.tableEnd }
   }
 
@@ -245,7 +245,7 @@ export class LogReader {
     const [now] = await this.#extentsAt(log, first, 1)
     const isSame = now?.fileId === fileId && now.position === position
     if (!isSame || next <= log.start || layout !== log.layout) return undefined
-    await quarantine(this.#parts, log, { range: extent, extent })
+    await quarantine(this.#deps, log, { range: extent, extent })
     if (layout !== log.layout) return undefined
     const where = `offsets ${first} to ${next - 1} of ${nameOf(log)}`
     throw new StorageFault('corrupt', `${where} ${why}`, { cause })
@@ -266,7 +266,7 @@ export class LogReader {
   /** Looks up extents, omitting rows that await truncation, because their bytes may be corrupt. */
   async #extentsAt(log: LogState, from: Offset, countMax: number): Promise<readonly Extent[]> {
     if (from >= log.tableEnd) return log.placedFrom(from, countMax)
-    const extents = await this.#parts.table.extentsAt(log.logId, from, countMax)
+    const extents = await this.#deps.table.extentsAt(log.logId, from, countMax)
     return extents.filter(({ first }) => first < log.tableEnd)
   }
 

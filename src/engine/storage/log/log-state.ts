@@ -19,7 +19,7 @@ import { assert } from '../../../base/assert.ts'
 import { offset, type Offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { EpochHistory } from '../../../core/record/epoch-history.ts'
 import { Notifier } from '../../runtime/bell.ts'
-import { type LifeParts } from '../directory/life-parts.ts'
+import { type IncarnationDeps } from '../directory/life-parts.ts'
 import { SegmentWriter, type SegmentFill, type SharedRoom } from '../files/segment-writer.ts'
 import { type JournalLife } from '../journal/journal-ring.ts'
 import { type LogPolicy, plainPolicy } from '../log-policy.ts'
@@ -65,7 +65,7 @@ export interface HeldEntry {
   readonly atMs?: number
 }
 
-export interface LogParts {
+export interface LogDeps {
   readonly row: LogRow
   readonly table: LogTable
   readonly producers: readonly ProducersSnapshot[]
@@ -73,7 +73,7 @@ export interface LogParts {
   readonly quarantined: readonly DamagedRange[]
   readonly pool: ChunkPool
   readonly sharedRoom: SharedRoom
-  readonly life: LifeParts
+  readonly life: IncarnationDeps
 }
 
 /** A range of offsets whose records cannot be read from disk. */
@@ -86,8 +86,8 @@ export interface DamagedRange {
 export type LogState = Readonly<OwnState>
 
 /** Creates a log's state from its table rows. The log is `replaying` until `open` is called. */
-export function logStateOf(parts: LogParts): LogState {
-  return new OwnState(parts)
+export function logStateOf(deps: LogDeps): LogState {
+  return new OwnState(deps)
 }
 
 class OwnState {
@@ -135,7 +135,7 @@ class OwnState {
   /** True if the row is `unclean` only because of a corrupt range found during this incarnation. */
   #isUncleanByDamage = false
 
-  constructor({ row, table, producers, quarantined, pool, sharedRoom, life }: LogParts) {
+  constructor({ row, table, producers, quarantined, pool, sharedRoom, life }: LogDeps) {
     this.logId = row.logId
     this.topicId = row.topicId
     this.partition = row.partition

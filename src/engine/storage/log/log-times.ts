@@ -14,7 +14,7 @@ import { extentBytesMax } from './placement.ts'
 import { batchesOf, greater, lesser } from './run.ts'
 import { type SegmentTable } from '../table/segment-table.ts'
 
-export interface LogTimesParts {
+export interface TimestampSearchDeps {
   readonly reader: LogReader
   readonly table: SegmentTable
 }
@@ -28,16 +28,16 @@ const rowsPerScan = 256
 
 /** Finds the first batch that ends after `from` and whose maximum timestamp is at least `timestampMs`. */
 export async function batchAtTime(
-  parts: LogTimesParts,
+  deps: TimestampSearchDeps,
   log: LogState,
   { timestampMs, from, upTo }: TimeQuery,
 ): Promise<Uint8Array | undefined> {
   for (let at = from; ;) {
-    const place = await placeAtTime(parts, log, { from: greater(at, log.start), timestampMs })
+    const place = await placeAtTime(deps, log, { from: greater(at, log.start), timestampMs })
     at = greater(place.first, log.start)
     if (at >= upTo || at >= log.end) return undefined
     const query = { from: at, upTo, bytesMax: place.bytes, provesBodies: true }
-    const read = await parts.reader.read(log, query)
+    const read = await deps.reader.read(log, query)
     for (const slice of read.slices) {
       const found = batchesOf(slice).find((batch) => maxTimestampMs(batch, 0) >= timestampMs)
       if (found !== undefined) return found
@@ -51,13 +51,13 @@ export async function batchAtTime(
  * Returns the highest batch header timestamp less than `below` among the batches before `upTo`, or -1 if there is none.
  */
 export async function greatestTimestampMs(
-  parts: LogTimesParts,
+  deps: TimestampSearchDeps,
   log: LogState,
   { upTo, below }: GreatestQuery,
 ): Promise<number> {
   const end = lesser(upTo, log.end)
   const inMemory = { from: greater(log.tableEnd, log.start), upTo: end }
-  let bestMs = await greatestOfBatches(parts, log, { range: inMemory, below, bestMs: -1 })
+  let bestMs = await greatestOfBatches(deps, log, { range: inMemory, below, bestMs: -1 })
   for (let before = lesser(end, inMemory.from); before > log.start;) {
     const least = bestMs
     const segment = log.table.segments.findLast(
@@ -68,7 +68,7 @@ export async function greatestTimestampMs(
     const isWhole = segment.base >= log.start && segment.next <= before
     before = segment.base
     if (isWhole && segment.maxTimestampMs < below) bestMs = segment.maxTimestampMs
-    else bestMs = await greatestOfExtents(parts, log, { range, below, bestMs })
+    else bestMs = await greatestOfExtents(deps, log, { range, below, bestMs })
   }
   return bestMs
 }
@@ -78,7 +78,7 @@ export async function greatestTimestampMs(
  * the number of bytes to read there.
  */
 async function placeAtTime(
-  { table }: LogTimesParts,
+  { table }: TimestampSearchDeps,
   log: LogState,
   { from, timestampMs }: { readonly from: Offset; readonly timestampMs: number },
 ): Promise<{ readonly first: Offset; readonly bytes: number }> {
@@ -109,30 +109,30 @@ interface Search {
 }
 
 async function greatestOfExtents(
-  parts: LogTimesParts,
+  deps: TimestampSearchDeps,
   log: LogState,
   { range, below, ...search }: Search,
 ): Promise<number> {
   let { bestMs } = search
   for (let at = range.from; at < range.upTo;) {
-    const extents = await parts.table.extentsAt(log.logId, at, rowsPerScan)
+    const extents = await deps.table.extentsAt(log.logId, at, rowsPerScan)
     for (const { first, next, maxTimestampMs: claimedMs } of extents) {
       if (first >= range.upTo || claimedMs <= bestMs) continue
       const isWhole = first >= range.from && next <= range.upTo
       const part = { from: greater(first, range.from), upTo: lesser(next, range.upTo) }
       if (isWhole && claimedMs < below) bestMs = claimedMs
-      else bestMs = await greatestOfBatches(parts, log, { range: part, below, bestMs })
+      else bestMs = await greatestOfBatches(deps, log, { range: part, below, bestMs })
     }
     const last = extents.at(-1)
     if (last === undefined)
-      return greatestOfBatches(parts, log, { range: { ...range, from: at }, below, bestMs })
+      return greatestOfBatches(deps, log, { range: { ...range, from: at }, below, bestMs })
     at = last.next
   }
   return bestMs
 }
 
 async function greatestOfBatches(
-  { reader }: LogTimesParts,
+  { reader }: TimestampSearchDeps,
   log: LogState,
   { range, below, ...search }: Search,
 ): Promise<number> {

@@ -15,7 +15,7 @@ import { type CutEntry } from '../journal/journal-group.ts'
 import { type JournalLife } from '../journal/journal-ring.ts'
 import { type FlushMode, type LogPolicy } from '../log-policy.ts'
 import { isBehind } from '../log-query.ts'
-import { type TableParts } from '../table/segment-table.ts'
+import { type TableDeps } from '../table/segment-table.ts'
 import { type Mover } from '../upkeep/mover.ts'
 import { type Settler } from '../upkeep/settler.ts'
 import { type LogReader } from './log-reader.ts'
@@ -23,7 +23,7 @@ import { type LogState, nameOf } from './log-state.ts'
 import { cutRun, runOf, type RunSummary } from './run.ts'
 import { type TailEntry } from './tail.ts'
 
-export interface OpenLogParts extends TableParts {
+export interface OpenLogDeps extends TableDeps {
   readonly commitOf: (mode: FlushMode) => Promise<GroupCommit>
   readonly settler: Settler
   readonly reader: LogReader
@@ -39,17 +39,17 @@ interface Deferred {
 
 export class OpenLog {
   readonly state: LogState
-  readonly parts: OpenLogParts
+  readonly deps: OpenLogDeps
   #commit: GroupCommit
   /** Runs exclusive operations one at a time, in call order. */
   readonly #turns = new Gate({ widthMax: 1, queueCountMax: Infinity })
   /** The appends since the last exclusive operation was requested. */
   #deferred: Deferred[] = []
 
-  constructor(state: LogState, commit: GroupCommit, parts: OpenLogParts) {
+  constructor(state: LogState, commit: GroupCommit, deps: OpenLogDeps) {
     this.state = state
     this.#commit = commit
-    this.parts = parts
+    this.deps = deps
   }
 
   /** See `PartitionLog.append`. */
@@ -57,7 +57,7 @@ export class OpenLog {
   append(bytes: Uint8Array, mayHaveGaps: boolean): Promise<Offset> {
     const { state } = this
     try {
-      this.parts.guard.assertAppendable()
+      this.deps.guard.assertAppendable()
       if (state.phase === 'dropped') throw this.#isCut()
       const entry = state.append(bytes, mayHaveGaps)
       if (state.phase === 'open') return this.#commit.append(state, entry)
@@ -87,7 +87,7 @@ export class OpenLog {
       const { number } = await this.#commit.cut(this.state, { kind: 'drop' })
       this.#dropTable(number)
       // In this mode the journal entry is not synced yet, so make the drop durable through the table.
-      if (this.state.row.flush === 'interval') await this.parts.table.flush()
+      if (this.state.row.flush === 'interval') await this.deps.table.flush()
     })
   }
 
@@ -96,7 +96,7 @@ export class OpenLog {
     const { state } = this
     assert(offset <= state.end, `start offset ${offset} is beyond the log end offset ${state.end}`)
     while (state.phase === 'resting' || state.phase === 'alone') await state.changed.wait()
-    this.parts.guard.assertWritable()
+    this.deps.guard.assertWritable()
     if (offset > state.end)
       throw new StorageFault(
         'closed',
@@ -119,8 +119,8 @@ export class OpenLog {
 
   /** Queues a rewrite of the log's tail row, and of any producer snapshot that the table has reached. */
   writeTail(): void {
-    if (this.parts.guard.isWritable())
-      this.parts.table.enqueue({ log: this.state, act: { type: 'extents', extents: [] } })
+    if (this.deps.guard.isWritable())
+      this.deps.table.enqueue({ log: this.state, act: { type: 'extents', extents: [] } })
   }
 
   /** Replays a start offset change from the journal during recovery. */
@@ -135,7 +135,7 @@ export class OpenLog {
    */
   async replay(cut: Exclude<CutEntry, { readonly kind: 'start' }>, group: number): Promise<void> {
     const { state } = this
-    await this.parts.table.flush()
+    await this.deps.table.flush()
     if (cut.kind === 'drop') this.#dropTable(group)
     else if (cut.kind === 'restart') this.replayRestart(cut.offset, group)
     else {
@@ -154,8 +154,8 @@ export class OpenLog {
 
   /** Runs `act` once earlier exclusive operations have completed and the log is idle. */
   async #alone(act: () => Promise<void>): Promise<void> {
-    const { state, parts } = this
-    parts.guard.assertWritable()
+    const { state, deps } = this
+    deps.guard.assertWritable()
     const before = this.#deferred
     this.#deferred = []
     state.rest()
@@ -172,7 +172,7 @@ export class OpenLog {
       } finally {
         state.goOn()
         if (state.phase !== 'resting') this.#submit(this.#deferred.splice(0))
-        parts.settler.settleSoon(state)
+        deps.settler.settleSoon(state)
       }
     })
   }
@@ -190,12 +190,12 @@ export class OpenLog {
    */
   #isCut(): StorageFault {
     const message = `${nameOf(this.state)} was truncated before the append`
-    return this.parts.guard.failure() ?? new StorageFault('closed', message)
+    return this.deps.guard.failure() ?? new StorageFault('closed', message)
   }
 
   async #untilQuiet(): Promise<void> {
     const { state } = this
-    const { guard, settler } = this.parts
+    const { guard, settler } = this.deps
     while (!state.isQuiet()) {
       guard.assertWritable()
       if (state.inFlightCount > 0) await state.changed.wait()
@@ -225,7 +225,7 @@ export class OpenLog {
     const { state } = this
     state.writer.abandon()
     if (boundary >= state.table.end) return
-    this.parts.table.enqueue({
+    this.deps.table.enqueue({
       log: state,
       act: { type: 'truncate', offset: boundary, shortened },
       row: state.row, // The truncation may have removed the corruption and cleared `unclean`.
@@ -243,7 +243,7 @@ export class OpenLog {
     offset: Offset,
   ): Promise<{ readonly boundary: Offset; readonly shortened: RunSummary | undefined }> {
     const { state } = this
-    const { table, reader } = this.parts
+    const { table, reader } = this.deps
     const [extent] = offset < state.table.end ? await table.extentsAt(state.logId, offset, 1) : []
     // None of the extent remains, so it need not be readable. This is how a corrupt extent is truncated away.
     if (extent?.first === offset) return { boundary: offset, shortened: undefined }
@@ -263,7 +263,7 @@ export class OpenLog {
    * lacks. A log that already ends before its mark has lost records, and keeps the mark as evidence.
    */
   async #lowerMark(boundary: Offset): Promise<void> {
-    const { mark, markEachGroup } = this.parts
+    const { mark, markEachGroup } = this.deps
     const { state } = this
     const marked = mark.state().end
     if (!markEachGroup || marked === undefined) return
@@ -289,7 +289,7 @@ export class OpenLog {
   #restartTable(offset: Offset, group: number): void {
     const { state } = this
     state.writer.abandon()
-    this.parts.table.enqueue({
+    this.deps.table.enqueue({
       log: state,
       act: { type: 'restart', offset },
       row: state.row,
@@ -306,7 +306,7 @@ export class OpenLog {
 
   #takeHeld(): readonly JournalLife[] {
     const held = this.state.takeHeld()
-    this.parts.settler.forget(held)
+    this.deps.settler.forget(held)
     return held.map(({ life }) => life)
   }
 
@@ -316,7 +316,7 @@ export class OpenLog {
    */
   async #settleAndStartAt(offset: Offset): Promise<void> {
     const { state } = this
-    await this.parts.settler.settle([state])
+    await this.deps.settler.settle([state])
     await this.#untilQuiet()
     if (offset > state.end) return
     if (offset >= state.table.end) state.writer.abandon()
@@ -327,23 +327,23 @@ export class OpenLog {
   #dropBelowStart(holds: readonly JournalLife[] = []): void {
     const { state } = this
     const act = { type: 'start' as const, offset: state.start, mayDropLast: false }
-    this.parts.table.enqueue({ log: state, act, holds })
+    this.deps.table.enqueue({ log: state, act, holds })
   }
 
   async #changeFlush(mode: FlushMode): Promise<void> {
     const { state } = this
     if (state.row.flush === mode) return
-    await this.parts.settler.settle([state])
+    await this.deps.settler.settle([state])
     await this.#untilQuiet()
-    this.#commit = await this.parts.commitOf(mode)
+    this.#commit = await this.deps.commitOf(mode)
     state.writer.abandon()
     state.change({ flush: mode })
-    this.parts.table.enqueue({
+    this.deps.table.enqueue({
       log: state,
       act: { type: 'extents', extents: [] },
       row: state.row,
       settledThrough: this.#commit.ring.lastGroup(),
     })
-    await this.parts.table.flush()
+    await this.deps.table.flush()
   }
 }

@@ -8,7 +8,7 @@
 import { Defect } from '../../../base/assert.ts'
 import { letGo } from '../../../base/lent-memory.ts'
 import { sleep } from '../../runtime/sleep.ts'
-import { type LifeParts } from '../directory/life-parts.ts'
+import { type IncarnationDeps } from '../directory/life-parts.ts'
 import { type LogQuery, type LogRead } from '../log-query.ts'
 import { type LogState } from './log-state.ts'
 import { extentBytesMax } from './placement.ts'
@@ -27,22 +27,22 @@ const readCountMax = 16
 const keptMs = 2000
 
 export class ReadsAhead {
-  readonly #parts: Pick<LifeParts, 'clock' | 'lifecycle'>
+  readonly #deps: Pick<IncarnationDeps, 'clock' | 'lifecycle'>
   readonly #read: (log: LogState, query: LogQuery) => Promise<LogRead>
   /** Oldest first. */
   readonly #waiting: ReadAhead[] = []
 
   constructor(
-    parts: Pick<LifeParts, 'clock' | 'lifecycle'>,
+    deps: Pick<IncarnationDeps, 'clock' | 'lifecycle'>,
     read: (log: LogState, query: LogQuery) => Promise<LogRead>,
   ) {
-    this.#parts = parts
+    this.#deps = deps
     this.#read = read
   }
 
   /** Starts the read that follows `last`, if a slot is available. */
   goOn(log: LogState, query: LogQuery, last: LogRead): void {
-    const { clock, lifecycle } = this.#parts
+    const { clock, lifecycle } = this.#deps
     const beganAtMs = clock.nowMs()
     if (this.#waiting.length === readCountMax) {
       if (beganAtMs - (this.#waiting[0]?.beganAtMs ?? 0) < keptMs) return
@@ -73,7 +73,7 @@ export class ReadsAhead {
   }
 
   async #readWithin(log: LogState, query: LogQuery): Promise<LogRead | undefined> {
-    await sleep(this.#parts.clock, 0) // Let the previous response reach its socket first.
+    await sleep(this.#deps.clock, 0) // Let the previous response reach its socket first.
     try {
       const read = await this.#read(log, query)
       // A single batch can be far larger than the requested size.

@@ -17,7 +17,7 @@ import { type LogState } from '../log/log-state.ts'
 import { put } from '../table/log-table.ts'
 import { markFailed, readMarker, writeMarker, type DirectoryMarker } from '../directory/marker.ts'
 import { Guard } from '../directory/guard.ts'
-import { type LifeParts } from '../directory/life-parts.ts'
+import { type IncarnationDeps } from '../directory/life-parts.ts'
 import { type FlushMode } from '../log-policy.ts'
 import { readRing, type RingImage } from './read-journal.ts'
 import { readTable, type TableImage, type TableLog } from './read-table.ts'
@@ -37,7 +37,7 @@ export interface Recovered {
 }
 
 interface OpeningDirectory {
-  readonly parts: LifeParts
+  readonly deps: IncarnationDeps
   readonly directoryId: DirectoryId
   readonly image: TableImage
   readonly rings: RingImage[]
@@ -89,7 +89,7 @@ export async function recover(
       openFilesMax: settings.openFilesMax,
     })
     closers.push(async () => files.close())
-    const parts: LifeParts = {
+    const deps: IncarnationDeps = {
       clock,
       telemetry,
       path,
@@ -106,13 +106,13 @@ export async function recover(
     const image = await readTable(store, { path, lastNumberMin: mark.state().tableNumber })
     const foundFiles = await files.list()
     const seen = { wasClean, isOtherBoot, hasFailed, foundFiles, losses }
-    const opening: OpeningDirectory = { parts, directoryId, image, rings: [], ...seen }
+    const opening: OpeningDirectory = { deps, directoryId, image, rings: [], ...seen }
     closers.push(async () => closeRings(opening.rings))
     for (const mode of modes) opening.rings.push(await readMode(mode, opening))
     await syncOrMark(opening, marker)
     const { strayFiles, emptyFiles } = await findStrays(opening)
     const doomed = [...image.doomed, ...emptyFiles]
-    const life = new DirectoryLife({ ...parts, ...image, directoryId, store, doomed })
+    const life = new DirectoryLife({ ...deps, ...image, directoryId, store, doomed })
     closers.push(async () => life.close())
     await bringBack(opening, life)
     if (!wasClean) await writeMarker(ports.files, path, running)
@@ -136,8 +136,8 @@ function assertOurs(marker: DirectoryMarker, { path, clusterId, nodeId }: OpenLo
 }
 
 async function readMode(mode: FlushMode, opening: OpeningDirectory): Promise<RingImage> {
-  const { parts, image, wasClean, isOtherBoot, hasFailed } = opening
-  const { mark, files, fileStore, path } = parts
+  const { deps, image, wasClean, isOtherBoot, hasFailed } = opening
+  const { mark, files, fileStore, path } = deps
   const directory = `${path}/journal`
   const settledThrough = new Map<number, number>()
   for (const { row, table } of image.logs)
@@ -195,7 +195,7 @@ async function rangesAreSound(
  * open would sync nothing and trust them.
  */
 async function syncOrMark(opening: OpeningDirectory, found: DirectoryMarker): Promise<void> {
-  const { fileStore, path } = opening.parts
+  const { fileStore, path } = opening.deps
   try {
     await syncAll(opening)
   } catch (cause) {
@@ -207,8 +207,8 @@ async function syncOrMark(opening: OpeningDirectory, found: DirectoryMarker): Pr
 /**
  * Syncs everything that recovery relies on, because data that was read successfully may exist only in the page cache.
  */
-async function syncAll({ parts, rings, foundFiles }: OpeningDirectory): Promise<void> {
-  const { files, fileStore, path } = parts
+async function syncAll({ deps, rings, foundFiles }: OpeningDirectory): Promise<void> {
+  const { files, fileStore, path } = deps
   const lives = rings.flatMap(({ ring }) => ring.lives)
   await mapBounded(syncsAtOnce, lives, async ({ file }) => file.file.sync())
   const present = new Set(foundFiles)
@@ -231,8 +231,8 @@ function filesNamedBy(rings: readonly RingImage[]): ReadonlySet<number> {
 
 /** Starts new journal generations, then replays the journals into the logs. */
 async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promise<void> {
-  const { image, rings, parts, losses } = opening
-  const { mark, telemetry } = parts
+  const { image, rings, deps, losses } = opening
+  const { mark, telemetry } = deps
   const logs = image.logs.map((log) => ({ ...log, row: judged(log, opening) }))
   // Persist the unclean flags before anything is permanently truncated, so that a later crash cannot lose them.
   const unclean = logs.filter(({ row }, index) => row !== image.logs[index]?.row)
@@ -265,7 +265,7 @@ async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promis
 }
 
 /** Logs why logs are unclean. An unclean replica cannot become leader until it has caught up from an intact one. */
-function tellDamage({ parts, image, rings, hasFailed }: OpeningDirectory, logCount: number): void {
+function tellDamage({ deps, image, rings, hasFailed }: OpeningDirectory, logCount: number): void {
   const damaged = rings.filter(({ isHoled }) => isHoled).map(({ mode }) => mode)
   const why = image.isHoled
     ? 'rows of the segment table are missing'
@@ -275,7 +275,7 @@ function tellDamage({ parts, image, rings, hasFailed }: OpeningDirectory, logCou
         ? 'a write failed before the node stopped'
         : undefined
   if (why === undefined) return
-  parts.telemetry.log('error', 'log-directory-damaged', { path: parts.path, why, logCount })
+  deps.telemetry.log('error', 'log-directory-damaged', { path: deps.path, why, logCount })
 }
 
 /** Returns a log's row, marked unclean if the table, the journal or the marker file gives a reason. */
@@ -291,11 +291,11 @@ function judged({ row, isDamaged }: TableLog, opening: OpeningDirectory): LogRow
 /**
  * Finds the files that neither the table nor the journal references, and separates those with batches from empty ones.
  */
-async function findStrays({ parts, image, rings, foundFiles }: OpeningDirectory): Promise<{
+async function findStrays({ deps, image, rings, foundFiles }: OpeningDirectory): Promise<{
   readonly strayFiles: readonly number[]
   readonly emptyFiles: readonly number[]
 }> {
-  const { files, telemetry, path } = parts
+  const { files, telemetry, path } = deps
   const named = new Set([...image.doomed, ...image.sharedFiles.keys()])
   for (const { table } of image.logs) for (const { fileId } of table.segments) named.add(fileId)
   for (const fileId of filesNamedBy(rings)) named.add(fileId)

@@ -25,7 +25,7 @@ export interface Losses {
   isTableHoled: boolean
 }
 
-export interface ReplayParts {
+export interface ReplayDeps {
   readonly losses: Losses
   readonly logs: ReadonlyMap<number, OpenLog>
   readonly table: SegmentTable
@@ -35,50 +35,46 @@ export interface ReplayParts {
 }
 
 /** Replays one ring. A log whose entries cannot be applied ends at that point and is marked unclean. */
-export async function replay(
-  image: RingImage,
-  ring: JournalRing,
-  parts: ReplayParts,
-): Promise<void> {
+export async function replay(image: RingImage, ring: JournalRing, deps: ReplayDeps): Promise<void> {
   const lives = new Map(ring.lives().map((life) => [life.file.path, life]))
   const broken = new Set<LogState>()
   const needsBody = (entry: JournalEntry, group: FoundGroup): boolean =>
-    entry.kind === 'held' && isWanted(entry, group, image, parts)
+    entry.kind === 'held' && isWanted(entry, group, image, deps)
   const bodiesOf = new BodyReader(
     image.groups.filter((group) => group.entries.some((entry) => needsBody(entry, group))),
   )
   for (const group of image.groups) {
     const life = lives.get(group.file.path)
     if (life === undefined) continue
-    const wanted = group.entries.filter((entry) => isWanted(entry, group, image, parts))
+    const wanted = group.entries.filter((entry) => isWanted(entry, group, image, deps))
     if (wanted.length === 0) continue
     const needsBodies = wanted.some(({ kind }) => kind === 'held')
     const bodies = needsBodies ? await bodiesOf.read(group) : new Uint8Array(0)
     const at = { life, group: group.number, bodies, mayKeepViews: isWellUsed(bodies, wanted) }
-    for (const [log, entries] of byLog(wanted, parts.logs)) {
+    for (const [log, entries] of byLog(wanted, deps.logs)) {
       const { state } = log
-      if (broken.has(state) || (await replayEntries(entries, log, at, parts))) continue
+      if (broken.has(state) || (await replayEntries(entries, log, at, deps))) continue
       broken.add(state)
       const where = { log: nameOf(state), offset: state.end, group: group.number }
-      parts.telemetry.log('error', 'log-damaged-in-journal', where)
+      deps.telemetry.log('error', 'log-damaged-in-journal', where)
     }
   }
-  for (const { logId } of broken) parts.losses.logIds.add(logId)
+  for (const { logId } of broken) deps.losses.logIds.add(logId)
   // Mark the logs first: once a log is truncated in the table, no later open can detect that it was broken.
-  if (broken.size > 0) await parts.table.change([...broken], { unclean: 'corrupt' })
-  for (const state of broken) await leaveBehind(state, image, parts)
-  for (const log of parts.logs.values()) leaveGap(log, image)
+  if (broken.size > 0) await deps.table.change([...broken], { unclean: 'corrupt' })
+  for (const state of broken) await leaveBehind(state, image, deps)
+  for (const log of deps.logs.values()) leaveGap(log, image)
 }
 
 /**
  * Truncates a broken log in the table too. Otherwise the next open could find the entries after the corruption and
  * mistake them for the continuation of newer appends.
  */
-async function leaveBehind(state: LogState, image: RingImage, parts: ReplayParts): Promise<void> {
+async function leaveBehind(state: LogState, image: RingImage, deps: ReplayDeps): Promise<void> {
   const last = image.groups.at(-1)
   if (last === undefined) return
-  await parts.settler.settle([state])
-  parts.table.enqueue({
+  await deps.settler.settle([state])
+  deps.table.enqueue({
     log: state,
     act: { type: 'truncate', offset: state.end, shortened: undefined },
     settledThrough: last.number,
@@ -100,7 +96,7 @@ function isWanted(
   entry: JournalEntry,
   group: FoundGroup,
   image: RingImage,
-  { logs }: ReplayParts,
+  { logs }: ReplayDeps,
 ): boolean {
   const state = logs.get(entry.logId)?.state
   return (
@@ -145,7 +141,7 @@ async function replayEntries(
   entries: readonly JournalEntry[],
   log: OpenLog,
   at: At,
-  parts: ReplayParts,
+  deps: ReplayDeps,
 ): Promise<boolean> {
   const { state } = log
   const extents: Extent[] = []
@@ -154,7 +150,7 @@ async function replayEntries(
       const { run, segmentId, fileId, position } = entry
       extents.push({ ...run, segmentId, fileId, position })
     } else if (entry.kind === 'held') {
-      if (!replayHeld(entry, state, at, parts)) return false
+      if (!replayHeld(entry, state, at, deps)) return false
     } else if (entry.kind === 'start') {
       log.replayStart(entry.offset, at.life)
     } else if (state.phase !== 'dropped') {
@@ -164,14 +160,14 @@ async function replayEntries(
       await log.replay(entry, at.group)
     }
   }
-  return extents.length === 0 || (await replayExtents(extents, state, at, parts))
+  return extents.length === 0 || (await replayExtents(extents, state, at, deps))
 }
 
 function replayHeld(
   held: Extract<JournalEntry, { kind: 'held' }>,
   state: LogState,
   { life, group, bodies, mayKeepViews }: At,
-  parts: ReplayParts,
+  deps: ReplayDeps,
 ): boolean {
   if (held.run.first !== state.end) return false
   const bytes = heldRun(held, bodies)
@@ -181,7 +177,7 @@ function replayHeld(
   state.survives(state.end)
   life.ring.hold(life)
   state.hold({ life, group, entry, bytes: bytes.length })
-  parts.settler.holdsMore(bytes.length)
+  deps.settler.holdsMore(bytes.length)
   return true
 }
 
@@ -193,7 +189,7 @@ async function replayExtents(
   extents: readonly Extent[],
   state: LogState,
   { life, group }: At,
-  parts: ReplayParts,
+  deps: ReplayDeps,
 ): Promise<boolean> {
   const [head] = extents
   if (head === undefined) return true
@@ -202,18 +198,18 @@ async function replayExtents(
   const held = state.takeHeld()
   const isBefore = ({ entry }: HeldEntry): boolean => entry !== undefined && entry.run.first < first
   const absorbed = held.filter((each) => !isBefore(each))
-  parts.settler.forget(absorbed)
+  deps.settler.forget(absorbed)
   state.cutTo(first)
   for (const each of held) if (isBefore(each)) state.hold(each)
   const { segmentId } = head
   state.writer.goOnIn(segmentId, true)
-  await parts.settler.settle([state])
+  await deps.settler.settle([state])
   state.writer.goOnIn(segmentId, false)
   for (const extent of extents)
-    if (isShared(extent)) parts.shared.replayed(extent.fileId, extent.length)
+    if (isShared(extent)) deps.shared.replayed(extent.fileId, extent.length)
   state.replayPlaced(extents)
   life.ring.hold(life)
-  parts.table.enqueue({
+  deps.table.enqueue({
     log: state,
     act: { type: 'extents', extents },
     settledThrough: group,

@@ -19,7 +19,7 @@ import {
 import { Notifier } from '../../runtime/bell.ts'
 import { Coalescer } from '../../runtime/coalescer.ts'
 import { Turns } from '../../runtime/turns.ts'
-import { type LifeParts } from '../directory/life-parts.ts'
+import { type IncarnationDeps } from '../directory/life-parts.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
 import { SharedTally } from '../files/shared-tally.ts'
 import { type JournalLife } from '../journal/journal-ring.ts'
@@ -65,7 +65,7 @@ export interface DoomedFile {
 }
 
 /** The dependencies of the components that use the table. */
-export interface TableParts extends LifeParts {
+export interface TableDeps extends IncarnationDeps {
   readonly table: SegmentTable
 }
 
@@ -80,7 +80,7 @@ export interface FoundTable {
   readonly dropped: readonly LogRow[]
 }
 
-interface SegmentTableParts extends LifeParts, FoundTable {
+interface SegmentTableDeps extends IncarnationDeps, FoundTable {
   readonly store: KeyValueStore
   readonly shared: SharedSpace
 }
@@ -103,7 +103,7 @@ export class SegmentTable {
   readonly store: KeyValueStore
   /** Notified after each batch, which may have made files obsolete or bytes dead. */
   readonly written = new Notifier()
-  readonly #parts: SegmentTableParts
+  readonly #deps: SegmentTableDeps
   readonly #writing: Coalescer
   readonly #queue: QueuedWork[] = []
   readonly #doomed: DoomedFile[]
@@ -116,13 +116,13 @@ export class SegmentTable {
   /** True once the queued changes have lingered long enough. */
   #isGathered = false
 
-  constructor(parts: SegmentTableParts) {
-    this.store = parts.store
-    this.#parts = parts
-    this.#number = parts.lastNumber
-    this.#denseFrom = parts.denseFrom
-    this.#doomed = parts.doomed.map((fileId) => ({ fileId, delayMs: 0 }))
-    this.#dropped = new Map(parts.dropped.map((row) => [row.logId, row]))
+  constructor(deps: SegmentTableDeps) {
+    this.store = deps.store
+    this.#deps = deps
+    this.#number = deps.lastNumber
+    this.#denseFrom = deps.denseFrom
+    this.#doomed = deps.doomed.map((fileId) => ({ fileId, delayMs: 0 }))
+    this.#dropped = new Map(deps.dropped.map((row) => [row.logId, row]))
     this.#writing = new Coalescer(async () => this.#writeAll())
   }
 
@@ -151,7 +151,7 @@ export class SegmentTable {
   /** Like `flush`, but also records the batch in the commit mark, so that the next open notices if LevelDB loses it. */
   async flushMarked(): Promise<void> {
     await this.flush()
-    await this.#parts.mark.write()
+    await this.#deps.mark.write()
   }
 
   /** Returns and clears the list of obsolete files. The caller must delete them. */
@@ -194,7 +194,7 @@ export class SegmentTable {
 
   /** Writes queued changes until `signal` aborts, lingering for 50 ms unless the queue is long. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, guard } = this.#parts
+    const { clock, guard } = this.#deps
     const timeout = { clock, ms: gatherMs }
     while (!signal.aborted && guard.failure() === undefined)
       if (this.#queue.length === 0) await this.#arrival.wait({ signal })
@@ -209,7 +209,7 @@ export class SegmentTable {
 
   /** Writes the changes that are queued now. Changes that arrive meanwhile linger again. */
   async #writeAll(): Promise<void> {
-    const { guard } = this.#parts
+    const { guard } = this.#deps
     let left = this.#queue.length
     while (left > 0) left -= await guard.run(async () => this.#writeOne(left))
   }
@@ -255,7 +255,7 @@ export class SegmentTable {
     const done = this.#queue.splice(0, isPartial ? works.length - 1 : works.length)
     for (const log of changed) operations.push(...rowsOf(log))
     operations.push(...this.#forgetDropped(changed))
-    const ofShared = this.#parts.shared.plan(shared)
+    const ofShared = this.#deps.shared.plan(shared)
     operations.push(...ofShared.operations)
     for (const fileId of ofShared.doomed) doomed.push({ fileId, delayMs: 0 })
     await this.#commit(done, operations, doomed)
@@ -305,7 +305,7 @@ export class SegmentTable {
   /** Removes the rows of all dropped logs that no journal file references any more. */
   #forgetDropped(changed: ReadonlySet<LogState>): readonly KeyValueOperation[] {
     for (const { phase, row } of changed) if (phase === 'dropped') this.#dropped.set(row.logId, row)
-    const { rings } = this.#parts.mark.state()
+    const { rings } = this.#deps.mark.state()
     const gone = [...this.#dropped.values()].filter(
       ({ droppedBy = 0, flush }) => droppedBy < rings[flush].floor,
     )
@@ -323,7 +323,7 @@ export class SegmentTable {
     for (; this.#denseFrom < lastToKeep; this.#denseFrom++)
       operations.push({ type: 'delete', key: batchKey(this.#denseFrom) })
     let rowsCrc = 0
-    const turns = new Turns(this.#parts.clock)
+    const turns = new Turns(this.#deps.clock)
     for (const [index, operation] of operations.entries()) {
       rowsCrc = crc32c(operation.key, rowsCrc)
       if (operation.type === 'put') rowsCrc = crc32c(operation.value, rowsCrc)
@@ -333,7 +333,7 @@ export class SegmentTable {
     operations.push(put(batchRow({ number, rowCount, rowsCrc, denseFrom: this.#denseFrom })))
     await this.store.batch(operations, { sync: true })
     this.#number = number
-    this.#parts.mark.noteTable(number)
+    this.#deps.mark.noteTable(number)
     for (const work of works) {
       if ('rows' in work) continue
       const { log, act, holds = [] } = work

@@ -39,12 +39,12 @@ import { extentBytesMax } from '../log/placement.ts'
 import { batchesOf, runOf } from '../log/run.ts'
 import { type Extent } from '../table/extent.ts'
 import { type TableSegment } from '../table/rows.ts'
-import { type TableParts } from '../table/segment-table.ts'
+import { type TableDeps } from '../table/segment-table.ts'
 import { type Copies, type Mover } from './mover.ts'
 
 const extentsPerScan = 256
 
-interface CleanerParts extends TableParts {
+interface CleanerDeps extends TableDeps {
   readonly reader: LogReader
   readonly mover: Mover
 }
@@ -54,12 +54,12 @@ interface CleanerParts extends TableParts {
  * meanwhile, `corrupt` if existing data cannot be read. The log stays valid after a failure.
  */
 export async function clean(
-  parts: CleanerParts,
+  deps: CleanerDeps,
   log: LogState,
   task: CompactionTask,
 ): Promise<CompactionResult> {
-  parts.guard.assertWritable()
-  return parts.mover.alone(log, async () => new Cleaning(parts, log, task).run())
+  deps.guard.assertWritable()
+  return deps.mover.alone(log, async () => new Cleaning(deps, log, task).run())
 }
 
 /** Adjacent sealed segments that are merged into one. */
@@ -73,7 +73,7 @@ interface Neighbours {
 
 /** One compaction run on one log. */
 class Cleaning {
-  readonly #parts: CleanerParts
+  readonly #deps: CleanerDeps
   readonly #log: LogState
   readonly #task: CompactionTask
   readonly #turns: Turns
@@ -81,11 +81,11 @@ class Cleaning {
   readonly #epochStarts: ReadonlySet<Offset>
   readonly #transactions: TransactionCleaning
 
-  constructor(parts: CleanerParts, log: LogState, task: CompactionTask) {
-    this.#parts = parts
+  constructor(deps: CleanerDeps, log: LogState, task: CompactionTask) {
+    this.#deps = deps
     this.#log = log
     this.#task = task
-    this.#turns = new Turns(parts.clock)
+    this.#turns = new Turns(deps.clock)
     this.#keys = new KeyOffsets({ bytesMax: task.keysBytesMax, seed: task.seed })
     this.#transactions = new TransactionCleaning(task.aborted ?? [])
     this.#epochStarts = new Set(log.epochs.entries().map(({ startOffset }) => startOffset))
@@ -133,7 +133,7 @@ class Cleaning {
     upTo: Offset,
     cleanedTo: Offset | undefined,
   ): Promise<number> {
-    const { mark, mover } = this.#parts
+    const { mark, mover } = this.#deps
     const [first] = segments
     const last = segments.at(-1)
     if (first === undefined || last === undefined) return 0
@@ -259,7 +259,7 @@ class Cleaning {
   /** Yields the CRC-verified batches between two offsets, and adds their extents to `read`. */
   async *#batchesOf(from: Offset, to: Offset, read: Extent[]): AsyncGenerator<Uint8Array, void> {
     const { throttle, signal } = this.#task
-    const { table, reader } = this.#parts
+    const { table, reader } = this.#deps
     for (let at = from; at < to;) {
       const extents = await table.extentsAt(this.#log.logId, at, extentsPerScan)
       const last = extents.at(-1)
@@ -279,7 +279,7 @@ class Cleaning {
   }
 
   #assertGoesOn(): void {
-    this.#parts.guard.assertWritable()
+    this.#deps.guard.assertWritable()
     if (this.#task.signal.aborted) throw this.#isOver('had its compaction aborted')
     if (this.#log.phase === 'dropped') throw this.#isOver('was dropped')
   }

@@ -12,13 +12,13 @@ import { type SharedSpace } from '../files/shared-space.ts'
 import { type LogReader } from '../log/log-reader.ts'
 import { type LogState } from '../log/log-state.ts'
 import { type Extent } from '../table/extent.ts'
-import { type Mover, type MoverParts } from './mover.ts'
+import { type Mover, type ExtentRewriterDeps } from './mover.ts'
 
 const extentsPerScan = 256
 /** A rate that does not noticeably affect producers and consumers. */
 const bytesPerSecond = 64 * 1024 * 1024
 
-interface EvacuationParts extends MoverParts {
+interface EvacuationDeps extends ExtentRewriterDeps {
   readonly logs: ReadonlySet<LogState>
   readonly shared: SharedSpace
   readonly reader: LogReader
@@ -33,14 +33,14 @@ interface Task {
 }
 
 export class Evacuation {
-  readonly #parts: EvacuationParts
+  readonly #deps: EvacuationDeps
   readonly #throttle: Throttle
   readonly #turns: Turns
 
-  constructor(parts: EvacuationParts) {
-    this.#parts = parts
-    this.#throttle = new Throttle(parts.clock, () => bytesPerSecond)
-    this.#turns = new Turns(parts.clock)
+  constructor(deps: EvacuationDeps) {
+    this.#deps = deps
+    this.#throttle = new Throttle(deps.clock, () => bytesPerSecond)
+    this.#turns = new Turns(deps.clock)
   }
 
   /**
@@ -48,7 +48,7 @@ export class Evacuation {
    * Runs until `signal` aborts.
    */
   async run(signal: AbortSignal): Promise<void> {
-    const { guard, shared, writers, table, disk } = this.#parts
+    const { guard, shared, writers, table, disk } = this.#deps
     while (!signal.aborted && guard.isWritable()) {
       writers.leaveWaste()
       const fileIds = shared.wasteful(disk.level() === 'full')
@@ -58,7 +58,7 @@ export class Evacuation {
   }
 
   async #evacuate(task: Task): Promise<void> {
-    const { shared, logs, mover } = this.#parts
+    const { shared, logs, mover } = this.#deps
     // Handle logs that are being compacted last, because waiting for them can take a long time.
     const rank = (log: LogState): number => (mover.isBusy(log) ? 1 : 0)
     for (const log of [...logs].sort((left, right) => rank(left) - rank(right)))
@@ -68,7 +68,7 @@ export class Evacuation {
 
   /** Moves one log's extents out of the task's files. */
   async #empty(log: LogState, { fileIds, unreadable, signal }: Task): Promise<void> {
-    const { table, guard, mover } = this.#parts
+    const { table, guard, mover } = this.#deps
     for (let at = log.start; at < log.tableEnd && log.phase !== 'dropped';) {
       if (signal.aborted || !guard.isWritable()) return
       const copies = mover.copy(log)
@@ -96,7 +96,7 @@ export class Evacuation {
   /** Returns undefined if the extent is unreadable, in which case it stays where it is. */
   async #bytesOf(log: LogState, extent: Extent): Promise<Uint8Array | undefined> {
     try {
-      return await this.#parts.reader.bytesOfExtent(log, extent, true)
+      return await this.#deps.reader.bytesOfExtent(log, extent, true)
     } catch (cause) {
       if (cause instanceof StorageFault || cause instanceof GateFullError) return undefined
       throw cause

@@ -17,18 +17,18 @@ import { type RunSummary } from '../log/run.ts'
 import { extentRow, type Extent } from '../table/extent.ts'
 import { extentKey } from '../table/keys.ts'
 import { put, remove, type Rewrite } from '../table/log-table.ts'
-import { type TableParts } from '../table/segment-table.ts'
+import { type TableDeps } from '../table/segment-table.ts'
 
-export interface MoverParts extends TableParts {
+export interface ExtentRewriterDeps extends TableDeps {
   readonly writers: SharedWriters
 }
 
 export class Mover {
-  readonly #parts: MoverParts
+  readonly #deps: ExtentRewriterDeps
   readonly #busy = new Set<LogState>()
 
-  constructor(parts: MoverParts) {
-    this.#parts = parts
+  constructor(deps: ExtentRewriterDeps) {
+    this.#deps = deps
   }
 
   /** Runs `work` once no other rewrite of the log is running. */
@@ -36,7 +36,7 @@ export class Mover {
     while (this.#busy.has(log)) await log.changed.wait()
     this.#busy.add(log)
     try {
-      await this.#parts.table.flush() // Make the rows of earlier changes readable.
+      await this.#deps.table.flush() // Make the rows of earlier changes readable.
       return await work()
     } finally {
       this.#busy.delete(log)
@@ -51,13 +51,13 @@ export class Mover {
 
   /** Starts a copy. Call this before reading the rows to be replaced, because it captures the table version. */
   copy(log: LogState): Copies {
-    return new Copies(this.#parts, log)
+    return new Copies(this.#deps, log)
   }
 }
 
 /** Collects the copied runs of one log until `replace` or `discard` is called. */
 export class Copies {
-  readonly #parts: MoverParts
+  readonly #deps: ExtentRewriterDeps
   readonly #log: LogState
   readonly #version: number
   readonly #handles = new Set<SegmentHandle>()
@@ -66,8 +66,8 @@ export class Copies {
   #slices: Uint8Array[] = []
   #bytes = 0
 
-  constructor(parts: MoverParts, log: LogState) {
-    this.#parts = parts
+  constructor(deps: ExtentRewriterDeps, log: LogState) {
+    this.#deps = deps
     this.#log = log
     this.#version = log.table.version
   }
@@ -87,7 +87,7 @@ export class Copies {
     from: readonly Extent[],
     more: Pick<Rewrite, 'joined' | 'cleanedTo'> = {},
   ): Promise<boolean> {
-    const { guard, clock } = this.#parts
+    const { guard, clock } = this.#deps
     await this.#write()
     for (const { file } of this.#handles) await guard.run(async () => file.sync())
     const { logId } = this.#log
@@ -115,12 +115,12 @@ export class Copies {
 
   /** Marks the copies as dead. Does nothing after `replace`. */
   async giveUp(): Promise<void> {
-    if (this.#handles.size === 0 || !this.#parts.guard.isWritable()) return
+    if (this.#handles.size === 0 || !this.#deps.guard.isWritable()) return
     await this.#finish({ version: -1, from: [], to: this.#to, rows: [], isTaken: false })
   }
 
   async #finish(rewrite: Rewrite): Promise<boolean> {
-    const { table, files } = this.#parts
+    const { table, files } = this.#deps
     for (const handle of this.#handles) files.release(handle)
     this.#handles.clear()
     table.enqueue({ log: this.#log, act: { type: 'rewrite', rewrite } })
@@ -130,7 +130,7 @@ export class Copies {
 
   async #write(): Promise<void> {
     if (this.#slices.length === 0) return
-    const { writers, files } = this.#parts
+    const { writers, files } = this.#deps
     const [runs, slices] = [this.#runs, this.#slices]
     this.#runs = []
     this.#slices = []

@@ -7,13 +7,13 @@ import { type DamagedRange, type LogState, nameOf } from '../log/log-state.ts'
 import { extentRow, type Extent } from '../table/extent.ts'
 import { extentKey } from '../table/keys.ts'
 import { put } from '../table/log-table.ts'
-import { type TableParts } from '../table/segment-table.ts'
+import { type TableDeps } from '../table/segment-table.ts'
 
 /**
  * Quarantines a range. Omit `extent` if the range's extent row is missing, in which case the quarantine row is empty.
  */
 export async function quarantine(
-  { table, telemetry, guard }: TableParts,
+  { table, telemetry, guard }: TableDeps,
   log: LogState,
   { range, extent }: { readonly range: DamagedRange; readonly extent?: Extent },
 ): Promise<void> {

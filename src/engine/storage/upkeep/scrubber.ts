@@ -15,9 +15,9 @@ import { type CheckedRange, type LogReader } from '../log/log-reader.ts'
 import { type LogState } from '../log/log-state.ts'
 import { put } from '../table/log-table.ts'
 import { decodeScrubRow, scrubRow, type ScrubCursor } from '../table/rows.ts'
-import { type TableParts } from '../table/segment-table.ts'
+import { type TableDeps } from '../table/segment-table.ts'
 
-interface ScrubberParts extends TableParts {
+interface ScrubberDeps extends TableDeps {
   readonly logs: ReadonlySet<LogState>
   readonly reader: LogReader
 }
@@ -30,15 +30,15 @@ const saveMs = 60_000
 const triesMax = 3
 
 export class Scrubber {
-  readonly #parts: ScrubberParts
+  readonly #deps: ScrubberDeps
   #cursor: ScrubCursor | undefined
   /** When the current pass should end, by the monotonic clock. */
   #endsAtMs = 0
   #savedAtMs = 0
   #isSaved = true
 
-  constructor(parts: ScrubberParts) {
-    this.#parts = parts
+  constructor(deps: ScrubberDeps) {
+    this.#deps = deps
   }
 
   /** Returns the cursor, or undefined if the scrubber has not started. */
@@ -48,7 +48,7 @@ export class Scrubber {
 
   /** Runs one pass after another until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { table, clock, settings } = this.#parts
+    const { table, clock, settings } = this.#deps
     if (settings.scrubIntervalMs <= 0) return
     const value = await table.store.get(scrubKey)
     const before = value && decodeScrubRow({ key: scrubKey, value })
@@ -63,15 +63,15 @@ export class Scrubber {
   save(): void {
     if (this.#cursor === undefined || this.#isSaved) return
     this.#isSaved = true
-    this.#savedAtMs = this.#parts.clock.nowMs()
-    this.#parts.table.enqueue({ rows: [put(scrubRow(this.#cursor))] })
+    this.#savedAtMs = this.#deps.clock.nowMs()
+    this.#deps.table.enqueue({ rows: [put(scrubRow(this.#cursor))] })
   }
 
   /**
    * Returns true once everything from the cursor on has been read and the interval has elapsed, or false if stopped.
    */
   async #pass(from: ScrubCursor, signal: AbortSignal): Promise<boolean> {
-    const logs = [...this.#parts.logs]
+    const logs = [...this.#deps.logs]
       .filter(({ logId }) => logId >= from.logId)
       .sort((left, right) => left.logId - right.logId)
       .map((log) => ({ log, upTo: log.tableEnd, extentCount: log.table.extentCount }))
@@ -99,7 +99,7 @@ export class Scrubber {
     { left, step, bytes }: { readonly left: number; readonly step: number; readonly bytes: number },
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { clock, guard } = this.#parts
+    const { clock, guard } = this.#deps
     const restMs = Math.max(0, this.#endsAtMs - clock.nowMs())
     const pauseMs = Math.max(bytes / bytesPerMsMax, (restMs * step) / Math.max(step, left))
     const wakeAtMs = clock.nowMs() + pauseMs
@@ -110,7 +110,7 @@ export class Scrubber {
 
   async #check(log: LogState, from: LogState['end']): Promise<CheckedRange | undefined | 'failed'> {
     try {
-      return await this.#parts.reader.check(log, from, readBytes)
+      return await this.#deps.reader.check(log, from, readBytes)
     } catch (cause) {
       if (!(cause instanceof StorageFault) && !(cause instanceof GateFullError)) throw cause
       return 'failed'
@@ -118,7 +118,7 @@ export class Scrubber {
   }
 
   #note(log: LogState, found: CheckedRange): void {
-    const cursor = this.#cursor ?? fresh(this.#parts.clock.wallMs())
+    const cursor = this.#cursor ?? fresh(this.#deps.clock.wallMs())
     this.#cursor = {
       ...cursor,
       logId: log.logId,
@@ -128,11 +128,11 @@ export class Scrubber {
       damagedCount: cursor.damagedCount + (found.isDamaged ? 1 : 0),
     }
     this.#isSaved = false
-    if (this.#parts.clock.nowMs() - this.#savedAtMs >= saveMs) this.save()
+    if (this.#deps.clock.nowMs() - this.#savedAtMs >= saveMs) this.save()
   }
 
   #finished({ extentCount, bytes, damagedCount }: ScrubCursor): ScrubCursor {
-    const { clock, settings, telemetry, path } = this.#parts
+    const { clock, settings, telemetry, path } = this.#deps
     const nowMs = clock.wallMs()
     this.#endsAtMs = clock.nowMs() + settings.scrubIntervalMs
     if (extentCount > 0)

@@ -12,7 +12,7 @@ import { type HeldEntry, type LogState } from '../log/log-state.ts'
 import { extentsOf, newestOf } from '../log/placement.ts'
 import { type TailCache, type TailEntry } from '../log/tail.ts'
 import { type Extent } from '../table/extent.ts'
-import { type TableParts } from '../table/segment-table.ts'
+import { type TableDeps } from '../table/segment-table.ts'
 
 /**
  * The size limit of a round. The journal's next write waits behind the round's fsync: with 4 MiB rounds one append in
@@ -29,7 +29,7 @@ const patienceMs = 100
 /** More logs in one round would block the event loop. */
 const roundLogsMax = 256
 
-interface SettlerParts extends TableParts {
+interface CheckpointerDeps extends TableDeps {
   readonly logs: ReadonlySet<LogState>
   readonly output: SharedWriter
   readonly cache: TailCache
@@ -46,7 +46,7 @@ interface LogInRound {
 }
 
 export class Settler {
-  readonly #parts: SettlerParts
+  readonly #deps: CheckpointerDeps
   readonly #queue = new Set<LogState>()
   readonly #settling = new Set<LogState>()
   readonly #arrival = new Notifier()
@@ -56,8 +56,8 @@ export class Settler {
   #isUrgent = false
   #unsettledBytes = 0
 
-  constructor(parts: SettlerParts) {
-    this.#parts = parts
+  constructor(deps: CheckpointerDeps) {
+    this.#deps = deps
   }
 
   /** The bytes that are in the journal but not yet in a segment file. */
@@ -95,7 +95,7 @@ export class Settler {
    * entry is in one of them.
    */
   settleAllSoon(lives?: readonly JournalLife[]): void {
-    for (const log of this.#parts.logs) {
+    for (const log of this.#deps.logs) {
       const [oldest] = log.held
       if (oldest !== undefined && lives?.includes(oldest.life) !== false) this.#enqueue(log)
     }
@@ -111,7 +111,7 @@ export class Settler {
 
   /** Runs rounds until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, guard } = this.#parts
+    const { clock, guard } = this.#deps
     while (!signal.aborted && guard.failure() === undefined)
       if (this.#queue.size === 0) await this.#arrival.wait({ signal })
       else if (this.#hasRound()) await this.#settleNext()
@@ -122,7 +122,7 @@ export class Settler {
   }
 
   #enqueue(log: LogState): void {
-    if (this.#mayTake(log) && this.#parts.guard.failure() === undefined) this.#queue.add(log)
+    if (this.#mayTake(log) && this.#deps.guard.failure() === undefined) this.#queue.add(log)
   }
 
   #mayTake(log: LogState): boolean {
@@ -142,13 +142,13 @@ export class Settler {
       bytes += heldBytes
       if (heldBytes >= policy.segmentBytes / 4) return true
     }
-    return bytes >= roundWorth * this.#parts.settings.settleBytes
+    return bytes >= roundWorth * this.#deps.settings.settleBytes
   }
 
   /** Checkpoints all held entries of the given logs now. Their rows are queued when this resolves. */
   async settle(logs: readonly LogState[]): Promise<void> {
     for (;;) {
-      this.#parts.guard.assertSound()
+      this.#deps.guard.assertSound()
       const busy = logs.find((log) => this.#settling.has(log))
       const left = logs.filter(({ held }) => held.length > 0)
       if (busy !== undefined) await busy.changed.wait()
@@ -159,8 +159,8 @@ export class Settler {
 
   /** Resolves when the rows of all of the log's placed extents are readable. */
   async publish(log: LogState): Promise<void> {
-    await this.#parts.interval.syncWaiting(log)
-    await this.#parts.table.flush()
+    await this.#deps.interval.syncWaiting(log)
+    await this.#deps.table.flush()
   }
 
   /** Stops counting held entries that a truncation or a direct write has made obsolete. */
@@ -170,7 +170,7 @@ export class Settler {
 
   #holdsLess(bytes: number): void {
     this.#unsettledBytes -= bytes
-    this.#parts.room.notify()
+    this.#deps.room.notify()
   }
 
   async #settleNext(): Promise<void> {
@@ -188,7 +188,7 @@ export class Settler {
   async #settleRound(logs: readonly LogState[], isDurable: boolean): Promise<void> {
     const shares = logs.map(shareOf)
     for (const log of logs) this.#settling.add(log)
-    const { guard, interval, output } = this.#parts
+    const { guard, interval, output } = this.#deps
     await guard.run(async () => {
       const segmentIds = new Map<LogInRound, number>()
       const slices: Uint8Array[] = []
@@ -214,7 +214,7 @@ export class Settler {
 
   #place({ log, held, entries }: LogInRound, extents: readonly Extent[]): PlacedExtents {
     log.place(extents)
-    for (const entry of entries) this.#parts.cache.add(entry)
+    for (const entry of entries) this.#deps.cache.add(entry)
     const group = present(held.at(-1), 'what was settled').group
     return { log, extents, group, holds: held.map(({ life }) => life) }
   }
@@ -223,9 +223,9 @@ export class Settler {
     this.#settling.delete(log)
     log.finish()
     const [oldest] = log.held
-    const ageMs = this.#parts.clock.nowMs() - (oldest?.atMs ?? Infinity)
+    const ageMs = this.#deps.clock.nowMs() - (oldest?.atMs ?? Infinity)
     if (ageMs > log.policy.segmentMs) this.settleSoon(log)
-    else if (log.isSettleDue(this.#parts.settings.settleBytes)) this.settleInTime(log)
+    else if (log.isSettleDue(this.#deps.settings.settleBytes)) this.settleInTime(log)
   }
 }
 

@@ -30,7 +30,7 @@ const joining: SubtopologySpec = {
 function join(
   clerk: GroupClerk,
   memberId: string,
-  parts: readonly SubtopologySpec[] = [joining],
+  subtopologies: readonly SubtopologySpec[] = [joining],
 ): Outcome<StreamsGroupHeartbeatResponse> {
   const request: StreamsGroupHeartbeatRequest = {
     groupId: 'shop',
@@ -38,7 +38,7 @@ function join(
     memberEpoch: 0,
     rebalanceTimeoutMs: 1000,
     owned: nothing,
-    topology: { epoch: 0, subtopologies: parts },
+    topology: { epoch: 0, subtopologies },
   }
   return clerk.do((view) => decideStreamsGroupHeartbeat(view, request, caller))
 }

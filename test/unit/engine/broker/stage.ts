@@ -97,7 +97,7 @@ export class BrokerStage {
 
   /** A broker's replica of a partition. */
   replica(id: number, topicName: string, partition = 0): HostedPartition | undefined {
-    const hosted = [...(this.node(id).node?.parts().hosted() ?? [])]
+    const hosted = [...(this.node(id).node?.internals().hosted() ?? [])]
     return hosted.find((one) => one.topicName === topicName && one.partition === partition)
   }
 

@@ -133,8 +133,8 @@ const waits: readonly Wait[] = [
       await producer.send('prices', { key: 'tea', value: 'old' })
       await stage.sleep(1000) // the next record rolls a new segment, so the first can be compacted
       await producer.send('prices', { key: 'tea', value: 'new' })
-      const parts = stage.cluster.partsOf(await stage.leaderOf(client, 'prices', 0))
-      const hosted = [...(parts?.hosted() ?? [])].find(({ topicName }) => topicName === 'prices')
+      const deps = stage.cluster.partsOf(await stage.leaderOf(client, 'prices', 0))
+      const hosted = [...(deps?.hosted() ?? [])].find(({ topicName }) => topicName === 'prices')
       return async () => Promise.resolve(hosted?.log.cleanedTo() === 0)
     },
   },
@@ -255,8 +255,8 @@ const waits: readonly Wait[] = [
     begin: async (client, stage) => {
       await client.admin.createTopic('orders', { partitions: 1 })
       await client.producer().send('orders', { value: 'only' })
-      const parts = stage.cluster.partsOf(await stage.leaderOf(client, 'orders', 0))
-      const hosted = [...(parts?.hosted() ?? [])].find(({ topicName }) => topicName === 'orders')
+      const deps = stage.cluster.partsOf(await stage.leaderOf(client, 'orders', 0))
+      const hosted = [...(deps?.hosted() ?? [])].find(({ topicName }) => topicName === 'orders')
       return async () => Promise.resolve(hosted?.producers.describe()?.length === 1)
     },
   },

@@ -6,7 +6,7 @@ import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
 import { startCluster, warningsTo } from './start-cluster.ts'
 
-interface Parts {
+interface Fixture {
   readonly cluster: TestCluster
   readonly client: Client
   readonly consumer: GroupConsumer
@@ -22,7 +22,7 @@ async function fill(client: Client, count: number): Promise<void> {
 }
 
 /** Each way to lose records after five were read, with the expected warning. */
-const causes: Readonly<Record<string, readonly [(parts: Parts) => Promise<unknown>, string]>> = {
+const causes: Readonly<Record<string, readonly [(parts: Fixture) => Promise<unknown>, string]>> = {
   'records are deleted': [
     async ({ client }) => {
       await fill(client, 10)

@@ -9,7 +9,7 @@ async function moveAndRestart({ cluster, newClient, until }: Stage): Promise<voi
   const [broker] = cluster.nodes
   const node = present(broker, 'the broker')
   const homeOf = (): string | undefined =>
-    [...(node.node?.parts().hosted() ?? [])]
+    [...(node.node?.internals().hosted() ?? [])]
       .find(({ topicName }) => topicName === 'debits')
       ?.log.home().path
   const path = homeOf() === '/data' ? '/more' : '/data'

@@ -13,7 +13,7 @@ const stepCount = 16
 /** Counts the steps of a broker: appending a record to any of its logs is one step, and committing it is another. */
 function stepsOf({ node }: ClusterNode): number {
   let sum = 0
-  for (const { log, state } of node?.parts().hosted() ?? [])
+  for (const { log, state } of node?.internals().hosted() ?? [])
     sum += log.endOffset() + state.highWatermark()
   return sum
 }

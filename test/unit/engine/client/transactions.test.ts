@@ -108,7 +108,7 @@ test('a leader whose log is truncated during a read returns no aborted records',
     })
     await expect(failed).rejects.toThrow('no money')
     await producer.transaction(async (transaction) => transaction.send('debits', { value: 'kept' }))
-    const hosted = [...(cluster.nodes[0]?.node?.parts().hosted() ?? [])]
+    const hosted = [...(cluster.nodes[0]?.node?.internals().hosted() ?? [])]
     const { log, producers } = present(
       hosted.find(({ topicName }) => topicName === 'debits'),
       'the partition',

@@ -121,7 +121,7 @@ export class MirrorStage {
   }
 
   async committed(group: string, topic = 'orders'): Promise<unknown> {
-    const image = this.brokers.node(1).node?.parts().metadata.current()
+    const image = this.brokers.node(1).node?.internals().metadata.current()
     const topicId = present(image?.topicIds.get(topic), topic)
     const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
     const answer = await this.brokers.ask(1, 'fetch-offsets', request)

@@ -26,7 +26,7 @@ class Outage {
     const active = this.stage.cluster.nodes.find(
       ({ node }) => node?.status().isActiveController === true,
     )
-    const image = active?.node?.parts().metadata.current()
+    const image = active?.node?.internals().metadata.current()
     return [...(image?.topics.values() ?? [])].find(({ name }) => name === 't')?.partitions[0]
   }
 

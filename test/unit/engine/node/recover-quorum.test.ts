@@ -60,7 +60,7 @@ for (const isCut of [false, true])
         await client.admin.createTopic('known', { partitions: 1, replicationFactor: 2 })
         await client.producer().send('known', { value: 'kept' })
         const known = (await client.admin.describeQuorum()).highWatermark
-        await stage.until(() => (left.node?.parts().metadata.current().offset ?? 0) >= known)
+        await stage.until(() => (left.node?.internals().metadata.current().offset ?? 0) >= known)
         stage.cluster.stop(left, 'power-loss')
         for (const name of ['a', 'b', 'c', 'd', 'e', 'f'])
           await client.admin.createTopic(`later-${name}`, { partitions: 3 })

@@ -428,7 +428,7 @@ test('a failed metadata write marks the directory as failed before the node exit
     await node.ready()
     const { faults } = yard.machine('one').disk
     faults.inject({ on: 'write', code: 'io', afterCount: 0, pathPrefix: '/metadata/journal' })
-    const { quorum } = node.parts()
+    const { quorum } = node.internals()
     const records = [encodeRecord({ type: 'no-op' })]
     quorum.propose({ epoch: quorum.leadership().epoch, records })
     await failed.wait()

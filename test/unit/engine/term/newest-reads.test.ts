@@ -44,7 +44,7 @@ async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
       await stage.topic('counters', ids, { 'cleanup.policy': 'compact' })
       const plan = { topic: 'counters', newMachine: () => new Counters(), codec: counterCodec }
       const machines = new Map(
-        ids.map((id) => [id, stage.node(id).node?.parts().broker()?.coordinate(plan)]),
+        ids.map((id) => [id, stage.node(id).node?.internals().broker()?.coordinate(plan)]),
       )
       const ask: Play['ask'] = async (id, type) => {
         const shardOf = () => present(machines.get(id), 'a coordinator').seat(partition)

@@ -24,7 +24,7 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
   await stage.topic('counters', ids, { 'cleanup.policy': 'compact' })
   const plan = { topic: 'counters', newMachine: () => new Counters(), codec: counterCodec }
   const machines = new Map(
-    ids.map((id) => [id, stage.node(id).node?.parts().broker()?.coordinate(plan)]),
+    ids.map((id) => [id, stage.node(id).node?.internals().broker()?.coordinate(plan)]),
   )
   const replica = (id: number) => present(stage.replica(id, 'counters'), 'a replica')
   const shardOf = (id: number) => present(machines.get(id), 'a coordinator').seat(partitionIndex(0))
@@ -44,7 +44,7 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
     disk.slowness = 2000
     await stage.until(() => log.endOffset() > log.durableOffset())
     await stage.sleep(1)
-    home.copyOf(log)?.parts.guard.fail(new StorageFault('no-space', 'the disk is full'))
+    home.copyOf(log)?.deps.guard.fail(new StorageFault('no-space', 'the disk is full'))
     disk.capacityBytes = disk.usedBytes()
     disk.slowness = 1
   }
