@@ -12,13 +12,13 @@ export interface Encoding {
 }
 
 /** An unsupported encoding, with its name for error messages. */
-export interface RefusedEncoding {
-  readonly refused: string
+export interface UnsupportedEncoding {
+  readonly rejected: string
 }
 
-const marks: readonly (readonly [readonly number[], Encoding | RefusedEncoding])[] = [
-  [[0xff, 0xfe, 0, 0], { refused: 'UTF-32' }], // Must precede the UTF-16LE BOM, which is its prefix.
-  [[0, 0, 0xfe, 0xff], { refused: 'UTF-32' }],
+const marks: readonly (readonly [readonly number[], Encoding | UnsupportedEncoding])[] = [
+  [[0xff, 0xfe, 0, 0], { rejected: 'UTF-32' }], // Must precede the UTF-16LE BOM, which is its prefix.
+  [[0, 0, 0xfe, 0xff], { rejected: 'UTF-32' }],
   [[0xef, 0xbb, 0xbf], { name: 'utf-8', markBytes: 3 }],
   [[0xff, 0xfe], { name: 'utf-16le', markBytes: 2 }],
   [[0xfe, 0xff], { name: 'utf-16be', markBytes: 2 }],
@@ -35,10 +35,10 @@ export function mayBecomeMark(start: Uint8Array): boolean {
 }
 
 /** Detects the encoding from the first bytes of a file. */
-export function encodingOf(start: Uint8Array): Encoding | RefusedEncoding {
+export function encodingOf(start: Uint8Array): Encoding | UnsupportedEncoding {
   const marked = marks.find(([mark]) => mark.every((byte, at) => start[at] === byte))
   if (marked !== undefined) return marked[1]
-  if (isWide(start)) return { refused: 'UTF-16 without a byte-order mark' }
+  if (isWide(start)) return { rejected: 'UTF-16 without a byte-order mark' }
   return { name: 'utf-8', markBytes: 0 }
 }
 
@@ -47,8 +47,8 @@ export function decodeText(
   bytes: Uint8Array,
 ): { readonly ok: true; readonly text: string } | { readonly ok: false; readonly reason: string } {
   const encoding = encodingOf(bytes)
-  if ('refused' in encoding)
-    return { ok: false, reason: `is ${encoding.refused}: save it as UTF-8` }
+  if ('rejected' in encoding)
+    return { ok: false, reason: `is ${encoding.rejected}: save it as UTF-8` }
   const { name, markBytes } = encoding
   try {
     const decoder = new TextDecoder(name, { fatal: true, ignoreBOM: true })

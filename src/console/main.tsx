@@ -47,7 +47,7 @@ const logo = (
 )
 
 function Console(): VNode | null {
-  if (barrier.value !== undefined) return <Login refusal={barrier.value}>{logo}</Login>
+  if (barrier.value !== undefined) return <Login error={barrier.value}>{logo}</Login>
   return node.value === undefined ? null : <Frame known={node.value} />
 }
 

@@ -6,7 +6,7 @@
  * Invariants: a request settles at most once, and no message reaches an end after that end has broken.
  */
 import { type ApiName, type Apis } from '../core/api/apis.ts'
-import { type Outcome, refuse } from '../core/api/error-code.ts'
+import { type Outcome, reject } from '../core/api/error-code.ts'
 import { type HelloAnswer } from '../core/api/hello.ts'
 import { anonymous } from '../core/api/request-context.ts'
 import { TransportFault, type TransportFaultCode } from '../engine/ports/fault.ts'
@@ -282,14 +282,14 @@ export class SimConnection {
     const isServed = server.options.apis.includes(api)
     const outcome: Promise<Outcome<unknown>> = isServed
       ? server.options.handler.handle(api, message.request, context)
-      : Promise.resolve(refuse('INVALID_REQUEST', `${api} is not served here`))
+      : Promise.resolve(reject('INVALID_REQUEST', `${api} is not served here`))
     outcome.then(
       (value) => {
         this.#answer(server, message, value)
       },
       (cause: unknown) => {
         this.#around.onDefect(server.host, cause)
-        this.#answer(server, message, refuse('UNKNOWN_SERVER_ERROR', 'the node failed'))
+        this.#answer(server, message, reject('UNKNOWN_SERVER_ERROR', 'the node failed'))
       },
     )
   }

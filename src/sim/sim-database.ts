@@ -41,12 +41,12 @@ export class SimDatabase {
   #visible: SimRow[] = []
   #log: LoggedBatch[] = []
   #isMisaligned = false
-  #refusesWrites = false
+  #rejectsWrites = false
   #usedBytes = 0
 
   /** True from a failed sync until the database is reopened. */
-  get refusesWrites(): boolean {
-    return this.#refusesWrites
+  get rejectsWrites(): boolean {
+    return this.#rejectsWrites
   }
 
   /** The rows that are currently visible to readers. */
@@ -75,7 +75,7 @@ export class SimDatabase {
     batch.isMisaligned = this.#isMisaligned
     batch.state = how.fate === 'good' ? 'finished' : 'failed'
     if (how.fate === 'append-fails') this.#isMisaligned = true
-    if (how.fate === 'sync-fails') this.#refusesWrites = true
+    if (how.fate === 'sync-fails') this.#rejectsWrites = true
     if (how.fate !== 'good') return
     this.#visible = applied(this.#visible, batch.operations)
     this.#usedBytes += batch.operations.reduce((sum, one) => sum + sizeOf(one), 0)
@@ -98,7 +98,7 @@ export class SimDatabase {
     this.#visible = [...rows]
     this.#log = []
     this.#isMisaligned = false
-    this.#refusesWrites = false
+    this.#rejectsWrites = false
     this.#usedBytes = rows.reduce(
       (sum, { entry }) => sum + entry.key.length + entry.value.length + rowOverheadBytes,
       0,

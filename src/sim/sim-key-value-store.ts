@@ -82,7 +82,7 @@ class SimKeyValueStore implements KeyValueStore {
     options: { readonly sync: boolean },
   ): Promise<void> {
     const fate = this.#fateOf(operations, options.sync)
-    if (this.#database.refusesWrites)
+    if (this.#database.rejectsWrites)
       throw new StorageFault('io', `${this.#path} rejects writes after a failed sync`)
     this.#assertOpen()
     const batch = this.#database.begin(operations)

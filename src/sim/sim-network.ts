@@ -206,7 +206,7 @@ export class SimNetwork {
       return
     }
     listener.process.enter(() => {
-      const why = refusalOf(options, listener.options)
+      const why = rejectionOf(options, listener.options)
       if (why === undefined) connection.accept(listener)
       else fail('rejected', why)
     })
@@ -276,7 +276,7 @@ async function untilIdle(bound: BoundListener, graceMs: number): Promise<void> {
   })
 }
 
-function refusalOf(options: ConnectOptions, server: ListenOptions): string | undefined {
+function rejectionOf(options: ConnectOptions, server: ListenOptions): string | undefined {
   const { clusterId, protocolMin, protocolMax } = options.hello
   if (clusterId !== undefined && clusterId !== server.clusterId)
     return `the node belongs to cluster ${server.clusterId}, not ${clusterId}`

@@ -9,7 +9,7 @@ import { once } from 'node:events'
 import { performance } from 'node:perf_hooks'
 import { setFlagsFromString } from 'node:v8'
 import { type ApiName, type Apis } from '../../src/core/api/apis.ts'
-import { type Outcome, refuse } from '../../src/core/api/error-code.ts'
+import { type Outcome, reject } from '../../src/core/api/error-code.ts'
 import { type Endpoint } from '../../src/core/api/endpoint.ts'
 import { clusterId, nodeId, offset, partitionIndex, topicId } from '../../src/base/id.ts'
 import { systemClock } from '../../src/edge/system/system-clock.ts'
@@ -59,7 +59,7 @@ class TrivialHandler implements RequestHandler {
       }),
     }
     const answer = answers[api]
-    if (answer === undefined) return Promise.resolve(refuse('INVALID_REQUEST', api))
+    if (answer === undefined) return Promise.resolve(reject('INVALID_REQUEST', api))
     const value = answer(request as never) as Apis[A]['response']
     return Promise.resolve({ ok: true, value })
   }

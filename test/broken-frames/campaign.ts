@@ -45,7 +45,7 @@ export interface Verdict {
 
 /** Heap growth beyond this is a leak. Compiled code and the groups and topics that clients create account for some. */
 const growthMibMax = 12
-const refusalEvent = 'client-refused'
+const rejectionEvent = 'client-refused'
 const logLinesShown = 20
 const senderCount = 8
 const problemCountMax = 20
@@ -86,7 +86,7 @@ export async function sendBrokenFrames(
   if (problems.length > 0) problems.push(...warningsIn(log))
   problems.push(...errorsIn(log))
   if (heapMib[1] - heapMib[0] > growthMibMax) problems.push(`the heap grew to ${heapMib[1]} MiB`)
-  if (log.split(refusalEvent).length !== 2)
+  if (log.split(rejectionEvent).length !== 2)
     problems.push('the log does not report the rejected client exactly once')
   return { frameCount, answeredCount, neighbourCount: neighbour.count, heapMib, problems }
 }

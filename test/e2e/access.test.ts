@@ -110,7 +110,7 @@ test('the same ACLs apply over HTTP, whichever node is the leader or coordinator
   const timeline = await ann.ask('GET /why')
   expect(timeline.events.filter(({ name }) => !['orders', 'readers'].includes(name))).toEqual([])
   const records = [{ value: 'no' }]
-  const refused = [
+  const denied = [
     async () => ann.ask('GET /topics/{topic}', { name: 'bills' }),
     async () => ann.ask('GET /topics/{topic}/records', { name: 'bills' }),
     async () => ann.ask('GET /topics/{topic}/queue', { name: 'bills' }),
@@ -128,7 +128,7 @@ test('the same ACLs apply over HTTP, whichever node is the leader or coordinator
       (name) => async () => ann.ask(`GET /${name}`),
     ),
   ]
-  for (const ask of refused)
+  for (const ask of denied)
     await expect(ask(), String(ask)).rejects.toThrow(/^403 \w+_AUTHORIZATION_FAILED/)
 
   // The partition leader authorizes access to scheduled records, whichever node receives the request.
@@ -294,7 +294,7 @@ test('the first denial lists all ACLs that the operation needs, and no weaker on
     await admin.producer().send('lost', { value: 'letter', headers })
   }
   const env = { SLUICE_BOOTSTRAP: running.bootstrap, SLUICE_USER: 'dee', SLUICE_PASSWORD: 'own' }
-  const refusalOf = async (work: (typeof beginnings)[number][0]): Promise<string> => {
+  const denialOf = async (work: (typeof beginnings)[number][0]): Promise<string> => {
     if (typeof work === 'string')
       return (await sluice(work.split(' '), { env, input: 'no\n' })).stderr
     await using client = new Client({ bootstrap: running.bootstrap, sasl: login })
@@ -303,7 +303,7 @@ test('the first denial lists all ACLs that the operation needs, and no weaker on
   const expectNamed = async (when: string): Promise<void> => {
     await untilBrokersKnow(admin)
     for (const [work, ...rights] of beginnings) {
-      const named = (await refusalOf(work)).match(/(?<=--operation ).*/g)
+      const named = (await denialOf(work)).match(/(?<=--operation ).*/g)
       expect.soft(named, `${when}: ${String(work)}`).toEqual(rights)
     }
   }

@@ -235,9 +235,9 @@ test('a restore includes the topic’s schemas, and is rejected if the registry 
   await other.admin.schemas.takeOver()
   await other.admin.schemas.register('own', { text: '"string"' })
   const restore = ['backup', 'restore', 'counts', '--store', url]
-  const refused = await there(...restore)
-  expect(refused.status).toBe(1)
-  expect(refused.stderr).toMatch(
+  const rejected = await there(...restore)
+  expect(rejected.status).toBe(1)
+  expect(rejected.stderr).toMatch(
     /ID 1 of .*counts-value.* belongs to a different schema.*--no-schemas/,
   )
   const plain = await there(...restore, '--no-schemas', '--as', 'plain', '--json')

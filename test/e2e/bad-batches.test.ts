@@ -144,16 +144,16 @@ test('decompression bombs of every codec are rejected, whether or not the topic 
   const bombs = await bombsOf(batchOf(['x'.repeat(140_000_000)])) // beyond the decompression limit
   const large = await packedWith('gzip', batchOf(['y'.repeat(120_000_000)]))
   const after = batchOf(['after'])
-  const refused = bombs.map(() => 'MESSAGE_TOO_LARGE')
+  const rejected = bombs.map(() => 'MESSAGE_TOO_LARGE')
 
   const opened = ['compression.type=none', 'max.message.bytes=10000000']
   const answers = await send('bombs', opened, [...bombs, large, after])
-  expect(answers.map(({ error }) => error?.code)).toEqual([...refused, refused[0], undefined])
+  expect(answers.map(({ error }) => error?.code)).toEqual([...rejected, rejected[0], undefined])
   expectSentences('bombs', answers)
   expect(await onCluster('consume', 'bombs')).toBe('after\n')
 
   const kept = await send('kept', ['max.message.bytes=10000000'], [...bombs, large, after])
-  expect(kept.map(({ error }) => error?.code)).toEqual([...refused, undefined, undefined])
+  expect(kept.map(({ error }) => error?.code)).toEqual([...rejected, undefined, undefined])
   expectSentences('kept', kept)
   const lengths = (await onCluster('consume', 'kept')).split('\n').map(({ length }) => length)
   expect(lengths).toEqual([120_000_000, 5, 0])

@@ -39,7 +39,7 @@ async function on(args: readonly string[], input = ''): Promise<Ended> {
 }
 
 /** Expects the exit status, an empty stdout, and one line on stderr that matches `what`. */
-function expectRefusal(ended: Ended, status: number, what: RegExp): void {
+function expectRejection(ended: Ended, status: number, what: RegExp): void {
   expect(ended.stderr).toMatch(what)
   expect(ended.stderr.trimEnd().split('\n')).toHaveLength(1)
   // A message ends with punctuation unless it ends with a command, which users must be able to copy without a period.
@@ -50,9 +50,9 @@ function expectRefusal(ended: Ended, status: number, what: RegExp): void {
 }
 
 test('an unknown topic is named in the error', async () => {
-  expectRefusal(await on(['topic', 'describe', 'ghost']), 1, /ghost/)
-  expectRefusal(await on(['topic', 'delete', 'ghost']), 1, /ghost/)
-  expectRefusal(await on(['consume', 'ghost']), 1, /ghost/)
+  expectRejection(await on(['topic', 'describe', 'ghost']), 1, /ghost/)
+  expectRejection(await on(['topic', 'delete', 'ghost']), 1, /ghost/)
+  expectRejection(await on(['consume', 'ghost']), 1, /ghost/)
   const produced = await on(['produce', 'ghost'], 'lost?\n')
   expect(produced.status).toBe(1)
   expect(produced.stderr).toMatch(/1 failed with UNKNOWN_TOPIC_OR_PARTITION.*ghost/)
@@ -72,18 +72,22 @@ test('a failure with --json is one JSON error', async () => {
 
 test('a topic name with illegal characters is rejected', async () => {
   for (const name of ['bad/name', 'ö', '..', 'a'.repeat(250)])
-    expectRefusal(await on(['topic', 'create', name]), 1, /name/i)
+    expectRejection(await on(['topic', 'create', name]), 1, /name/i)
 })
 
 test('zero or a billion partitions are rejected', async () => {
-  expectRefusal(await on(['topic', 'create', 'none', '--partitions', '0']), 1, /partition/i)
-  expectRefusal(await on(['topic', 'create', 'all', '--partitions', '1000000000']), 1, /partition/i)
-  expectRefusal(await on(['topic', 'create', 'x', '--partitions', 'six']), 2, /--partitions.*six/)
+  expectRejection(await on(['topic', 'create', 'none', '--partitions', '0']), 1, /partition/i)
+  expectRejection(
+    await on(['topic', 'create', 'all', '--partitions', '1000000000']),
+    1,
+    /partition/i,
+  )
+  expectRejection(await on(['topic', 'create', 'x', '--partitions', 'six']), 2, /--partitions.*six/)
 })
 
 test('a replication factor above the broker count is rejected', async () => {
-  const refused = await on(['topic', 'create', 'wide', '--replication-factor', '4'])
-  expectRefusal(refused, 1, /replica/i)
+  const rejected = await on(['topic', 'create', 'wide', '--replication-factor', '4'])
+  expectRejection(rejected, 1, /replica/i)
   expect((await on(['topic', 'list'])).stdout).not.toMatch(/wide/)
 })
 
@@ -101,36 +105,40 @@ test('a topic may accept larger records than the broker default', async () => {
   const line = 'x'.repeat(2_500_000)
   expect((await on(['produce', 'big'], `${line}\n`)).stderr).toMatch(/^1 acknowledged/)
   expect((await on(['consume', 'big'])).stdout).toBe(`${line}\n`)
-  const refused = await on(['produce', 'big'], 'y'.repeat(3_500_000))
-  expect(refused.stderr).toMatch(/MESSAGE_TOO_LARGE.*max\.message\.bytes is 3000000/s)
+  const rejected = await on(['produce', 'big'], 'y'.repeat(3_500_000))
+  expect(rejected.stderr).toMatch(/MESSAGE_TOO_LARGE.*max\.message\.bytes is 3000000/s)
 })
 
 test('min.insync.replicas is -1 or at least 1', async () => {
   const zero = 'min.insync.replicas=0'
-  expectRefusal(await on(['config', 'set', 'topic', 'kept', zero]), 1, /from 1 to 1000, or -1/)
-  expectRefusal(await on(['config', 'set', 'cluster', zero]), 1, /from 1 to 1000, or -1/)
+  expectRejection(await on(['config', 'set', 'topic', 'kept', zero]), 1, /from 1 to 1000, or -1/)
+  expectRejection(await on(['config', 'set', 'cluster', zero]), 1, /from 1 to 1000, or -1/)
   expect((await on(['config', 'set', 'topic', 'kept', 'min.insync.replicas=-1'])).status).toBe(0)
 })
 
 test('an unreachable bootstrap server is named in the error', async () => {
   const closed = `127.0.0.1:${await freePort()}`
-  const refused = await sluice(['topic', 'list', '--bootstrap', closed, '--timeout', '1s'])
-  expectRefusal(refused, 1, new RegExp(`no broker responded at ${closed}`, 'i'))
-  expect(refused.stderr).not.toMatch(/\.\)/)
-  expectRefusal(await sluice(['topic', 'list', '--bootstrap', 'no:such:thing']), 2, /no:such:thing/)
-  expectRefusal(await on(['topic', 'list', '--timeout', '0']), 2, /--timeout/)
+  const rejected = await sluice(['topic', 'list', '--bootstrap', closed, '--timeout', '1s'])
+  expectRejection(rejected, 1, new RegExp(`no broker responded at ${closed}`, 'i'))
+  expect(rejected.stderr).not.toMatch(/\.\)/)
+  expectRejection(
+    await sluice(['topic', 'list', '--bootstrap', 'no:such:thing']),
+    2,
+    /no:such:thing/,
+  )
+  expectRejection(await on(['topic', 'list', '--timeout', '0']), 2, /--timeout/)
 })
 
 test('an unknown setting is reported with the closest known one', async () => {
   const file = join(scratch, 'typo.properties')
   writeFileSync(file, 'log.segment.byte=100000\n')
-  expectRefusal(
+  expectRejection(
     await sluice(['start', '--config', file]),
     2,
     /log\.segment\.byte .*log\.segment\.bytes\?/,
   )
-  expectRefusal(await sluice(['start', '--set', 'num.partitions=0']), 2, /num\.partitions/)
-  expectRefusal(await sluice(['start', '--config', join(scratch, 'absent')]), 2, /absent/)
+  expectRejection(await sluice(['start', '--set', 'num.partitions=0']), 2, /num\.partitions/)
+  expectRejection(await sluice(['start', '--config', join(scratch, 'absent')]), 2, /absent/)
 })
 
 /** Returns the arguments for a broker that would join the running cluster with separate directories. */
@@ -153,7 +161,7 @@ function brokerArgs(name: string, set: Readonly<Record<string, string>> = {}): r
 }
 
 /** Expects the node to exit with status 1 and exactly one error message on stderr, whatever else it logs. */
-async function startRefused(args: readonly string[], what: RegExp): Promise<void> {
+async function expectStartFails(args: readonly string[], what: RegExp): Promise<void> {
   const { status, stdout, stderr } = await sluice(['start', ...args], { limitMs: 30_000 })
   expect(stderr).toMatch(what)
   expect(stderr.split('\n').filter((line) => line.startsWith('sluice: '))).toHaveLength(1)
@@ -161,15 +169,15 @@ async function startRefused(args: readonly string[], what: RegExp): Promise<void
 }
 
 test('an unformatted directory is rejected', async () => {
-  await startRefused(brokerArgs('bare'), /not formatted.*sluice format/)
+  await expectStartFails(brokerArgs('bare'), /not formatted.*sluice format/)
 })
 
 test('a directory with unrelated files is rejected and left unchanged', async () => {
   const args = brokerArgs('stray')
   mkdirSync(join(scratch, 'stray', 'metadata'))
   writeFileSync(join(scratch, 'stray', 'metadata', 'mine.txt'), 'mine')
-  expectRefusal(await sluice(['format', ...args]), 1, /metadata is not empty.*sluice format/)
-  await startRefused(args, /not formatted/)
+  expectRejection(await sluice(['format', ...args]), 1, /metadata is not empty.*sluice format/)
+  await expectStartFails(args, /not formatted/)
 })
 
 test('an unreachable quorum is reported after waiting for --timeout', async () => {
@@ -186,8 +194,8 @@ test('a directory of another node is rejected, and so is formatting it again', a
   const own = brokerArgs('foreign')
   const format = ['format', '--cluster-id', running.status.clusterId]
   expect((await sluice([...format, ...own])).status).toBe(0)
-  await startRefused([...own, '--set', 'node.id=8'], /node 9/i)
-  expectRefusal(await sluice([...format, ...own]), 1, /formatted/)
+  await expectStartFails([...own, '--set', 'node.id=8'], /node 9/i)
+  expectRejection(await sluice([...format, ...own]), 1, /formatted/)
 })
 
 test('a directory with a newer format is rejected', async () => {
@@ -196,19 +204,19 @@ test('a directory with a newer format is rejected', async () => {
   expect((await sluice([...format, ...args])).status).toBe(0)
   const marker = join(scratch, 'newer', 'data', 'sluice.properties')
   writeFileSync(marker, readFileSync(marker, 'utf8').replace(/^format=\d+/, 'format=99'))
-  await startRefused(args, /newer\/data\/sluice\.properties has format 99, this version reads/)
+  await expectStartFails(args, /newer\/data\/sluice\.properties has format 99, this version reads/)
 })
 
 test('a file in place of a directory is named in the error', async () => {
   const args = brokerArgs('file')
   writeFileSync(join(scratch, 'file', 'data'), 'mine')
-  expectRefusal(await sluice(['format', ...args]), 1, /file\/data is a file/)
+  expectRejection(await sluice(['format', ...args]), 1, /file\/data is a file/)
 })
 
 test('a node of another cluster is rejected', async () => {
   const args = brokerArgs('stranger')
   expect((await sluice(['format', ...args])).status).toBe(0)
-  await startRefused(args, /cluster/)
+  await expectStartFails(args, /cluster/)
 })
 
 test('a second node with the same ID is rejected while the first is alive', async () => {
@@ -216,7 +224,7 @@ test('a second node with the same ID is rejected while the first is alive', asyn
   const args = brokerArgs('double', { 'node.id': '2', 'broker.session.timeout.ms': '1000' })
   const format = ['format', '--cluster-id', running.status.clusterId]
   expect((await sluice([...format, ...args])).status).toBe(0)
-  await startRefused(args, /node 2|id 2|broker 2/i)
+  await expectStartFails(args, /node 2|id 2|broker 2/i)
 })
 
 test('a port that is in use is named in the error', async () => {
@@ -224,7 +232,7 @@ test('a port that is in use is named in the error', async () => {
   const args = brokerArgs('busy', { listeners: `CLIENT://${first?.grpc ?? ''}` })
   const format = ['format', '--cluster-id', running.status.clusterId]
   expect((await sluice([...format, ...args])).status).toBe(0)
-  await startRefused(args, new RegExp(`${first?.grpc ?? ''}.*in use`))
+  await expectStartFails(args, new RegExp(`${first?.grpc ?? ''}.*in use`))
   const up = await sluice([
     'cluster',
     'up',
@@ -242,7 +250,10 @@ test('a directory that another process has locked is rejected', async () => {
   const [first] = running.status.nodes
   const file = join(first?.dir ?? '', 'node.properties')
   const free = ['--set', 'listeners=CLIENT://127.0.0.1:0,CONTROLLER://127.0.0.1:0']
-  await startRefused(['--config', file, ...free, '--set', 'http.listener='], /in use|holds|locked/i)
+  await expectStartFails(
+    ['--config', file, ...free, '--set', 'http.listener='],
+    /in use|holds|locked/i,
+  )
 })
 
 test('garbage and oversized frames on any port do not affect other clients', async () => {

@@ -50,9 +50,9 @@ test('a copied directory has separate records and processes', async () => {
   expect(JSON.parse((await at(copy, 'status')).stdout)).toMatchObject({
     nodes: [{ state: 'stopped', pid: null, dir: join(copy, 'node-1') }],
   })
-  const refused = await at(copy, 'up')
-  expect(refused).toMatchObject({ status: 1, stdout: '' })
-  expect(refused.stderr).toMatch(/Port \d+ of node 1 is in use.*copy of this cluster/)
+  const rejected = await at(copy, 'up')
+  expect(rejected).toMatchObject({ status: 1, stdout: '' })
+  expect(rejected.stderr).toMatch(/Port \d+ of node 1 is in use.*copy of this cluster/)
   expect((await at(original, 'down')).status).toBe(0)
   expect((await at(copy, 'up')).status).toBe(0)
   await sluice(['topic', 'delete', 'kept', '--bootstrap', bootstrap])
@@ -86,9 +86,9 @@ test('a directory name that a setting cannot represent is rejected before anythi
     ['cluster', 'up'],
     ['dev', '--brokers', '1'],
   ]) {
-    const refused = await sluice([...args, '--dir', dir])
-    expect(refused).toMatchObject({ status: 2, stdout: '' })
-    expect(refused.stderr).toMatch(/a,b" has a comma/)
+    const rejected = await sluice([...args, '--dir', dir])
+    expect(rejected).toMatchObject({ status: 2, stdout: '' })
+    expect(rejected.stderr).toMatch(/a,b" has a comma/)
   }
   expect(existsSync(dir)).toBe(false)
 })

@@ -75,8 +75,16 @@ test('a topic is created, listed, described, altered and deleted', async () => {
       highWatermark: 0,
     })),
   })
-  const refused = await on('topic', 'alter', 'life', '--partitions', '4', '--config', 'flush=often')
-  expect(refused.status).toBe(1)
+  const rejected = await on(
+    'topic',
+    'alter',
+    'life',
+    '--partitions',
+    '4',
+    '--config',
+    'flush=often',
+  )
+  expect(rejected.status).toBe(1)
   expect((await on('topic', 'alter', 'life', '--partitions', '3')).status).toBe(0)
   expect(await json('topic', 'describe', 'life')).toMatchObject({
     partitions: { length: 3 },
@@ -124,8 +132,8 @@ test('delete-records advances the log start offset, and the remaining records ca
   })
   expect((await on('consume', 'cut')).stdout).toBe('')
   await on('topic', 'create', 'keyed', '--config', 'cleanup.policy=compact')
-  const refused = await on('topic', 'delete-records', 'keyed', '--before', 'end')
-  expect(refused.stderr).toMatch(/cleanup.policy is compact/)
+  const rejected = await on('topic', 'delete-records', 'keyed', '--before', 'end')
+  expect(rejected.stderr).toMatch(/cleanup.policy is compact/)
 })
 
 test('produced records are consumed with their keys and headers, and match --acked-log', async () => {
@@ -247,8 +255,8 @@ test('a feature is raised, and lowered only by a downgrade', async () => {
   expect(await json('features', 'upgrade')).toMatchObject({ 'transaction.version': 2 })
   const raised: unknown = expect.objectContaining({ ...transactions, level: 2 })
   expect(await json('features', 'describe')).toContainEqual(raised)
-  const refused = await on('features', 'upgrade', 'transaction.version=1')
-  expect(refused).toMatchObject({ status: 1, stdout: '' })
+  const rejected = await on('features', 'upgrade', 'transaction.version=1')
+  expect(rejected).toMatchObject({ status: 1, stdout: '' })
   expect((await on('features', 'downgrade', 'transaction.version=1')).status).toBe(0)
 })
 

@@ -84,9 +84,9 @@ test('truncated or swapped records are reported as corrupt, and never served for
   await running.cluster.start(1)
   expect((await on(['consume', 'whole'])).stdout).toBe(linesOf('whole'))
   for (const topic of ['one', 'two', 'cut']) {
-    const refused = await on(['consume', topic])
-    expect(refused).toMatchObject({ status: 1, stdout: '' })
-    expect(refused.stderr).toContain(`sluice: Reading ${topic}-0: offset 0 is corrupt on disk`)
+    const rejected = await on(['consume', topic])
+    expect(rejected).toMatchObject({ status: 1, stdout: '' })
+    expect(rejected.stderr).toContain(`sluice: Reading ${topic}-0: offset 0 is corrupt on disk`)
   }
   expect((await on(['produce', 'cut'], 'after\n')).status).toBe(0)
   expect((await on(['consume', 'cut', '--from', '400'])).stdout).toBe('after\n')

@@ -36,10 +36,10 @@ test.runIf(isMounted)(
     spawnSync('dd', ['if=/dev/zero', `of=${ballast}`, 'bs=1M'])
     const line = `${'x'.repeat(1000)}\n`
     const big = line.repeat(40_000)
-    const refused = await on(['produce', 'kept', '--timeout', '8s', '--acks', 'all'], big)
-    expect(refused.status).toBeGreaterThan(0)
-    expect(refused.stderr).toMatch(/full|space/i)
-    const acked = Number(/^(\d+) acknowledged/m.exec(refused.stderr)?.[1])
+    const rejected = await on(['produce', 'kept', '--timeout', '8s', '--acks', 'all'], big)
+    expect(rejected.status).toBeGreaterThan(0)
+    expect(rejected.stderr).toMatch(/full|space/i)
+    const acked = Number(/^(\d+) acknowledged/m.exec(rejected.stderr)?.[1])
 
     const status = await sluice(['cluster', 'status', '--dir', dir])
     expect(status.stderr).toMatch(/^Node 1 rejects writes: the disk of .*log\.dir\.reserve\.bytes/)

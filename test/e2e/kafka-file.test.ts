@@ -67,8 +67,8 @@ http.listener=127.0.0.1:${http}
   const produced = await sluice(['produce', 'made-by-use', ...bootstrap], { input: 'a\n' })
   expect(produced.stderr).toMatch(/^1 acknowledged/m)
   expect((await sluice(['consume', 'made-by-use', ...bootstrap])).stdout).toBe('a\n')
-  const refused = await sluice(['consume', 'bad/name', ...bootstrap])
-  expect(refused).toMatchObject({ status: 1, stdout: '' })
+  const rejected = await sluice(['consume', 'bad/name', ...bootstrap])
+  expect(rejected).toMatchObject({ status: 1, stdout: '' })
   await using peer = await KafkaPeer.connect(grpc)
   const topics = [{ name: 'looked-at', topicId: 'A'.repeat(22) }]
   const allowAutoTopicCreation = false

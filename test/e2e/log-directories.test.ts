@@ -115,10 +115,10 @@ test.each([
   { args: ['move', 'orders-99999999999', '--broker', '1', '--to', first], status: 2, says: /99999999999/ }, // prettier-ignore
   { args: ['move', 'orders', '--broker', '1', '--to', first], status: 2, says: /TOPIC-PARTITION, such as orders-0, not 'orders'/ }, // prettier-ignore
 ])('logdirs $args is rejected with a one-line error', async ({ args, status, says }) => {
-  const refused = await on(['logdirs', ...args])
-  expect(refused).toMatchObject({ status, stdout: '' })
-  expect(refused.stderr).toMatch(says)
-  expect(refused.stderr.trimEnd().split('\n')).toHaveLength(1)
+  const rejected = await on(['logdirs', ...args])
+  expect(rejected).toMatchObject({ status, stdout: '' })
+  expect(rejected.stderr).toMatch(says)
+  expect(rejected.stderr.trimEnd().split('\n')).toHaveLength(1)
 })
 
 test('a directory can be added, and an unformatted, missing or copied one is rejected by name', async () => {

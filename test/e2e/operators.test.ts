@@ -76,9 +76,9 @@ test('a group is consumed, described, explained and deleted without disturbing a
     ['reset-offsets', 'packing', '--to', 'earliest'],
     ['delete-offsets', 'packing', 'parcels'],
   ]) {
-    const refused = await on('group', ...change)
-    expect(refused).toMatchObject({ status: 1, stdout: '' })
-    expect(refused.stderr).toMatch(/[Ss]top them first/)
+    const rejected = await on('group', ...change)
+    expect(rejected).toMatchObject({ status: 1, stdout: '' })
+    expect(rejected.stderr).toMatch(/[Ss]top them first/)
   }
   await member.close()
   expect(await lag()).toEqual([{ ...place, end: 3, lag: 1, member: null }])

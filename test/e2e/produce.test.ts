@@ -91,9 +91,9 @@ test('an unreadable input file is reported before anything is sent', async () =>
   const file = join(scratch, 'good.txt')
   writeFileSync(file, 'a\n')
   for (const bad of [join(scratch, 'missing'), scratch]) {
-    const refused = await on(['produce', 'whole', file, bad])
-    expect(refused).toMatchObject({ status: 2, stdout: '' })
-    expect(refused.stderr).toContain(bad)
+    const rejected = await on(['produce', 'whole', file, bad])
+    expect(rejected).toMatchObject({ status: 2, stdout: '' })
+    expect(rejected.stderr).toContain(bad)
   }
   expect((await on(['consume', 'whole'])).stdout).toBe('')
 })
@@ -144,9 +144,9 @@ test('sluice dev and cluster up do not touch directories that they did not creat
     ['cluster', 'up'],
     ['cluster', 'wipe', '--yes'],
   ]) {
-    const refused = await sluice([...args, '--dir', dir])
-    expect(refused.status).toBeGreaterThan(0)
-    expect(refused.stderr).toContain(dir)
+    const rejected = await sluice([...args, '--dir', dir])
+    expect(rejected.status).toBeGreaterThan(0)
+    expect(rejected.stderr).toContain(dir)
     expect(readdirSync(dir)).toEqual(['thesis.txt'])
   }
 }, 60_000)
@@ -168,16 +168,16 @@ test('sluice dev exits without an error when it is interrupted during startup', 
 
 test('nodes that would share a log directory are rejected, and nothing is created', async () => {
   const [dir, shared] = [join(scratch, 'three'), join(scratch, 'shared')]
-  const refused = await sluice(['cluster', 'up', '--dir', dir, '--set', `log.dirs=${shared}`])
-  expect(refused.status).toBe(2)
-  expect(refused.stderr).toMatch(/shared in log\.dirs, but nodes cannot share a directory: omit/)
+  const rejected = await sluice(['cluster', 'up', '--dir', dir, '--set', `log.dirs=${shared}`])
+  expect(rejected.status).toBe(2)
+  expect(rejected.stderr).toMatch(/shared in log\.dirs, but nodes cannot share a directory: omit/)
   expect([dir, shared].filter((path) => existsSync(path))).toEqual([])
 })
 
 test('cluster up rejects a node count that differs from the existing cluster', async () => {
-  const refused = await sluice(['cluster', 'up', '--nodes', '5', '--dir', running.dir])
-  expect(refused.status).toBe(2)
-  expect(refused.stderr).toMatch(/has 1 brokers, not 5/)
+  const rejected = await sluice(['cluster', 'up', '--nodes', '5', '--dir', running.dir])
+  expect(rejected.status).toBe(2)
+  expect(rejected.stderr).toMatch(/has 1 brokers, not 5/)
   expect((await sluice(['cluster', 'up', '--dir', running.dir])).status).toBe(0)
 })
 
@@ -214,9 +214,9 @@ test('with a transactional ID, either all records are committed or none', async 
   await topic('together')
   const produce = ['produce', 'together', '--transactional-id', 'import']
   const input = `lost\n${'x'.repeat(1_100_000)}\n`
-  const refused = await on(produce, input)
-  expect(refused.status).toBe(1)
-  expect(refused.stderr).toMatch(
+  const rejected = await on(produce, input)
+  expect(rejected.status).toBe(1)
+  expect(rejected.stderr).toMatch(
     /The transaction was aborted, so none of its records are committed\.$/m,
   )
   expect((await on(produce, 'a\nb\n')).status).toBe(0)

@@ -52,8 +52,8 @@ test('two threads count words, and the application can be reset once it has stop
     expect(JSON.parse(line)).toEqual(['milk', 'rum', 'tea'])
     break
   }
-  const refused = await command('streams', 'reset', 'words')
-  expect(refused.stderr).toMatch(
+  const rejected = await command('streams', 'reset', 'words')
+  expect(rejected.stderr).toMatch(
     /Application words is running in sluice at .* and 1 more: stop it first/,
   )
   app.stdin.write('\n')

@@ -163,9 +163,9 @@ export class RaftScript {
         return { type: 'propose', epoch: own, recordCount: number }
       }
       case 'lost':
-        return { type: 'no-answer', requestId: number, isRefused: false }
+        return { type: 'no-answer', requestId: number, isRejected: false }
       case 'refused':
-        return { type: 'no-answer', requestId: number, isRefused: true }
+        return { type: 'no-answer', requestId: number, isRejected: true }
       case 'add':
       case 'remove': {
         const api = words[0] === 'add' ? 'add-voter' : 'remove-voter'

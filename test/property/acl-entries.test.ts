@@ -4,9 +4,9 @@
  */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { refuseEntry } from '../../src/core/controller/security/check-entry.ts'
-import { refuseName } from '../../src/core/controller/topics/limits.ts'
-import { parseNames, refuseImpossible } from '../../src/core/mirror/names.ts'
+import { validateAcl } from '../../src/core/controller/security/check-entry.ts'
+import { validateTopicName } from '../../src/core/controller/topics/limits.ts'
+import { parseNames, rejectUnmatchable } from '../../src/core/mirror/names.ts'
 import {
   type Acl,
   operationNames,
@@ -67,12 +67,12 @@ test('every accepted ACL matches some request', () => {
   let acceptedCount = 0
   fc.assert(
     fc.property(acls, (acl) => {
-      if (refuseEntry(acl) !== undefined) return
+      if (validateAcl(acl) !== undefined) return
       acceptedCount += 1
       const { resourceType: type, patternType, name, principal, host, operation } = acl
       const anyName = type === 'cluster' ? 'kafka-cluster' : 'orders'
       const some = patternType === 'prefixed' ? name.padEnd(3, 'a') : name === '*' ? anyName : name
-      if (type === 'topic') expect(refuseName(some)).toBeUndefined()
+      if (type === 'topic') expect(validateTopicName(some)).toBeUndefined()
       const caller = {
         principal: principal === 'User:*' ? 'User:ann' : principal,
         host: host === '*' ? '10.0.0.9' : seen(host),
@@ -96,7 +96,7 @@ test.each<[Partial<Acl>, string]>([
   [{ operation: 'cluster-action' }, 'Valid operations: read, write,'],
   [{ name: 'a b' }, 'not a valid topic name'],
 ])('%j is rejected with a hint', (wrong, meant) => {
-  expect(refuseEntry({ ...entry, ...wrong })?.message).toContain(meant)
+  expect(validateAcl({ ...entry, ...wrong })?.message).toContain(meant)
 })
 
 test('an IPv6 address is normalized to Node’s canonical form', () => {
@@ -137,7 +137,7 @@ test('a mirror’s topic pattern is rejected exactly when no valid topic name ma
       const parsed = parseNames(text)
       const isPossible = parsed.ok && topics.some(parsed.matches)
       const choices = [{ topics: `orders,${text}` }, { topics: '.*', except: text }]
-      expect(choices.map((choice) => refuseImpossible(choice) === undefined)).toEqual([
+      expect(choices.map((choice) => rejectUnmatchable(choice) === undefined)).toEqual([
         isPossible,
         isPossible,
       ])
@@ -157,7 +157,7 @@ test('a group pattern is rejected exactly when no name matches it, in any alphab
     fc.property(pattern, (groups) => {
       const parsed = parseNames(groups)
       const isPossible = parsed.ok && names.some(parsed.matches)
-      expect(refuseImpossible({ topics: '.*', groups }) === undefined).toBe(isPossible)
+      expect(rejectUnmatchable({ topics: '.*', groups }) === undefined).toBe(isPossible)
     }),
     { numRuns: 500 },
   )

@@ -61,7 +61,7 @@ test('headers are printed as an object by name, with headerOrder if a name is re
 })
 
 test('a line that is not a valid record is rejected with the reason', () => {
-  const refused = {
+  const rejected = {
     'not JSON': '{"value":',
     'not a JSON object': '[1]',
     'no value': '{"key":"a"}',
@@ -73,7 +73,7 @@ test('a line that is not a valid record is rejected with the reason', () => {
     'timestampMs is not an integer': '{"value":"a","timestampMs":"now"}',
     'headerOrder lists "b"': '{"value":"a","headers":{"a":"1"},"headerOrder":["b"]}',
   }
-  for (const [what, line] of Object.entries(refused))
+  for (const [what, line] of Object.entries(rejected))
     expect(() => recordOfJson(utf8(line))).toThrow(new RegExp(what))
   expect(() => recordOfJson(Uint8Array.of(0x22, 0xe9, 0x22))).toThrow('not UTF-8')
 })

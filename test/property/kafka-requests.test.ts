@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { concatBytes, MalformedBytesError } from '../../src/base/bytes.ts'
 import { nodeId, topicId } from '../../src/base/id.ts'
-import { type ErrorCode, errorCodes, refuse } from '../../src/core/api/error-code.ts'
+import { type ErrorCode, errorCodes, reject } from '../../src/core/api/error-code.ts'
 import { operationOf } from '../../src/core/api/operations.ts'
 import { codecOf } from '../../src/core/wire/codecs.ts'
 import { FetchSessions } from '../../src/core/wire/apis/fetch-sessions.ts'
@@ -94,7 +94,7 @@ function respondTo(
   })
   while ('operation' in step) {
     const next: (outcome: never) => Step<unknown> = step.next
-    step = next(refuse(code, 'no') as never)
+    step = next(reject(code, 'no') as never)
   }
   return step
 }

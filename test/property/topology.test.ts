@@ -11,7 +11,7 @@ import {
 } from '../../src/app/streams/index.ts'
 import { ByteMap } from '../../src/core/topology/stores/byte-map.ts'
 import { OrderedRows } from '../../src/core/topology/stores/ordered-rows.ts'
-import { MemoryRows, RowRefusedError } from '../../src/core/topology/stores/rows.ts'
+import { MemoryRows, RowSerializationError } from '../../src/core/topology/stores/rows.ts'
 import { TableStore } from '../../src/core/topology/stores/table-store.ts'
 
 const clicks = topic('clicks', { key: serde.string, value: serde.int64 })
@@ -257,7 +257,7 @@ test.each(['100', '163'])(
     const before = listed()
     ordered.set(text, 'bad')
     ordered.set('0', 'good')
-    expect(ordered.flush.bind(ordered)).toThrow(RowRefusedError)
+    expect(ordered.flush.bind(ordered)).toThrow(RowSerializationError)
     ordered.flush()
     expect(listed().slice(-64)).toEqual(before)
     expect(restored(changelog).listed()).toEqual(listed())

@@ -99,11 +99,12 @@ async function roll(
     assert(node !== undefined, `no node is left for the letter ${letter}`)
     left = left.filter((other) => other !== node)
     const isInTheWay = how.triesToRaise === true && left.length === 0
-    if (isInTheWay) await refusesToRaise(walk, node.id, await activeController(client))
-    if (isInTheWay) await commandRefusesToRaise(walk, node.id)
+    if (isInTheWay) await expectRaiseRejected(walk, node.id, await activeController(client))
+    if (isInTheWay) await expectCommandRejected(walk, node.id)
     if (how.killsFirst === true && done.length === 0) await cluster.kill(node.id)
     else await cluster.stop(node.id)
-    if (isInTheWay) await refusesToRaise(walk, node.id, await activeController(client, node.id))
+    if (isInTheWay)
+      await expectRaiseRejected(walk, node.id, await activeController(client, node.id))
     await commandOf(how.to, ['cluster', 'start', String(node.id), '--dir', dir])
     await awaitWhole(cluster, client)
     await load.goesOn()
@@ -120,7 +121,7 @@ async function activeController({ admin }: Client, stoppedId?: number): Promise<
 }
 
 /** The command must name the old node even when that node is the bootstrap server, and knows of no newer level. */
-async function commandRefusesToRaise({ cluster }: Walk, oldId: number): Promise<void> {
+async function expectCommandRejected({ cluster }: Walk, oldId: number): Promise<void> {
   const { nodes, bootstrap } = await cluster.status()
   const address = nodes.find(({ id }) => id === oldId)?.grpc ?? bootstrap
   await assert.rejects(
@@ -133,18 +134,18 @@ async function commandRefusesToRaise({ cluster }: Walk, oldId: number): Promise<
  * Expects the feature upgrade to fail while one node is old, whether it is running or not. A controller of this version
  * names that node. An old controller does not know the level.
  */
-async function refusesToRaise(
+async function expectRaiseRejected(
   { client, tell }: Walk,
   oldId: number,
   activeId: number,
 ): Promise<void> {
-  const refusal: unknown = await client.admin
+  const rejection: unknown = await client.admin
     .updateFeatures(newest)
     .catch((cause: unknown) => cause)
-  assert(refusal instanceof SluiceError, `the level was raised while node ${oldId} is old`)
-  tell(`  rejected: ${refusal.message.split('\n')[0] ?? ''}`)
+  assert(rejection instanceof SluiceError, `the level was raised while node ${oldId} is old`)
+  tell(`  rejected: ${rejection.message.split('\n')[0] ?? ''}`)
   if (activeId !== oldId)
-    assert.match(refusal.message, new RegExp(`: (broker|controller) ${oldId}\\b`))
+    assert.match(rejection.message, new RegExp(`: (broker|controller) ${oldId}\\b`))
 }
 
 /** Before the feature upgrade, every new capability must either be rejected or be harmless to old nodes. */

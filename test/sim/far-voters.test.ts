@@ -70,7 +70,7 @@ function longestWithoutLeader(seed: number, delayMsMean: number): number {
       const waitMs = request.api === 'quorum-fetch' ? request.waitMsMax : 0
       later(requestTimeoutMs + waitMs, () => {
         finish(() => {
-          from.step({ type: 'no-answer', requestId, isRefused: false })
+          from.step({ type: 'no-answer', requestId, isRejected: false })
         })
       })
       const callee = nodes.find(({ key }) => to.type === 'node' && key.nodeId === to.nodeId)

@@ -15,7 +15,7 @@ const defaultTimeoutMs = 15_000
  * How long refused connections are retried. This is short because a refusal means that nothing is listening: a slow
  * broker still accepts connections.
  */
-const defaultRefusedMs = 3000
+const connectRetryMs = 3000
 /** Timeout per broker when a request is sent to all brokers. */
 const oneOfManyMs = 5000
 
@@ -88,7 +88,7 @@ export async function withClient<T>(
     bootstrap: shell.options.bootstrap,
     clientId: 'sluice-cli',
     connectTimeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,
-    refusedTimeoutMs: shell.options.timeoutMs ?? defaultRefusedMs,
+    refusedTimeoutMs: shell.options.timeoutMs ?? connectRetryMs,
     requestTimeoutMs: shell.options.timeoutMs ?? defaultTimeoutMs,
     logger: waitingLogger(shell),
     ...(tls !== undefined && { tls }),

@@ -48,7 +48,7 @@ export async function formatCluster(options: FormatCluster): Promise<LocalCluste
       return { dir, planned, values }
     }),
   )
-  refuseShared(configured)
+  rejectSharedDirectories(configured)
   await mkdir(options.dir, { recursive: true })
   const made: string[] = []
   const formatted = await Promise.allSettled(
@@ -79,7 +79,7 @@ export async function formatCluster(options: FormatCluster): Promise<LocalCluste
 }
 
 /** Rejects a log directory that would be shared by several nodes. */
-function refuseShared(
+function rejectSharedDirectories(
   nodes: readonly { readonly values: Readonly<Record<string, string>> }[],
 ): void {
   for (const key of ['log.dirs', 'metadata.log.dir']) {

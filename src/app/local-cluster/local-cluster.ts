@@ -233,7 +233,7 @@ export class LocalCluster {
   /** Requires the state lock, so that a concurrent command neither starts a node twice nor drops it from the state. */
   async #spawnIdle(ids: readonly number[]): Promise<ReadonlyMap<number, StartedNode>> {
     const state = await this.#state()
-    await this.#refuseStrangers(state)
+    await this.#requireFreePorts(state)
     const idle = state.nodes.filter(
       (node) => ids.includes(node.id) && processStateOf(node) === 'gone',
     )
@@ -250,7 +250,7 @@ export class LocalCluster {
    * Throws if a port of a stopped node is in use. The port may belong to a copy of this cluster, which a starting node
    * would join although it has different records.
    */
-  async #refuseStrangers({ nodes }: LocalClusterState): Promise<void> {
+  async #requireFreePorts({ nodes }: LocalClusterState): Promise<void> {
     const idle = nodes.filter((node) => processStateOf(node) === 'gone')
     const limitAtMs = performance.now() + releaseLimitMs
     let used = await firstUsedPort(idle)

@@ -22,7 +22,7 @@ export async function openState(dir: string): Promise<LocalClusterState | undefi
   const before = dirname(first.dir)
   if (before === home || (await isSameFolder(before, home))) return state
   const isCopy = (await readState(before).catch(() => undefined))?.clusterId === state.clusterId
-  if (isCopy) await refuseShared(state, { before, home })
+  if (isCopy) await rejectSharedDirectories(state, { before, home })
   for (const { id } of state.nodes) await moveConfig(nodeDirOf(home, id), { before, home })
   const moved: LocalClusterState = {
     ...state,
@@ -65,7 +65,10 @@ async function isSameFolder(before: string, home: string): Promise<boolean> {
 }
 
 /** Rejects a copy that shares an external log directory with the original, because both would write to it. */
-async function refuseShared(state: LocalClusterState, { before, home }: Move): Promise<void> {
+async function rejectSharedDirectories(
+  state: LocalClusterState,
+  { before, home }: Move,
+): Promise<void> {
   const here = state.nodes.map((node) => ({ ...node, dir: nodeDirOf(home, node.id) }))
   const theirs = await directoriesOutside(before, state)
   const ours = await directoriesOutside(before, { ...state, nodes: here })

@@ -11,7 +11,7 @@ import { assert } from '../../base/assert.ts'
 import { type ClusterId } from '../../base/id.ts'
 import { addressText } from '../../core/client/address.ts'
 import { type Settings } from '../../core/config/settings.ts'
-import { knowsExtensions, refuseExtension } from '../../core/metadata/features.ts'
+import { knowsExtensions, requireExtensions } from '../../core/metadata/features.ts'
 import { StartFailure } from '../../engine/node/start-failure.ts'
 import { type Metric, type Telemetry } from '../../engine/ports/telemetry.ts'
 import { Lifecycle } from '../../engine/runtime/lifecycle.ts'
@@ -53,9 +53,9 @@ export class FurtherBrokers {
   async start(first: SystemNode): Promise<void> {
     const { metadata } = first.node.internals()
     if (this.#planned.length === 0) return
-    const refusal = refuseExtension(metadata.current(), 'Setting broker.processes')
-    if (refusal === undefined) return this.#startAll(first)
-    this.#telemetry.log('warn', 'further-brokers-wait', { reason: refusal.message })
+    const rejection = requireExtensions(metadata.current(), 'Setting broker.processes')
+    if (rejection === undefined) return this.#startAll(first)
+    this.#telemetry.log('warn', 'further-brokers-wait', { reason: rejection.message })
     this.#lifecycle.spawn('further-brokers', async (signal) => {
       await metadata.published.until(() => knowsExtensions(metadata.current()), { signal })
       // The node is already serving and continues to. A broker that cannot start is logged and retried.
@@ -147,12 +147,12 @@ export class FurtherBrokers {
   }
 }
 
-type StartRefusal = Pick<StartFailure, 'code' | 'message'>
+type StartError = Pick<StartFailure, 'code' | 'message'>
 
 /** One incarnation of an additional broker. */
 class BrokerProcess {
   /** Resolves to undefined when the broker is ready, or to the failure if it exits earlier. */
-  readonly ready: Promise<StartRefusal | undefined>
+  readonly ready: Promise<StartError | undefined>
   readonly ended: Promise<void>
   /** Whether its heartbeats are arriving. */
   isResponsive = false
@@ -170,8 +170,8 @@ class BrokerProcess {
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     })
-    let refusal: StartRefusal | undefined
-    let settle: (refusal: StartRefusal | undefined) => void
+    let rejection: StartError | undefined
+    let settle: (rejection: StartError | undefined) => void
     this.ready = new Promise((resolve) => (settle = resolve))
     assert(start.type === 'start', 'the first command starts the broker')
     const detector = new HangDetector(start.settings['broker.processes.hang.timeout.ms'])
@@ -181,14 +181,14 @@ class BrokerProcess {
       if (detector.liveness() !== 'hung') return
       const message =
         'Its process was killed because it was hung (broker.processes.hang.timeout.ms).'
-      refusal ??= { code: 'TIMED_OUT', message }
+      rejection ??= { code: 'TIMED_OUT', message }
       this.#child.kill('SIGKILL')
     }, heartbeatMs)
     this.#child.on('message', (report: Report) => {
       this.isResponsive = true
       detector.heard(report.type === 'ready')
       if (report.type === 'ready') settle(undefined)
-      else if (report.type === 'refused') refusal = report
+      else if (report.type === 'refused') rejection = report
       else if (report.type === 'serving') this.whyNot = report.whyNot
       else if (report.type === 'metrics') for (const answer of this.#scrapes) answer(report.metrics)
     })
@@ -200,9 +200,9 @@ class BrokerProcess {
     this.ended = how.then((message) => {
       clearInterval(watch)
       this.isResponsive = false
-      refusal ??= { code: 'CLOSED', message }
-      this.whyNot = refusal.message
-      settle(refusal)
+      rejection ??= { code: 'CLOSED', message }
+      this.whyNot = rejection.message
+      settle(rejection)
     })
     this.tell(start)
   }

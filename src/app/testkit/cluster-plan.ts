@@ -99,28 +99,32 @@ export function planCluster(options: TestClusterOptions): ClusterPlan {
   const { brokers = 3, controllers = 0, seed, fullSpeed = false, ports } = options
   const { clock = seed === undefined ? 'real' : 'virtual' } = options
   if (!Number.isInteger(brokers) || brokers < 1 || brokers > brokerCountMax) {
-    throw refused(`brokers is ${String(brokers)}: expected an integer from 1 to ${brokerCountMax}`)
+    throw invalidArgument(
+      `brokers is ${String(brokers)}: expected an integer from 1 to ${brokerCountMax}`,
+    )
   }
   if (!Number.isInteger(controllers) || controllers < 0 || controllers > controllerCountMax) {
-    throw refused(
+    throw invalidArgument(
       `controllers is ${String(controllers)}: expected an integer from 0 to ${controllerCountMax}`,
     )
   }
   if (!['real', 'virtual'].includes(clock)) {
-    throw refused(`clock is '${clock}': expected 'real' or 'virtual'`)
+    throw invalidArgument(`clock is '${clock}': expected 'real' or 'virtual'`)
   }
   if (seed !== undefined && clock === 'real') {
-    throw refused("a seed needs clock: 'virtual': runs with the real clock are not reproducible")
+    throw invalidArgument(
+      "a seed needs clock: 'virtual': runs with the real clock are not reproducible",
+    )
   }
-  if (fullSpeed && clock === 'real') throw refused("fullSpeed needs clock: 'virtual'")
+  if (fullSpeed && clock === 'real') throw invalidArgument("fullSpeed needs clock: 'virtual'")
   if (ports !== undefined && clock === 'virtual') {
-    throw refused(
+    throw invalidArgument(
       "ports need clock: 'real': external clients cannot use virtual time; use cluster.client() instead",
     )
   }
   const given: unknown = ports // JavaScript callers may pass any value
   if (given !== undefined && given !== 'auto') {
-    throw refused("ports must be 'auto': each broker listens on a free port")
+    throw invalidArgument("ports must be 'auto': each broker listens on a free port")
   }
   return {
     clock,
@@ -147,16 +151,18 @@ function checkedSettings(
 ): Readonly<Record<string, string>> {
   const own = taken.find((name) => name in given)
   if (own !== undefined)
-    throw refused(`the setting ${own} cannot be overridden: the testkit sets it for each broker`)
+    throw invalidArgument(
+      `the setting ${own} cannot be overridden: the testkit sets it for each broker`,
+    )
   const values = Object.fromEntries(
     Object.entries(given).map(([key, value]) => [key, String(value)]),
   )
   const parsed = parseSettings([{ source: 'file', where: 'the options of TestCluster', values }])
-  if (!parsed.ok) throw refused(parsed.message)
+  if (!parsed.ok) throw invalidArgument(parsed.message)
   return values
 }
 
 /** The error for an invalid testkit call. */
-export function refused(message: string): SluiceError {
+export function invalidArgument(message: string): SluiceError {
   return new SluiceError('INVALID_ARGUMENT', message)
 }

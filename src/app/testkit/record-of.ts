@@ -6,7 +6,7 @@ import { BatchIterator, type ConsumedRecord } from '../../engine/client/consumed
 import { encodeRecord } from '../../engine/client/encode-record.ts'
 import { type ProducerRecord } from '../../engine/client/records.ts'
 import { handleOf, type TopicHandle } from '../../engine/client/topic-handle.ts'
-import { refused } from './cluster-plan.ts'
+import { invalidArgument } from './cluster-plan.ts'
 import { host } from './host-timers.ts'
 import { rehearse } from '../../base/serde.ts'
 
@@ -34,7 +34,7 @@ export function recordOf<K = Uint8Array, V = Uint8Array | undefined>(
   const from = record.offset ?? 0
   const partition = record.partition ?? 0
   if (![from, partition].every((each) => Number.isSafeInteger(each) && each >= 0)) {
-    throw refused(
+    throw invalidArgument(
       `invalid partition ${partition} or offset ${from}: both must be non-negative integers`,
     )
   }

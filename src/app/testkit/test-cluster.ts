@@ -12,7 +12,12 @@ import { simCompressor } from '../../sim/sim-compressor.ts'
 import { type SimProcess } from '../../sim/sim-process.ts'
 import { type Timeline } from '../../sim/timeline.ts'
 import { Client, type SdkClientOptions } from '../sdk/client.ts'
-import { type ClusterPlan, planCluster, refused, type TestClusterOptions } from './cluster-plan.ts'
+import {
+  type ClusterPlan,
+  planCluster,
+  invalidArgument,
+  type TestClusterOptions,
+} from './cluster-plan.ts'
 import { HostTime } from './host-time.ts'
 import { leaderOf, missingReplicas, unreadyNode } from './node-views.ts'
 import { outsidePorts } from './outside-ports.ts'
@@ -101,7 +106,7 @@ export class TestCluster {
   get bootstrap(): string {
     this.#checkOpen()
     if (this.#realPorts !== undefined) return this.#realPorts.bootstrap()
-    throw refused(
+    throw invalidArgument(
       "this cluster has no port: start it with { ports: 'auto' }, or use cluster.client(), which needs none",
     )
   }
@@ -118,7 +123,8 @@ export class TestCluster {
   /** Kills a broker immediately, like `kill -9`. The records that it wrote survive a restart. */
   async kill(id: number): Promise<void> {
     const node = this.#node(id)
-    if (!node.isWanted) throw refused(`broker ${id} is not running: call start(${id}) first`)
+    if (!node.isWanted)
+      throw invalidArgument(`broker ${id} is not running: call start(${id}) first`)
     this.#cluster.stop(node, 'kill')
     return Promise.resolve()
   }
@@ -126,24 +132,28 @@ export class TestCluster {
   /** Freezes a broker until `resume`, like SIGSTOP. Its connections stay open, but it does not respond. */
   pause(id: number): void {
     if (this.#realPorts !== undefined) {
-      throw refused('a broker that listens on a real port cannot be paused: kill it instead')
+      throw invalidArgument(
+        'a broker that listens on a real port cannot be paused: kill it instead',
+      )
     }
     const process = this.#running(id)
-    if (process.isPaused) throw refused(`broker ${id} is already paused: call resume(${id}) first`)
+    if (process.isPaused)
+      throw invalidArgument(`broker ${id} is already paused: call resume(${id}) first`)
     process.pause()
   }
 
   /** Resumes a paused broker. */
   resume(id: number): void {
     const process = this.#running(id)
-    if (!process.isPaused) throw refused(`broker ${id} is not paused`)
+    if (!process.isPaused) throw invalidArgument(`broker ${id} is not paused`)
     process.resume()
   }
 
   /** Restarts a killed broker and resolves when it is ready. */
   async start(id: number): Promise<void> {
     const node = this.#node(id)
-    if (node.isWanted) throw refused(`broker ${id} is already running: call kill(${id}) first`)
+    if (node.isWanted)
+      throw invalidArgument(`broker ${id} is already running: call kill(${id}) first`)
     await this.#startNodes([node])
   }
 
@@ -155,7 +165,9 @@ export class TestCluster {
     const ids = groups.flat()
     const isStrange = groups.some((group) => !Array.isArray(group))
     if (groups.length < 2 || isStrange || new Set(ids).size < ids.length) {
-      throw refused('partition requires disjoint groups of brokers, such as partition([1], [2, 3])')
+      throw invalidArgument(
+        'partition requires disjoint groups of brokers, such as partition([1], [2, 3])',
+      )
     }
     const hosts = groups.map((group) => group.map((id) => this.#node(id).host))
     for (const group of hosts) {
@@ -174,12 +186,12 @@ export class TestCluster {
   async advance(ms: number): Promise<void> {
     this.#checkOpen()
     if (!(this.#time instanceof VirtualTime)) {
-      throw refused(
+      throw invalidArgument(
         "time cannot be advanced under the real clock: start the cluster with { clock: 'virtual' }, or wait for what you expect",
       )
     }
     if (!Number.isFinite(ms) || ms < 0) {
-      throw refused(`ms is ${String(ms)}: expected a non-negative number of milliseconds`)
+      throw invalidArgument(`ms is ${String(ms)}: expected a non-negative number of milliseconds`)
     }
     await this.#time.advance(ms)
   }
@@ -331,13 +343,14 @@ export class TestCluster {
     const node = this.#cluster.nodes.find(({ planned }) => planned.id === id)
     if (node !== undefined) return node
     const ids = this.#cluster.nodes.map(({ planned }) => planned.id).join(', ')
-    throw refused(`there is no broker ${String(id)}: this cluster has ${ids}`)
+    throw invalidArgument(`there is no broker ${String(id)}: this cluster has ${ids}`)
   }
 
   /** The broker's process. Throws if it is not running. */
   #running(id: number): SimProcess {
     const process = this.#node(id).machine.process()
-    if (process === undefined) throw refused(`broker ${id} is not running: call start(${id}) first`)
+    if (process === undefined)
+      throw invalidArgument(`broker ${id} is not running: call start(${id}) first`)
     return process
   }
 

@@ -4,7 +4,7 @@
 import { type TopicId } from '../../base/id.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type MetadataResponse, type TopicDescription } from '../../core/api/metadata.ts'
-import { errorOfRefusal, SluiceError } from '../../engine/client/errors.ts'
+import { errorOfRejection, SluiceError } from '../../engine/client/errors.ts'
 import { type LedPartition } from './partition-offsets.ts'
 import { type Reach } from './reach.ts'
 
@@ -14,7 +14,7 @@ export type SeenTopic = TopicDescription & { readonly id: TopicId }
 /** Returns the value of an outcome, or throws its error as a `SluiceError`. */
 export function valueOf<T>(outcome: Outcome<T>): T {
   if (outcome.ok) return outcome.value
-  throw errorOfRefusal(outcome)
+  throw errorOfRejection(outcome)
 }
 
 export async function clusterOf(

@@ -6,7 +6,7 @@ import { readdir, readFile, stat } from 'node:fs/promises'
 import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { HttpRefusal, type RouteFamily, type WebAnswer } from '../../edge/http/routes.ts'
+import { HttpError, type RouteFamily, type WebAnswer } from '../../edge/http/routes.ts'
 import { type Reach } from './reach.ts'
 
 /** The source file and its bundle are at the same depth. */
@@ -73,6 +73,6 @@ async function buildIfOld(): Promise<void> {
   })
 }
 
-function missing(name: string): HttpRefusal {
-  return new HttpRefusal(404, 'NOT_FOUND', `Console file ${name.slice(0, 100)} was not found.`)
+function missing(name: string): HttpError {
+  return new HttpError(404, 'NOT_FOUND', `Console file ${name.slice(0, 100)} was not found.`)
 }

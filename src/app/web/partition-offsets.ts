@@ -3,7 +3,7 @@
  * delays the result by one timeout at most.
  */
 import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
-import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
 import { type ListOffsetsResponse, type OffsetQuestion } from '../../core/api/list-offsets.ts'
 import { type Reach } from './reach.ts'
@@ -24,7 +24,7 @@ export interface LedPartition {
   readonly leader: NodeId | undefined
 }
 
-export const noLeader = refuse(
+export const noLeader = reject(
   'LEADER_NOT_AVAILABLE',
   'The partition has no leader: start the brokers that host its replicas.',
 )

@@ -6,17 +6,17 @@
 import { present } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
+import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
 import { operationOf } from '../../core/api/operations.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type ChangeScheduledRequest } from '../../core/api/scheduled.ts'
 import { addressText } from '../../core/client/address.ts'
 import { clusterName, type ResourceType } from '../../core/security/acl.ts'
-import { HttpRefusal, type WebCaller, type WebRequest } from '../../edge/http/routes.ts'
+import { HttpError, type WebCaller, type WebRequest } from '../../edge/http/routes.ts'
 import { type AdmissionRules } from '../../core/web/admission.ts'
 import { type WebLogins } from '../../edge/http/web-logins.ts'
 import { partitionLeaders } from '../../engine/client/door-client.ts'
-import { errorOfRefusal, refusalOf } from '../../engine/client/errors.ts'
+import { errorOfRejection, rejectionOf } from '../../engine/client/errors.ts'
 import { type PartitionLeaders } from '../../engine/ports/partition-leaders.ts'
 import { type RequestHandler } from '../../engine/ports/request-handler.ts'
 import { ownAddress, transportWithin } from '../../engine/client/own-node.ts'
@@ -139,7 +139,7 @@ export class Reach {
     timeoutMs = requestTimeoutMs,
   ): Promise<Outcome<Apis[A]['response']>> {
     const { apis, handler } = this.shared.listen
-    if (!apis.includes(api)) return refuse('INVALID_REQUEST', `${api} is not served here`)
+    if (!apis.includes(api)) return reject('INVALID_REQUEST', `${api} is not served here`)
     return handler.handle(api, request, this.context(timeoutMs))
   }
 
@@ -156,7 +156,7 @@ export class Reach {
       return await cluster.request(id, call.api, call.request, { timeoutMs })
     } catch (cause) {
       if (!cluster.isClosed) cluster.refreshSoon()
-      return refusalOf(cause, `broker ${id}`)
+      return rejectionOf(cause, `broker ${id}`)
     }
   }
 
@@ -168,12 +168,12 @@ export class Reach {
   maySee(type: ResourceType, name: string): boolean {
     this.requireBroker()
     const seen = this.shared.listen.topicsSeenBy?.(this.#caller)
-    return seen?.refusalTo?.('describe', { type, name }) === undefined
+    return seen?.rejectionTo?.('describe', { type, name }) === undefined
   }
 
   /** Whether no ACL applies to the caller: it is a super user, or authorization is off. */
   seesEverything(): boolean {
-    return this.shared.listen.topicsSeenBy?.(this.#caller).refusalTo === undefined
+    return this.shared.listen.topicsSeenBy?.(this.#caller).rejectionTo === undefined
   }
 
   /** Throws `SluiceError` unless the caller may alter the cluster. Unlike `requirePermission`, it also works on a controller-only node. */
@@ -185,9 +185,9 @@ export class Reach {
     const handler = this.shared.listen.guard?.(allowed) ?? allowed
     const rights = [{ operation: 'alter', resourceType: 'cluster', name: clusterName }] as const
     const outcome = await handler.handle('check-rights', { rights }, this.context())
-    if (!outcome.ok) throw errorOfRefusal(outcome)
+    if (!outcome.ok) throw errorOfRejection(outcome)
     const error = outcome.value.results[0]?.error
-    if (error !== undefined) throw errorOfRefusal(refuse(error.code, error.message))
+    if (error !== undefined) throw errorOfRejection(reject(error.code, error.message))
   }
 
   secretInHeap(): string | undefined {
@@ -198,7 +198,7 @@ export class Reach {
   requireBroker(): void {
     if (this.shared.listen.topics !== undefined) return
     const message = `Node ${this.shared.listen.nodeId} is only a controller: use the HTTP port of a broker.`
-    throw new HttpRefusal(421, 'NOT_A_BROKER', message)
+    throw new HttpError(421, 'NOT_A_BROKER', message)
   }
 
   /** The request context for a call on behalf of the caller. */
@@ -215,11 +215,11 @@ export class Reach {
    * The leader of `__scheduled` authorizes each record itself, but for a forwarded request it would check this node's
    * permissions. So require here the permissions that changing another user's records needs.
    */
-  async #refusalToChange({
+  async #authorizeScheduledChange({
     topic: name,
     action,
-  }: ChangeScheduledRequest): Promise<Refusal | undefined> {
-    if (name === undefined) return refuse('INVALID_REQUEST', 'Specify the topic of the records.')
+  }: ChangeScheduledRequest): Promise<Rejection | undefined> {
+    if (name === undefined) return reject('INVALID_REQUEST', 'Specify the topic of the records.')
     const operations = action === 'retry' ? (['delete', 'write'] as const) : (['delete'] as const)
     const rights = operations.map((operation) => ({
       operation,
@@ -229,7 +229,7 @@ export class Reach {
     const outcome = await this.ask('check-rights', { rights })
     if (!outcome.ok) return outcome
     const error = outcome.value.results.find((result) => result.error !== undefined)?.error
-    return error && refuse(error.code, error.message)
+    return error && reject(error.code, error.message)
   }
 
   /**
@@ -246,11 +246,11 @@ export class Reach {
         return {
           ...channel,
           request: async (api, request, how) => {
-            const refusal =
+            const rejection =
               api === 'change-scheduled'
-                ? await this.#refusalToChange(request as ChangeScheduledRequest)
+                ? await this.#authorizeScheduledChange(request as ChangeScheduledRequest)
                 : undefined
-            if (refusal !== undefined) return refusal
+            if (rejection !== undefined) return rejection
             // Forward controller requests through this node, whose audit log and quotas know the caller.
             const taker = operationOf(api).viaBrokers === true ? own : channel
             return taker.request(api, request, {

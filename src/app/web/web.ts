@@ -1,6 +1,6 @@
 /** Assembles a node's web server from `edge/http` and the route families, and maps SDK errors to HTTP statuses. */
 import { type IncomingMessage, type ServerResponse } from 'node:http'
-import { type WebRefusal } from '../../core/web/admission.ts'
+import { type WebRejection } from '../../core/web/admission.ts'
 import { itemLimitsOf } from '../../core/config/memory-plan.ts'
 import { ItemBudget } from '../../edge/listener/item-budget.ts'
 import { memoryLimits } from '../../edge/system/memory-limits.ts'
@@ -36,7 +36,7 @@ export function openWeb(started: SystemNode, { takeKey, secretInHeap }: WebOptio
     bodyBudget: new ItemBudget(clock, itemLimitsOf(memoryLimits().heapBytes)),
     familyOf,
     reachOf: (request) => new Reach(shared, request),
-    refusalOf,
+    rejectionOf,
     onDenied: shared.listen.onHttpDenied,
   })
   return {
@@ -56,7 +56,7 @@ const statuses: readonly (readonly [RegExp, number])[] = [
   [/TIMED_OUT$/, 504],
 ]
 
-function refusalOf(cause: unknown): WebRefusal | undefined {
+function rejectionOf(cause: unknown): WebRejection | undefined {
   if (cause instanceof CommandError)
     return { status: 400, code: 'INVALID_ARGUMENT', message: cause.message }
   if (!(cause instanceof SluiceError)) return undefined

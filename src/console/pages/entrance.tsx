@@ -6,10 +6,10 @@ import { Choice, Note, Sentence } from '../parts/basics.tsx'
 import { Input } from '../parts/change.tsx'
 
 export function Login({
-  refusal,
+  error,
   children,
 }: {
-  readonly refusal: ApiError
+  readonly error: ApiError
   readonly children: ComponentChildren
 }): VNode {
   const way = useSignal<'password' | 'token'>('password')
@@ -27,7 +27,7 @@ export function Login({
   return (
     <main class="entrance">
       <h1>{children}</h1>
-      {refusal.status === 401 && (
+      {error.status === 401 && (
         <form onSubmit={submit}>
           <Choice
             label="Login method"
@@ -52,9 +52,9 @@ export function Login({
           </button>
         </form>
       )}
-      {refusal.code !== 'LOGIN_REQUIRED' && (
-        <Note tone={refusal.status === 403 ? 'warn' : 'bad'}>
-          <Sentence text={refusal.message} />
+      {error.code !== 'LOGIN_REQUIRED' && (
+        <Note tone={error.status === 403 ? 'warn' : 'bad'}>
+          <Sentence text={error.message} />
         </Note>
       )}
     </main>

@@ -32,7 +32,7 @@ export interface AnsweredRequest<A extends ApiName = ApiName> {
   readonly nameOf: (topicId: TopicId) => string | undefined
 }
 
-const refusals: ReadonlySet<ErrorCode> = new Set([
+const authorizationErrors: ReadonlySet<ErrorCode> = new Set([
   'TOPIC_AUTHORIZATION_FAILED',
   'GROUP_AUTHORIZATION_FAILED',
   'CLUSTER_AUTHORIZATION_FAILED',
@@ -47,9 +47,12 @@ export function auditEvents<A extends ApiName>(
   authorizer: Authorizer | undefined,
 ): readonly AuditEvent[] {
   const { api, request, outcome, nameOf } = answered
-  if (!outcome.ok) return refusals.has(outcome.code) ? [refused(outcome)] : []
+  if (!outcome.ok) return authorizationErrors.has(outcome.code) ? [deniedEvent(outcome)] : []
   const deeds = deedsOf(api, { request, response: outcome.value, nameOf })
-  return [...refusalsIn(outcome.value), ...deeds.map((deed) => allowed(deed, answered, authorizer))]
+  return [
+    ...deniedItemEvents(outcome.value),
+    ...deeds.map((deed) => allowed(deed, answered, authorizer)),
+  ]
 }
 
 /**
@@ -64,12 +67,13 @@ export function topicMade(
 }
 
 /** Returns an event for each item in the response's arrays that has an authorization error. */
-function refusalsIn(answer: object): readonly AuditEvent[] {
+function deniedItemEvents(answer: object): readonly AuditEvent[] {
   const events: AuditEvent[] = []
   for (const list of Object.values(answer) as readonly unknown[]) {
     if (!Array.isArray(list)) continue
     for (const { error } of list as readonly { readonly error?: ItemError }[])
-      if (error !== undefined && refusals.has(error.code)) events.push(refused(error))
+      if (error !== undefined && authorizationErrors.has(error.code))
+        events.push(deniedEvent(error))
   }
   return events
 }
@@ -97,7 +101,7 @@ const lackedRight =
  * Turns an error message of `authorizer.ts` into an event: strips the suggested command and extracts the missing
  * permission.
  */
-export function refused({ message }: Pick<ItemError, 'message'>): AuditEvent {
+export function deniedEvent({ message }: Pick<ItemError, 'message'>): AuditEvent {
   const reason = message.replace(/\. (?:To grant it, run|This grants it): .*$/s, '')
   const [, operation, what = ''] = lackedRight.exec(reason) ?? []
   const resource = what.replace(/^transactional id/, 'transactional-id')

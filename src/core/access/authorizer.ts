@@ -5,7 +5,7 @@
  */
 import { type TopicId } from '../../base/id.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import { type ErrorCode, refuse, type Refusal } from '../api/error-code.ts'
+import { type ErrorCode, reject, type Rejection } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import {
@@ -101,7 +101,7 @@ export class Authorizer {
 const topicCountMax = 100_000
 
 /** The cached decisions for one topic, by operation. A key with the value `undefined` means allowed. */
-type DecidedRights = { [O in AskedOperation]?: Refusal | undefined }
+type DecidedRights = { [O in AskedOperation]?: Rejection | undefined }
 
 /** The permissions of one caller. An instance is valid until the ACLs change. */
 export class Access {
@@ -117,22 +117,22 @@ export class Access {
   }
 
   /** Returns the authorization error for an operation, or undefined if the caller may perform it. */
-  refusal(operation: AskedOperation, resource: Resource): Refusal | undefined {
+  denial(operation: AskedOperation, resource: Resource): Rejection | undefined {
     if (resource.name === scheduledTopic && resource.type === 'topic') {
       if (this.#mayPassThrough(operation, resource)) return undefined
       // `__scheduled` holds records of every topic, so reading it also requires Alter on the cluster. A caller with
       // that permission could grant itself any other.
-      const refusal = this.refusal('alter', { type: 'cluster', name: clusterName })
-      if (operation === 'read' && refusal !== undefined) return refusal
+      const denial = this.denial('alter', { type: 'cluster', name: clusterName })
+      if (operation === 'read' && denial !== undefined) return denial
     }
     const verdict = this.#index.decide(this.caller, operation, resource)
     if (verdict === 'allowed') return undefined
     if (verdict === 'none' && this.#options.allowsUnlisted) return undefined
-    return refusalOf(this.caller.principal, operation, resource)
+    return authorizationError(this.caller.principal, operation, resource)
   }
 
   /** Like `denial`, for a topic ID. The decision is cached. */
-  refusalAt(operation: AskedOperation, id: TopicId): Refusal | undefined {
+  denialByTopicId(operation: AskedOperation, id: TopicId): Rejection | undefined {
     let decided = this.#topics.get(id)
     if (decided === undefined) {
       if (this.#topics.size >= topicCountMax) this.#topics.clear()
@@ -142,8 +142,8 @@ export class Access {
     if (!(operation in decided)) {
       const name = this.#options.image().topics.get(id)?.name
       // The topic may have just been created, so this result is not cached.
-      if (name === undefined) return refuse('UNKNOWN_TOPIC_ID', `There is no topic with ID ${id}.`)
-      decided[operation] = this.refusal(operation, { type: 'topic', name })
+      if (name === undefined) return reject('UNKNOWN_TOPIC_ID', `There is no topic with ID ${id}.`)
+      decided[operation] = this.denial(operation, { type: 'topic', name })
     }
     return decided[operation]
   }
@@ -155,15 +155,15 @@ export class Access {
 
   /** Whether the topic does not exist and the caller may auto-create it. */
   mayCreate(name: string): boolean {
-    return !this.#options.image().topicIds.has(name) && this.refusalToCreate(name) === undefined
+    return !this.#options.image().topicIds.has(name) && this.denialToCreate(name) === undefined
   }
 
   /** Returns the error if the caller may not auto-create the topic. Undefined if it may, or if the topic exists. */
-  refusalToCreate(name: string): Refusal | undefined {
+  denialToCreate(name: string): Rejection | undefined {
     if (this.#options.image().topicIds.has(name)) return undefined
-    if (name === scheduledTopic) return this.refusal('write', { type: 'topic', name })
-    const onCluster = this.refusal('create', { type: 'cluster', name: clusterName })
-    return onCluster && this.refusal('create', { type: 'topic', name })
+    if (name === scheduledTopic) return this.denial('write', { type: 'topic', name })
+    const onCluster = this.denial('create', { type: 'cluster', name: clusterName })
+    return onCluster && this.denial('create', { type: 'topic', name })
   }
 
   /**
@@ -186,14 +186,14 @@ const codes: Readonly<Record<ResourceType, ErrorCode>> = {
 }
 
 /** Builds an authorization error whose message includes the command that grants the missing permission. */
-function refusalOf(
+function authorizationError(
   principal: string,
   operation: AskedOperation,
   { type, name }: Resource,
-): Refusal {
+): Rejection {
   const what = type === 'cluster' ? 'the cluster' : `the ${type.replace('-', ' ')} ${name}`
   const command = grantCommand(principal, operation, { type, name })
-  return refuse(
+  return reject(
     codes[type],
     `${principal} lacks the permission ${operation} on ${what}. To grant it, run: ${command}`,
   )

@@ -5,7 +5,7 @@
  */
 import { type ApiName, type Apis } from '../api/apis.ts'
 import { type NewTopic } from '../api/cluster-admin.ts'
-import { type Refusal } from '../api/error-code.ts'
+import { type Rejection } from '../api/error-code.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import { type AllowedPart, sortOut } from './guards/guard.ts'
 
@@ -48,15 +48,15 @@ function presentCount({ image }: MutationView, name: string): number {
 }
 
 /** Returns the request without the throttled topics, or undefined if no topic is throttled. */
-export function withoutRefused(
+export function withoutThrottled(
   request: Apis[MutationName]['request'],
-  refusals: ReadonlyMap<string, Refusal>,
+  rejections: ReadonlyMap<string, Rejection>,
 ): AllowedPart<Apis[MutationName]['request'], Apis[MutationName]['response']> | undefined {
-  if (refusals.size === 0) return undefined
+  if (rejections.size === 0) return undefined
   const names = 'names' in request ? request.names : request.topics.map(({ name }) => name)
   const sorted = sortOut(
     names,
-    (name) => refusals.get(name),
+    (name) => rejections.get(name),
     (name, error) => ({ name, error }),
   )
   if (sorted === undefined) return undefined
@@ -64,7 +64,7 @@ export function withoutRefused(
   const part =
     'names' in request
       ? { names: allowed }
-      : { ...request, topics: request.topics.filter(({ name }) => !refusals.has(name)) }
+      : { ...request, topics: request.topics.filter(({ name }) => !rejections.has(name)) }
   return {
     ...(allowed.length > 0 && { request: part as Apis[MutationName]['request'] }),
     complete: (response) => ({ topics: weave(response?.topics ?? []) }),

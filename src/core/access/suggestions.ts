@@ -42,11 +42,11 @@ export class Suggestions {
 
   /** Adds one audit record. Anything other than a denial for a missing permission is ignored. */
   add(line: string): void {
-    const refusal = refusalIn(line)
-    if (refusal === undefined) return
-    const { principal, operation, resource } = refusal
+    const denial = parseDenial(line)
+    if (denial === undefined) return
+    const { principal, operation, resource } = denial
     if (principal !== (this.#principal ?? principal)) return
-    if (this.#entries.decide(refusal, operation, resource) === 'allowed') return
+    if (this.#entries.decide(denial, operation, resource) === 'allowed') return
     const command = grantCommand(principal, operation, resource)
     this.#byCommand.set(command, {
       principal,
@@ -54,7 +54,7 @@ export class Suggestions {
       resourceType: resource.type,
       name: resource.name,
       refusalCount: (this.#byCommand.get(command)?.refusalCount ?? 0) + 1,
-      isDenied: this.#entries.isDenied(refusal, operation, resource),
+      isDenied: this.#entries.isDenied(denial, operation, resource),
       command,
     })
   }
@@ -67,12 +67,12 @@ export class Suggestions {
   }
 }
 
-interface RefusedRight extends Caller {
+interface DeniedAccess extends Caller {
   readonly operation: AskedOperation
   readonly resource: Resource
 }
 
-function refusalIn(line: string): RefusedRight | undefined {
+function parseDenial(line: string): DeniedAccess | undefined {
   const { isAllowed, principal, host, operation: word, resource: text } = fieldsOf(line)
   if (isAllowed !== false || typeof principal !== 'string' || principal === everybody)
     return undefined

@@ -5,7 +5,7 @@
  */
 import { type ApiName, type Apis } from './apis.ts'
 import { type ConfigResource } from './cluster-admin.ts'
-import { type Refusal, refuse } from './error-code.ts'
+import { type Rejection, reject } from './error-code.ts'
 import { type TopologySpec } from './streams-groups.ts'
 
 /**
@@ -25,7 +25,7 @@ export const repeatedEntryCountMax = 100
  */
 export const protocolCountMax = 100
 
-type Check<A extends ApiName> = (request: Apis[A]['request']) => Refusal | undefined
+type Check<A extends ApiName> = (request: Apis[A]['request']) => Rejection | undefined
 
 const checks: { readonly [A in ApiName]?: Check<A> } = {
   'create-topics': ({ topics }) => rejectCount(topics.length, 'topics'),
@@ -39,7 +39,7 @@ const checks: { readonly [A in ApiName]?: Check<A> } = {
   'join-group': ({ protocols }) =>
     protocols.length <= protocolCountMax
       ? undefined
-      : refuse(
+      : reject(
           'INVALID_REQUEST',
           `A member may offer at most ${protocolCountMax} protocols (assignors): offer fewer.`,
         ),
@@ -63,32 +63,35 @@ const checks: { readonly [A in ApiName]?: Check<A> } = {
 export function rejectEntries<A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
-): Refusal | undefined {
+): Rejection | undefined {
   const check: Check<A> | undefined = checks[api]
   return check?.(request)
 }
 
 /** Returns an error if a describe request has too many IDs or too many duplicates. */
-export function rejectIds(ids: readonly string[]): Refusal | undefined {
+export function rejectIds(ids: readonly string[]): Rejection | undefined {
   return rejectCount(ids.length, 'IDs', idCountMax) ?? rejectRepeats(ids, String)
 }
 
-function rejectRepeats<T>(entries: readonly T[], keyOf: (entry: T) => string): Refusal | undefined {
+function rejectRepeats<T>(
+  entries: readonly T[],
+  keyOf: (entry: T) => string,
+): Rejection | undefined {
   if (entries.length <= repeatedEntryCountMax) return undefined
   const count = entries.length - new Set(entries.map(keyOf)).size
   if (count <= repeatedEntryCountMax) return undefined
   const message = `The request has ${count} repeated entries, and the limit is ${repeatedEntryCountMax}: name each one once.`
-  return refuse('INVALID_REQUEST', message)
+  return reject('INVALID_REQUEST', message)
 }
 
 function rejectCount(
   count: number,
   what: string,
   countMax = adminEntryCountMax,
-): Refusal | undefined {
+): Rejection | undefined {
   if (count <= countMax) return undefined
   const message = `The request has ${count} ${what}, and the limit is ${countMax}: split it into smaller requests.`
-  return refuse('INVALID_REQUEST', message)
+  return reject('INVALID_REQUEST', message)
 }
 
 function sizeOf({ subtopologies }: TopologySpec): number {

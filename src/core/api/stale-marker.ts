@@ -3,7 +3,7 @@
  * coordinator. This matters only for producers that keep their epoch across transactions (Kafka clients before
  * KIP-890). Their transactions are indistinguishable, so a delayed marker would end the next transaction.
  */
-import { refuse, type Refusal } from './error-code.ts'
+import { reject, type Rejection } from './error-code.ts'
 
 /** The fields of a transaction marker that the check needs. */
 export interface CoordinatorMarker {
@@ -17,13 +17,13 @@ export interface CoordinatorMarker {
  * since its last write. The fence expires after `timeoutMsMax`, which no transaction outlives. If epochs ever regress,
  * as after a metadata recovery, transactions therefore do not hang permanently.
  */
-export function refuseStaleMarker(
+export function rejectStaleMarker(
   { producerId, coordinatorEpoch, hasNewEpoch }: CoordinatorMarker,
   seen: { readonly coordinatorEpoch: number; readonly ageMs: number },
   timeoutMsMax: number,
-): Refusal | undefined {
+): Rejection | undefined {
   if (hasNewEpoch === true || seen.ageMs > timeoutMsMax) return undefined
   if (coordinatorEpoch >= seen.coordinatorEpoch) return undefined
   const message = `The coordinator of producer ${producerId} is now at epoch ${seen.coordinatorEpoch}, not ${coordinatorEpoch}.`
-  return refuse('FENCED_LEADER_EPOCH', message)
+  return reject('FENCED_LEADER_EPOCH', message)
 }

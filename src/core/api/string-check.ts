@@ -8,7 +8,7 @@
  */
 import { type ApiName, type Apis, apis } from './apis.ts'
 import { type AlterConfigsRequest } from './cluster-admin.ts'
-import { type Refusal, refuse } from './error-code.ts'
+import { type Rejection, reject } from './error-code.ts'
 import { operationOf } from './operations.ts'
 import { fitsKafkaString, stringBytesMax } from './request-limits.ts'
 import { type Kind } from './shape.ts'
@@ -45,7 +45,7 @@ const finders = new Map<ApiName, FindWrongString>()
 export function rejectStrings<A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
-): Refusal | undefined {
+): Rejection | undefined {
   const checked =
     api === 'alter-configs' ? withoutRemovals(request as AlterConfigsRequest) : request
   const wrong = finderOf(api)(checked)
@@ -56,7 +56,7 @@ export function rejectStrings<A extends ApiName>(
     : 'contains a lone surrogate, which UTF-8 cannot encode: use valid Unicode'
   const code = field === 'groupId' ? 'INVALID_GROUP_ID' : 'INVALID_REQUEST'
   // The value is not quoted: a configuration value may be a secret.
-  return refuse(code, `The ${field} in this ${api} request ${problem}.`)
+  return reject(code, `The ${field} in this ${api} request ${problem}.`)
 }
 
 function withoutRemovals(request: AlterConfigsRequest): AlterConfigsRequest {

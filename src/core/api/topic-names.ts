@@ -10,7 +10,7 @@ export interface TopicNames {
   readonly idOf: (name: string) => TopicId | undefined
   readonly nameOf: (id: string) => string | undefined
   /** Returns the error if the caller is not authorized for the operation. Absent if the caller has full access. */
-  readonly refusalTo?: (operation: AskedOperation, resource: Resource) => ItemError | undefined
+  readonly rejectionTo?: (operation: AskedOperation, resource: Resource) => ItemError | undefined
   /** Reports to the audit log a denial that is returned without calling a handler. */
-  readonly onRefused?: (refusal: ItemError) => void
+  readonly onDenied?: (rejection: ItemError) => void
 }

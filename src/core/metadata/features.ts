@@ -1,5 +1,5 @@
 /** The cluster-wide feature flags (KIP-584), the levels that this build supports, and what each level enables. */
-import { type Refusal, refuse } from '../api/error-code.ts'
+import { type Rejection, reject } from '../api/error-code.ts'
 import { type FeatureDescription } from '../api/features.ts'
 import { type BrokerRegistration, type FeatureLevels, type MetadataImage } from './image/image.ts'
 
@@ -69,9 +69,9 @@ export function knowsExtensions(image: MetadataImage): boolean {
  * Returns a rejection below {@link extensionsLevel}. `what` is the singular subject of the message, such as 'A share
  * group'.
  */
-export function refuseExtension(image: MetadataImage, what: string): Refusal | undefined {
+export function requireExtensions(image: MetadataImage, what: string): Rejection | undefined {
   if (knowsExtensions(image)) return undefined
-  return refuse(
+  return reject(
     'UNSUPPORTED_VERSION',
     `${what} needs ${metadataVersionFeature} ${extensionsLevel}. Once all nodes run this version, run: sluice features upgrade`,
   )

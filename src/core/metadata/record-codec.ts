@@ -34,7 +34,7 @@ export function decodeRecord(bytes: Uint8Array): DecodedRecord {
     return decodeFrame(new ByteReader(bytes))
   } catch (error) {
     if (error instanceof MalformedBytesError) {
-      return refused(`corrupt metadata record: ${error.message}`)
+      return decodeError(`corrupt metadata record: ${error.message}`)
     }
     throw error
   }
@@ -42,26 +42,27 @@ export function decodeRecord(bytes: Uint8Array): DecodedRecord {
 
 function decodeFrame(reader: ByteReader): DecodedRecord {
   const frame = reader.uint8()
-  if (frame !== frameVersion) return refused(`metadata record frame version ${frame} is unknown`)
+  if (frame !== frameVersion)
+    return decodeError(`metadata record frame version ${frame} is unknown`)
   const number = reader.uint16()
   const version = reader.uint8()
   const found = byNumber.get(number)
-  if (found === undefined) return refused(`metadata record type ${number} is unknown`)
+  if (found === undefined) return decodeError(`metadata record type ${number} is unknown`)
   if (version < 1 || version > found.version) {
-    return refused(
+    return decodeError(
       `version ${version} of metadata record ${found.type} is unknown; ` +
         `this build reads 1 to ${found.version}`,
     )
   }
   const record = found.read(reader) as MetadataRecord
   if (reader.remaining > 0) {
-    return refused(
+    return decodeError(
       `corrupt metadata record: ${reader.remaining} trailing bytes after a ${found.type}`,
     )
   }
   return { ok: true, record }
 }
 
-function refused(message: string): DecodedRecord {
+function decodeError(message: string): DecodedRecord {
   return { ok: false, message: `${message}.` }
 }

@@ -1,5 +1,5 @@
 /** Parses and validates the patterns that select which topics and groups of the source are mirrored. */
-import { refuse, type Refusal } from '../api/error-code.ts'
+import { reject, type Rejection } from '../api/error-code.ts'
 import { type MirrorSettings } from '../api/mirrors.ts'
 import { parseTopicPattern } from '../../base/topic-pattern.ts'
 
@@ -21,13 +21,13 @@ const topicLetters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ012345
  */
 export function parseNames(
   patterns: string,
-): { readonly ok: true; readonly matches: Matches } | Refusal {
+): { readonly ok: true; readonly matches: Matches } | Rejection {
   const all: Matches[] = []
   for (const pattern of splitPatterns(patterns)) {
     const parsed = parseTopicPattern(pattern)
     if (!parsed.ok) {
       const hint = pattern.startsWith('*') ? ' To match any string, use .*' : ''
-      return refuse('INVALID_REGULAR_EXPRESSION', `${parsed.message}${hint}`)
+      return reject('INVALID_REGULAR_EXPRESSION', `${parsed.message}${hint}`)
     }
     all.push(parsed.matches)
   }
@@ -37,7 +37,7 @@ export function parseNames(
 /** Topics whose names begin with two underscores are internal to the source, and are never selected. */
 export function parseChoice(
   settings: Pick<MirrorSettings, 'topics' | 'except' | 'groups'>,
-): Chosen | Refusal {
+): Chosen | Rejection {
   const topics = parseNames(settings.topics)
   if (!topics.ok) return topics
   const except = parseNames(settings.except ?? '')
@@ -56,15 +56,15 @@ export function parseChoice(
  * contain any character. This is checked only when a mirror is started, so a mirror already stored with such a pattern
  * keeps running.
  */
-export function refuseImpossible(
+export function rejectUnmatchable(
   choice: TopicChoice & Partial<Pick<MirrorSettings, 'groups'>>,
-): Refusal | undefined {
+): Rejection | undefined {
   const ofGroups = splitPatterns(choice.groups ?? '').find((pattern) => {
     const parsed = parseTopicPattern(pattern)
     return parsed.ok && !parsed.canMatch(lettersFor(pattern))
   })
   if (ofGroups !== undefined)
-    return refuse(
+    return reject(
       'INVALID_REGULAR_EXPRESSION',
       `No group can match ${ofGroups}: patterns are separated by commas, and each must match a whole name. An empty string selects no groups.`,
     )
@@ -73,7 +73,7 @@ export function refuseImpossible(
     return parsed.ok && !parsed.canMatch(topicLetters)
   })
   if (wrong === undefined) return undefined
-  return refuse(
+  return reject(
     'INVALID_REGULAR_EXPRESSION',
     `No topic can match ${wrong}: topic names contain only letters, digits, '.', '_' and '-', and patterns are separated by commas.`,
   )

@@ -3,7 +3,7 @@
  * metadata log stores only the reference, and each broker resolves it when it connects or authenticates. A reference is
  * always the entire value.
  */
-import { refuse, type Refusal } from '../api/error-code.ts'
+import { reject, type Rejection } from '../api/error-code.ts'
 import { type SourceAccess } from '../api/mirrors.ts'
 import { parseSecretReference } from '../security/secret-reference.ts'
 
@@ -20,11 +20,11 @@ export function literalSecretsOf({ login, tls }: SourceAccess): readonly string[
 }
 
 /** Error messages repeat these fields, so a reference in one of them would disclose a secret. */
-export function refuseMisplacedReference({ login }: SourceAccess): Refusal | undefined {
+export function rejectMisplacedReference({ login }: SourceAccess): Rejection | undefined {
   const fields = { username: login?.username, 'token URL': login?.tokenUrl, scope: login?.scope }
   const [name] = Object.entries(fields).find(([, value]) => parseSecretReference(value)) ?? []
   if (name === undefined) return undefined
-  return refuse(
+  return reject(
     'INVALID_CONFIG',
     `The ${name} of a mirror cannot be a secret reference: specify the value directly. Only the password and the TLS certificates, key and key password can be references.`,
   )

@@ -7,7 +7,7 @@
 import { unreachable } from '../../base/assert.ts'
 import { offset, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { type Endpoint } from '../api/endpoint.ts'
-import { refuse } from '../api/error-code.ts'
+import { reject } from '../api/error-code.ts'
 import { type QuorumLeader, type QuorumReplica, type SnapshotId } from '../api/quorum.ts'
 import { type RaftEvent } from './event.ts'
 import { QuorumState } from './quorum-state.ts'
@@ -156,7 +156,7 @@ export class Raft {
         this.#enter(this.#role.answered(event.requestId, event.response, nowMs), nowMs)
         return
       case 'no-answer':
-        this.#enter(this.#role.unanswered(event.requestId, event.isRefused, nowMs), nowMs)
+        this.#enter(this.#role.unanswered(event.requestId, event.isRejected, nowMs), nowMs)
         return
       case 'propose':
         if (this.leads(event.epoch)) this.#state.appendProposal(event.recordCount)
@@ -190,7 +190,7 @@ export class Raft {
 
   #refuseChange(requestId: number): void {
     const message = 'Only the leader of the quorum can change its voters.'
-    this.#state.answerChange(requestId, refuse('NOT_CONTROLLER', message))
+    this.#state.answerChange(requestId, reject('NOT_CONTROLLER', message))
   }
 
   /** Every response carries its sender's view of the current epoch and leader. */

@@ -29,9 +29,9 @@ export function answerRequest(
   nowMs: number,
 ): Next {
   const { requestId, request } = incoming
-  const error = refusalOf(state, request)
+  const error = validateRequest(state, request)
   if (error !== undefined) {
-    refuse(state, incoming, error)
+    respondWithError(state, incoming, error)
     return undefined
   }
   switch (request.api) {
@@ -51,14 +51,14 @@ export function answerRequest(
 }
 
 /** Returns the error for a request that is invalid regardless of its epoch. */
-function refusalOf(state: QuorumState, request: RaftRequest): ErrorCode | undefined {
+function validateRequest(state: QuorumState, request: RaftRequest): ErrorCode | undefined {
   if (state.isHalted()) return 'KAFKA_STORAGE_ERROR'
   if (request.clusterId !== state.clusterId) return 'INCONSISTENT_CLUSTER_ID'
   const isForAnother = 'voter' in request && !isSameReplica(request.voter, state.local)
   return isForAnother ? 'INCONSISTENT_VOTER_SET' : undefined
 }
 
-function refuse(
+function respondWithError(
   state: QuorumState,
   incoming: IncomingRequest<RaftRequest>,
   error: ErrorCode,
@@ -99,7 +99,7 @@ function vote(
   nowMs: number,
 ): Next {
   if (request.epoch < state.epoch()) {
-    refuse(state, { requestId, request }, 'FENCED_LEADER_EPOCH')
+    respondWithError(state, { requestId, request }, 'FENCED_LEADER_EPOCH')
     return undefined
   }
   let next: Next
@@ -152,7 +152,7 @@ function beginEpoch(
   const own = state.election().leaderId
   const hasOther = leaderEpoch === state.epoch() && own !== undefined && own !== leaderId
   if (error !== undefined || hasOther || leaderId === state.local.nodeId) {
-    refuse(state, { requestId, request }, error ?? 'INVALID_REQUEST')
+    respondWithError(state, { requestId, request }, error ?? 'INVALID_REQUEST')
     return undefined
   }
   if (leaderEpoch > state.epoch()) state.enterEpoch(leaderEpoch)
@@ -179,7 +179,7 @@ function endEpoch(
 ): Next {
   const error = epochError(state, request.leaderEpoch)
   if (error !== undefined) {
-    refuse(state, { requestId, request }, error)
+    respondWithError(state, { requestId, request }, error)
     return undefined
   }
   const isNewer = request.leaderEpoch > state.epoch()
@@ -215,11 +215,11 @@ function fetch(
 ): void {
   const error = epochError(state, request.currentEpoch)
   if (!(role instanceof Leader)) {
-    refuse(state, { requestId, request }, error ?? 'NOT_LEADER_OR_FOLLOWER')
+    respondWithError(state, { requestId, request }, error ?? 'NOT_LEADER_OR_FOLLOWER')
   } else if (request.currentEpoch > state.epoch()) {
-    refuse(state, { requestId, request }, 'UNKNOWN_LEADER_EPOCH')
+    respondWithError(state, { requestId, request }, 'UNKNOWN_LEADER_EPOCH')
   } else if (error !== undefined) {
-    refuse(state, { requestId, request }, error)
+    respondWithError(state, { requestId, request }, error)
   } else if (request.api === 'quorum-fetch') {
     role.fetch(requestId, request, nowMs)
   } else {

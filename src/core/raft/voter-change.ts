@@ -5,7 +5,7 @@
  * A voter set takes effect as soon as it is appended, so a set whose majority is unavailable would halt the quorum
  * permanently. A change is therefore rejected unless a majority of the next set is currently caught up with the leader.
  */
-import { refuse, type Outcome, type Refusal } from '../api/error-code.ts'
+import { reject, type Outcome, type Rejection } from '../api/error-code.ts'
 import { type Endpoint } from '../api/endpoint.ts'
 import { type ReplicaKey } from '../api/quorum.ts'
 import { type VoterAddress } from '../record/control-record.ts'
@@ -47,7 +47,7 @@ export function planVoterChange(change: VoterChange, facts: VoterFacts): Outcome
   )
   if (voters.length - away.length >= next.value.majorityCount()) return next
   const ids = names(away.map(({ nodeId }) => nodeId))
-  return refuse(
+  return reject(
     'OPERATION_NOT_ATTEMPTED',
     `The quorum would lose its majority: of the resulting ${voters.length} voters, ${ids} would be missing, down or lagging. Start or remove those nodes first.`,
   )
@@ -68,38 +68,38 @@ function planAdd(
   const alive = current.filter(({ keepsUp }) => keepsUp)
   const [chosen = current[0]] = alive
   const present = voters.ofNode(nodeId)
-  if (present !== undefined) return refuseSecondVote(present, chosen)
+  if (present !== undefined) return rejectSecondVote(present, chosen)
   if (chosen === undefined) {
     const which =
       change.directoryId === undefined ? '' : ` with the directory ${change.directoryId}`
-    return refuse(
+    return reject(
       'OPERATION_NOT_ATTEMPTED',
       `No node ${nodeId}${which} is replicating the metadata log. Start it first. To list the replicas, run: sluice quorum replication`,
     )
   }
   const unsure = replaced.find(({ fetches }) => fetches?.isOverdue === false)
   if (unsure !== undefined) {
-    return refuse(
+    return reject(
       'OPERATION_NOT_ATTEMPTED',
       `Node ${nodeId} may still be running with its former directory ${unsure.key.directoryId}. Retry shortly.`,
     )
   }
   if (alive.length > 1) {
     const ids = alive.map(({ key }) => key.directoryId).join(' and ')
-    return refuse(
+    return reject(
       'INVALID_REQUEST',
       `Several nodes have ID ${nodeId}. Specify the directory ID: ${ids}.`,
     )
   }
   const { key, endpoint } = chosen
   if (endpoint === undefined) {
-    return refuse(
+    return reject(
       'INVALID_REQUEST',
       `Node ${nodeId} is not a controller. Add controller to its process.roles, and configure a controller listener.`,
     )
   }
   if (!chosen.keepsUp || chosen.fetches?.isOverdue === true) {
-    return refuse(
+    return reject(
       'OPERATION_NOT_ATTEMPTED',
       `Node ${nodeId} has not caught up with the metadata log, or is down. To see its lag, run: sluice quorum replication`,
     )
@@ -113,10 +113,10 @@ function startedAfter({ fetches: later }: SeenReplica, { fetches: earlier }: See
 }
 
 /** A node has at most one vote, because its node ID could not distinguish two of its directories. */
-function refuseSecondVote(present: VoterAddress, chosen: SeenReplica | undefined): Refusal {
+function rejectSecondVote(present: VoterAddress, chosen: SeenReplica | undefined): Rejection {
   const { nodeId, directoryId } = present
-  if (chosen === undefined) return refuse('INVALID_REQUEST', `Node ${nodeId} is already a voter.`)
-  return refuse(
+  if (chosen === undefined) return reject('INVALID_REQUEST', `Node ${nodeId} is already a voter.`)
+  return reject(
     'INVALID_REQUEST',
     `Node ${nodeId} is still a voter with its former directory ${directoryId}. Remove that voter first: sluice quorum remove-voter ${nodeId}`,
   )
@@ -130,16 +130,16 @@ function planRemove(
   const present = voters.ofNode(nodeId)
   const ids = names(voters.voters.map((voter) => voter.nodeId))
   if (present === undefined) {
-    return refuse('INVALID_REQUEST', `Node ${nodeId} is not a voter; the voters are ${ids}.`)
+    return reject('INVALID_REQUEST', `Node ${nodeId} is not a voter; the voters are ${ids}.`)
   }
   if (!isMeant(change, present)) {
-    return refuse(
+    return reject(
       'INVALID_REQUEST',
       `The voter ${nodeId} has the directory ${present.directoryId}, not ${change.directoryId}.`,
     )
   }
   if (voters.voters.length === 1) {
-    return refuse(
+    return reject(
       'INVALID_REQUEST',
       `Node ${nodeId} is the only voter: add another one first, or the cluster would have no controller.`,
     )

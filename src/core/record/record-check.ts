@@ -6,7 +6,7 @@
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { baseOffset, maxTimestampMs, recordCount } from './batch-header.ts'
 import { headerCountMax, readHeaders, RecordCursor } from './batch-reader.ts'
-import { refuseClaim, tooOldAdvice, type ClaimRefusal } from './validate.ts'
+import { rejectBatch, tooOldAdvice, type BatchRejection } from './validate.ts'
 
 /** The topic's rules for individual records. */
 export interface RecordRules {
@@ -48,40 +48,40 @@ export class RecordCheck {
   }
 
   /** Validates up to `countMax` records. Returns `more` if records remain, `sound` if all are valid, or a rejection. */
-  step(countMax: number): 'more' | 'sound' | ClaimRefusal {
+  step(countMax: number): 'more' | 'sound' | BatchRejection {
     try {
       for (const end = this.#workCount + countMax; this.#workCount < end;) {
         if (!this.#cursor.next()) return this.#end()
-        const refused = this.#record()
-        if (refused !== undefined) return refused
+        const rejected = this.#record()
+        if (rejected !== undefined) return rejected
       }
       return 'more'
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
       const message = `is malformed at record ${this.#seen}: ${cause.message}`
-      return refuseClaim('INVALID_RECORD', `${message}; re-encode it`)
+      return rejectBatch('INVALID_RECORD', `${message}; re-encode it`)
     }
   }
 
-  #record(): ClaimRefusal | undefined {
+  #record(): BatchRejection | undefined {
     const { bytes, offset, timestampMs, keyBytes, headersAt, recordEnd } = this.#cursor
     const lacksKey = this.#rules.needsKeys && keyBytes < 0
     if (lacksKey && this.#withoutKey.length < toldCountMax) this.#withoutKey.push(this.#seen)
     if (offset !== this.#baseOffset + this.#seen) {
       const found = `record ${this.#seen} has offset delta ${offset - this.#baseOffset}`
-      return refuseClaim(
+      return rejectBatch(
         'INVALID_RECORD',
         `has invalid record offsets, ${found}: number them from 0`,
       )
     }
     if (timestampMs !== -1 && timestampMs < this.#rules.timestampMinMs) {
       const found = `has timestamp ${timestampMs} in record ${this.#seen}, too far in the past`
-      return refuseClaim('INVALID_TIMESTAMP', `${found}: ${tooOldAdvice}`)
+      return rejectBatch('INVALID_TIMESTAMP', `${found}: ${tooOldAdvice}`)
     }
     const headerCount = readHeaders(bytes, headersAt, recordEnd, headerCountMax + 1).length
     if (headerCount > headerCountMax) {
       const found = `has more than ${headerCountMax} headers in record ${this.#seen}`
-      return refuseClaim('INVALID_RECORD', `${found}: send fewer`)
+      return rejectBatch('INVALID_RECORD', `${found}: send fewer`)
     }
     this.#workCount += 1 + Math.floor(headerCount / headersPerRecord)
     if (timestampMs > this.#maxMs) this.#maxMs = timestampMs
@@ -89,15 +89,15 @@ export class RecordCheck {
     return undefined
   }
 
-  #end(): 'sound' | ClaimRefusal {
+  #end(): 'sound' | BatchRejection {
     const [first] = this.#withoutKey
     if (first !== undefined) {
       const message = `has no key in record ${first}: a compacted topic requires a key`
-      return { ...refuseClaim('INVALID_RECORD', message), wrongRecords: this.#withoutKey }
+      return { ...rejectBatch('INVALID_RECORD', message), wrongRecords: this.#withoutKey }
     }
     if (this.#maxMs === this.#claimedMaxMs || this.#count === 0) return 'sound'
     const found = `its header says ${this.#claimedMaxMs}, its records ${this.#maxMs}`
-    return refuseClaim(
+    return rejectBatch(
       'INVALID_TIMESTAMP',
       `has an incorrect max timestamp, ${found}: correct the header`,
     )

@@ -22,7 +22,7 @@ import {
 import { inflatedBytesMax } from './compression.ts'
 
 /** Why produced batches are rejected. Nothing was appended. */
-export interface ClaimRefusal {
+export interface BatchRejection {
   readonly ok: false
   readonly code:
     | 'CORRUPT_MESSAGE'
@@ -63,20 +63,20 @@ export const tooOldAdvice = 'correct the producer’s clock or raise message.tim
 export function validateClaim(
   bytes: Uint8Array,
   limits: ClaimLimits,
-): ClaimedBatches | ClaimRefusal {
+): ClaimedBatches | BatchRejection {
   if (bytes.length === 0)
-    return refuseClaim('INVALID_RECORD', 'no batch was sent: send at least one')
+    return rejectBatch('INVALID_RECORD', 'no batch was sent: send at least one')
   let records = 0
   let batches = 0
   for (let at = 0; at < bytes.length; at += batchBytes(bytes, at)) {
     batches += 1
     if (batches > batchCountMax) {
       const message = `more than ${batchCountMax} batches were sent for one partition: send fewer in one request`
-      return refuseClaim('INVALID_RECORD', message)
+      return rejectBatch('INVALID_RECORD', message)
     }
-    const refused = validateOne(bytes, at, limits)
-    if (refused !== undefined) {
-      return refuseClaim(refused.code, `${batchName(batches, at)} ${refused.message}`)
+    const rejected = validateOne(bytes, at, limits)
+    if (rejected !== undefined) {
+      return rejectBatch(rejected.code, `${batchName(batches, at)} ${rejected.message}`)
     }
     records += recordCount(bytes, at)
   }
@@ -88,24 +88,28 @@ export function batchName(number: number, at: number): string {
   return `batch ${number} (at byte ${at})`
 }
 
-export function refuseClaim(code: ClaimRefusal['code'], message: string): ClaimRefusal {
+export function rejectBatch(code: BatchRejection['code'], message: string): BatchRejection {
   return { ok: false, code, message }
 }
 
-function validateOne(bytes: Uint8Array, at: number, limits: ClaimLimits): ClaimRefusal | undefined {
+function validateOne(
+  bytes: Uint8Array,
+  at: number,
+  limits: ClaimLimits,
+): BatchRejection | undefined {
   const { batchBytesMax } = limits
   const wrong = verifyBatch(bytes, at)
   if (wrong === unknownCodec) {
     const known = 'use none, gzip, snappy, lz4 or zstd'
-    return refuseClaim('UNSUPPORTED_COMPRESSION_TYPE', `has an unknown codec; ${known}`)
+    return rejectBatch('UNSUPPORTED_COMPRESSION_TYPE', `has an unknown codec; ${known}`)
   }
   if (wrong !== undefined) {
     const next = 're-encode it; if that also fails, check for corruption in transit'
-    return refuseClaim('CORRUPT_MESSAGE', `is not a valid record batch: ${wrong}; ${next}`)
+    return rejectBatch('CORRUPT_MESSAGE', `is not a valid record batch: ${wrong}; ${next}`)
   }
   const length = batchBytes(bytes, at)
   if (length > batchBytesMax) {
-    return refuseClaim(
+    return rejectBatch(
       'MESSAGE_TOO_LARGE',
       `has ${length} bytes, but max.message.bytes is ${batchBytesMax}: send smaller batches or raise the limit`,
     )
@@ -113,7 +117,7 @@ function validateOne(bytes: Uint8Array, at: number, limits: ClaimLimits): ClaimR
   const count = recordCount(bytes, at)
   if (count < 1 || lastOffset(bytes, at) - baseOffset(bytes, at) !== count - 1) {
     const span = lastOffset(bytes, at) - baseOffset(bytes, at) + 1
-    return refuseClaim(
+    return rejectBatch(
       'INVALID_RECORD',
       `holds ${count} records over ${span} offsets: number its records from 0 without a gap`,
     )
@@ -121,28 +125,28 @@ function validateOne(bytes: Uint8Array, at: number, limits: ClaimLimits): ClaimR
   const countMax = compression(bytes, at) === 'none' ? length - batchHeaderBytes : inflatedBytesMax
   if (count * recordBytesMin > countMax) {
     const message = `claims ${count} records in ${length} bytes: correct the record count`
-    return refuseClaim('INVALID_RECORD', message)
+    return rejectBatch('INVALID_RECORD', message)
   }
   return validateMarks(bytes, at) ?? validateTimes(bytes, at, limits)
 }
 
 /** Rejects attributes that only brokers may set, and producer IDs that no cluster allocates. */
-function validateMarks(bytes: Uint8Array, at: number): ClaimRefusal | undefined {
+function validateMarks(bytes: Uint8Array, at: number): BatchRejection | undefined {
   if (isControl(bytes, at)) {
     const own = 'which only brokers can write: clear that bit'
-    return refuseClaim('INVALID_RECORD', `is marked as a control batch, ${own}`)
+    return rejectBatch('INVALID_RECORD', `is marked as a control batch, ${own}`)
   }
   if (isTransactional(bytes, at) && producerId(bytes, at) < 0) {
     const next = 'call InitProducerId first'
-    return refuseClaim('INVALID_RECORD', `is transactional but has no producer ID: ${next}`)
+    return rejectBatch('INVALID_RECORD', `is transactional but has no producer ID: ${next}`)
   }
   if (deleteHorizonMs(bytes, at) !== undefined) {
     const own = 'which only compaction sets: clear that bit'
-    return refuseClaim('INVALID_RECORD', `has a delete horizon, ${own}`)
+    return rejectBatch('INVALID_RECORD', `has a delete horizon, ${own}`)
   }
   if (!Number.isSafeInteger(producerId(bytes, at))) {
     const next = 'request one with InitProducerId'
-    return refuseClaim('INVALID_RECORD', `has a producer ID that was never allocated: ${next}`)
+    return rejectBatch('INVALID_RECORD', `has a producer ID that was never allocated: ${next}`)
   }
   return undefined
 }
@@ -151,17 +155,17 @@ function validateTimes(
   bytes: Uint8Array,
   at: number,
   { timestampMinMs, timestampMaxMs }: ClaimLimits,
-): ClaimRefusal | undefined {
+): BatchRejection | undefined {
   const first = baseTimestampMs(bytes, at)
   const greatest = maxTimestampMs(bytes, at)
   if (hasLogAppendTime(bytes, at) || !isTimestamp(first) || !isTimestamp(greatest)) {
     const next = 'send CreateTime in ms since the Unix epoch, or -1'
-    return refuseClaim('INVALID_TIMESTAMP', `has an invalid timestamp or timestamp type: ${next}`)
+    return rejectBatch('INVALID_TIMESTAMP', `has an invalid timestamp or timestamp type: ${next}`)
   }
   const latest = Math.max(first, greatest)
   if (latest > timestampMaxMs) {
     const next = 'correct the producer’s clock or raise message.timestamp.after.max.ms'
-    return refuseClaim(
+    return rejectBatch(
       'INVALID_TIMESTAMP',
       `has timestamp ${latest}, too far in the future: ${next}`,
     )
@@ -169,7 +173,7 @@ function validateTimes(
   const earliest = Math.min(first, greatest)
   if (earliest !== -1 && earliest < timestampMinMs) {
     const found = `has timestamp ${earliest}, too far in the past`
-    return refuseClaim('INVALID_TIMESTAMP', `${found}: ${tooOldAdvice}`)
+    return rejectBatch('INVALID_TIMESTAMP', `${found}: ${tooOldAdvice}`)
   }
   return undefined
 }

@@ -45,11 +45,11 @@ export function checkReplicaFetch(
   if (verdict === 'UNKNOWN_LEADER_EPOCH') return { type: 'later' }
   if (verdict !== 'right' || leader === undefined) {
     const code = verdict === 'FENCED_LEADER_EPOCH' ? verdict : 'NOT_LEADER_OR_FOLLOWER'
-    return refusal(code, `this broker is not the leader in epoch ${position.leaderEpoch}`)
+    return reject(code, `this broker is not the leader in epoch ${position.leaderEpoch}`)
   }
   if (!leader.registration().replicas.includes(fetcher.replicaId)) return { type: 'later' }
   if (leader.isStale(fetcher.replicaId, fetcher.brokerEpoch)) {
-    return refusal('FENCED_REPLICA', `broker epoch ${fetcher.brokerEpoch} has been superseded`)
+    return reject('FENCED_REPLICA', `broker epoch ${fetcher.brokerEpoch} has been superseded`)
   }
   return checkPosition(log, fetch, leader)
 }
@@ -61,22 +61,22 @@ function checkPosition(
 ): FetchVerdict {
   const { fetchOffset, lastFetchedEpoch } = position
   const [start, end] = [log.startOffset(), log.endOffset()]
-  if (fetchOffset < start) return refusal('OFFSET_OUT_OF_RANGE', `the log starts at ${start}`)
+  if (fetchOffset < start) return reject('OFFSET_OUT_OF_RANGE', `the log starts at ${start}`)
   if (fetchOffset === start) {
     // The records before the log start offset are deleted, so only the epoch at that offset can reveal a divergence.
     const epoch = log.epochs().epochAt(start)
     if (lastFetchedEpoch === undefined || lastFetchedEpoch === epoch) return { type: 'serve' }
     if (epoch !== undefined && epoch < lastFetchedEpoch)
-      return refusal('OFFSET_OUT_OF_RANGE', `the log continues in epoch ${epoch} at that offset`)
-    return refusalOfUnproven(start, { position, fetcher }, leader) ?? { type: 'serve' }
+      return reject('OFFSET_OUT_OF_RANGE', `the log continues in epoch ${epoch} at that offset`)
+    return rejectUnverifiable(start, { position, fetcher }, leader) ?? { type: 'serve' }
   }
   if (lastFetchedEpoch === undefined) {
-    if (fetchOffset > end) return refusal('OFFSET_OUT_OF_RANGE', `the log ends at ${end}`)
+    if (fetchOffset > end) return reject('OFFSET_OUT_OF_RANGE', `the log ends at ${end}`)
     // An empty log has no epoch to compare, so after an unclean election it could hide a gap. A position that was
     // accepted once stays valid, because the leader may be about to add the replica to the ISR on that basis.
     const wasTaken = leader.follower(fetcher.replicaId)?.durableOffset === fetchOffset
     if (wasTaken || leader.countsOn(fetcher.replicaId)) return { type: 'serve' }
-    return refusal(
+    return reject(
       'OFFSET_OUT_OF_RANGE',
       `an empty replica must start at the log start offset, ${start}`,
     )
@@ -84,7 +84,7 @@ function checkPosition(
   const agreed = log.epochs().endOffsetFor(lastFetchedEpoch, end)
   if (agreed === undefined) {
     const diverging = { type: 'diverging', epoch: lastFetchedEpoch, endOffset: start } as const
-    return refusalOfUnproven(start, { position, fetcher }, leader) ?? diverging
+    return rejectUnverifiable(start, { position, fetcher }, leader) ?? diverging
   }
   if (agreed.epoch === lastFetchedEpoch && fetchOffset <= agreed.endOffset) return { type: 'serve' }
   return { type: 'diverging', ...agreed }
@@ -95,7 +95,7 @@ function checkPosition(
  * Those records can no longer be compared, but they are part of the follower's producer state. If it became leader, it
  * would treat a retry of one of them as a duplicate.
  */
-function refusalOfUnproven(
+function rejectUnverifiable(
   start: Offset,
   { position, fetcher: { replicaId } }: AskingFollower,
   leader: Leader,
@@ -109,7 +109,7 @@ function refusalOfUnproven(
     leader.follower(replicaId)?.durableOffset === start ||
     leader.countsOn(replicaId)
   if (isProven) return undefined
-  return refusal('OFFSET_OUT_OF_RANGE', `the records before ${start} cannot be compared`)
+  return reject('OFFSET_OUT_OF_RANGE', `the records before ${start} cannot be compared`)
 }
 
 /** The offset to which a follower truncates for a diverging epoch. The next fetch may reveal an earlier divergence. */
@@ -119,6 +119,6 @@ export function planTruncation(log: LogView, diverging: EpochEnd): Offset {
   return ownEnd < diverging.endOffset ? ownEnd : diverging.endOffset
 }
 
-function refusal(code: ErrorCode, message: string): FetchVerdict {
+function reject(code: ErrorCode, message: string): FetchVerdict {
   return { type: 'refuse', code, message }
 }

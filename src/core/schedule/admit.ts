@@ -6,7 +6,7 @@
  */
 import { ByteWriter, concatBytes, MalformedBytesError } from '../../base/bytes.ts'
 import { epoch, offset, partitionIndex, type Offset } from '../../base/id.ts'
-import { refuse, type Outcome } from '../api/error-code.ts'
+import { reject, type Outcome } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { wishOf } from '../api/scheduled.ts'
 import {
@@ -44,10 +44,10 @@ export function admit(batches: Uint8Array, admission: Admission): Outcome<Uint8A
   } catch (cause) {
     if (cause instanceof TooManyItemsError) {
       const message = `more than ${requestItemCountMax} scheduled records and headers were sent for one partition: send fewer in one request`
-      return refuse('INVALID_RECORD', message)
+      return reject('INVALID_RECORD', message)
     }
     if (!(cause instanceof MalformedBytesError)) throw cause
-    return refuse('INVALID_RECORD', `a record cannot be decoded (${cause.message}): re-encode it`)
+    return reject('INVALID_RECORD', `a record cannot be decoded (${cause.message}): re-encode it`)
   }
 }
 
@@ -84,21 +84,21 @@ function entryOf(record: RecordView, { judge, sender, now }: Admission): Outcome
   const wish = wishOf(first)
   if (wish === undefined || wish.ms < 0) {
     const message = `${scheduledTopic} accepts only scheduled records: send records to their target topic, with deliverAtMs or delayMs`
-    return refuse('INVALID_TOPIC_EXCEPTION', message)
+    return reject('INVALID_TOPIC_EXCEPTION', message)
   }
   if (wish.metadataOffset > judge.image.offset)
-    return refuse(
+    return reject(
       'NOT_READY',
       `this broker’s metadata for ${wish.topic} is older than the producer’s`,
     )
   const topic = judge.writable(sender, wish.topic)
   if (!topic.ok) return topic
   if (topic.value.partitions[wish.partition] === undefined)
-    return refuse('INVALID_RECORD', `${wish.topic} has no partition ${wish.partition}`)
+    return reject('INVALID_RECORD', `${wish.topic} has no partition ${wish.partition}`)
   const waitMs = wish.kind === 'delay' ? wish.ms : Math.max(0, wish.ms - now.timeOfDayMs)
   if (waitMs > judge.delayMsMax()) {
     const message = `a record for ${wish.topic} is due in ${waitMs} ms (${Math.round(waitMs / dayMs)} days), but scheduled.delay.max.ms is ${judge.delayMsMax()}: use a shorter delay or raise the limit`
-    return refuse('INVALID_RECORD', message)
+    return reject('INVALID_RECORD', message)
   }
   const entry: Entry = {
     topicId: topic.value.id,
@@ -115,5 +115,5 @@ function entryOf(record: RecordView, { judge, sender, now }: Admission): Outcome
     value: record.value(),
     headers,
   }
-  return judge.recordRefusal(entry, now.timeOfDayMs + waitMs) ?? { ok: true, value: entry }
+  return judge.validateRecord(entry, now.timeOfDayMs + waitMs) ?? { ok: true, value: entry }
 }

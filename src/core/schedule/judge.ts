@@ -5,14 +5,14 @@
  */
 import { partitionIndex } from '../../base/id.ts'
 import { type Authorizer } from '../access/authorizer.ts'
-import { refuse, type Outcome, type Refusal } from '../api/error-code.ts'
+import { reject, type Outcome, type Rejection } from '../api/error-code.ts'
 import { isInternalTopic } from '../api/internal-topics.ts'
 import { partitionOfKey } from '../client/murmur2.ts'
 import { dynamicSetting, topicConfig, type ConfigViewer } from '../config/effective-config.ts'
 import { validationKeys } from '../config/schema-settings.ts'
 import { isCompacted, type TopicConfig } from '../config/topic-settings.ts'
 import { type MetadataImage, type TopicImage } from '../metadata/image/image.ts'
-import { refuseCopy } from '../metadata/image/read-only.ts'
+import { rejectMirrorWrite } from '../metadata/image/read-only.ts'
 import { keepsSchemas } from '../metadata/schemas-topic.ts'
 import { batchHeaderBytes } from '../record/batch-header.ts'
 import { recordBytesMax } from '../record/batch-writer.ts'
@@ -48,47 +48,47 @@ export class Judge {
   }
 
   /** Returns the denial if the caller lacks this permission on the topic. */
-  rightRefusal(caller: Sender, operation: AskedOperation, topic: string): Refusal | undefined {
+  authorize(caller: Sender, operation: AskedOperation, topic: string): Rejection | undefined {
     const access = this.#facts.authorizer?.accessOf(caller.principal, caller.peer)
     if (access === undefined) return undefined
     const id = this.image.topicIds.get(topic)
-    if (id !== undefined) return access.refusalAt(operation, id)
-    return access.refusal(operation, { type: 'topic', name: topic })
+    if (id !== undefined) return access.denialByTopicId(operation, id)
+    return access.denial(operation, { type: 'topic', name: topic })
   }
 
   /** Resolves a topic name, provided that the caller may write to the topic. */
   writable(caller: Sender, name: string): Outcome<TopicImage> {
-    const refusal = this.rightRefusal(caller, 'write', name)
-    if (refusal !== undefined) return refusal
+    const rejection = this.authorize(caller, 'write', name)
+    if (rejection !== undefined) return rejection
     if (isInternalTopic(name) || keepsSchemas(this.image, name))
-      return refuse('INVALID_RECORD', `${name} is an internal topic that only brokers can write to`)
+      return reject('INVALID_RECORD', `${name} is an internal topic that only brokers can write to`)
     const id = this.image.topicIds.get(name)
     const topic = id === undefined ? undefined : this.image.topics.get(id)
     if (topic === undefined)
-      return refuse('INVALID_RECORD', `there is no topic ${name}: create it first`)
+      return reject('INVALID_RECORD', `there is no topic ${name}: create it first`)
     // A mirror topic that is being promoted will accept records shortly, and the delivery waits for that.
-    const copy = refuseCopy(this.image, topic.id)
-    if (copy?.code === 'POLICY_VIOLATION') return refuse('INVALID_RECORD', copy.message)
+    const copy = rejectMirrorWrite(this.image, topic.id)
+    if (copy?.code === 'POLICY_VIOLATION') return reject('INVALID_RECORD', copy.message)
     return { ok: true, value: topic }
   }
 
   /**
    * Returns the reason that the entry's topic would reject its record at the wall-clock time `atMs`, if there is one.
    */
-  recordRefusal(entry: Entry, atMs: number): Refusal | undefined {
+  validateRecord(entry: Entry, atMs: number): Rejection | undefined {
     const { topic, key, timestampMs } = entry
     const config = this.config(topic)
     const bytesMax = config['max.message.bytes']
     if (batchHeaderBytes + recordBytesMax(key, entry.value, entry.headers) > bytesMax) {
       const message = `a record for ${topic} exceeds its max.message.bytes, ${bytesMax}, before compression: send a smaller record or raise the limit`
-      return refuse('MESSAGE_TOO_LARGE', message)
+      return reject('MESSAGE_TOO_LARGE', message)
     }
     if (key === undefined && isCompacted(config))
-      return refuse('INVALID_RECORD', `${topic} is compacted and requires a key in every record`)
+      return reject('INVALID_RECORD', `${topic} is compacted and requires a key in every record`)
     const side = sideWithoutSchema(entry, config)
     if (side !== undefined) {
       const message = `a record for ${topic} has a ${side} without a schema ID, which the topic requires (${validationKeys[side]})`
-      return refuse('INVALID_RECORD', message)
+      return reject('INVALID_RECORD', message)
     }
     if (timestampMs === -1 || config['message.timestamp.type'] === 'LogAppendTime') return undefined
     const behindMs = config['message.timestamp.before.max.ms']
@@ -96,29 +96,29 @@ export class Judge {
     if (!isOld && timestampMs <= atMs + config['message.timestamp.after.max.ms']) return undefined
     const setting = `message.timestamp.${isOld ? 'before' : 'after'}.max.ms`
     const message = `the timestamp of a record is too far from its delivery time for ${topic}: omit the timestamp, or raise ${setting}`
-    return refuse('INVALID_TIMESTAMP', message)
+    return reject('INVALID_TIMESTAMP', message)
   }
 
   /** Returns the reason to dead-letter a due entry, or undefined if it can be delivered. */
   deathOf(entry: Entry, timeOfDayMs: number): string | undefined {
     if (!this.image.topics.has(entry.topicId)) return goneReason(this.image, entry.topic)
-    const refusal =
-      this.rightRefusal(entry, 'write', entry.topic) ?? this.recordRefusal(entry, timeOfDayMs)
-    return refusal?.message
+    const rejection =
+      this.authorize(entry, 'write', entry.topic) ?? this.validateRecord(entry, timeOfDayMs)
+    return rejection?.message
   }
 
   /**
    * Authorizes a cancellation or retry. It is allowed for the entry's sender and for any principal that may delete
    * records from the topic.
    */
-  changeRefusal(caller: Sender, entry: Entry): Refusal | undefined {
+  authorizeChange(caller: Sender, entry: Entry): Rejection | undefined {
     if (caller.principal === entry.principal) return undefined
-    const refusal = this.rightRefusal(caller, 'delete', entry.topic)
-    if (refusal === undefined || this.rightRefusal(caller, 'describe', entry.topic) === undefined)
-      return refusal
+    const rejection = this.authorize(caller, 'delete', entry.topic)
+    if (rejection === undefined || this.authorize(caller, 'describe', entry.topic) === undefined)
+      return rejection
     // Do not name the topic: entry IDs are easy to guess, and the caller may not be allowed to know that it exists.
-    return refuse(
-      refusal.code,
+    return reject(
+      rejection.code,
       `${caller.principal} has no permissions on the topic of this record`,
     )
   }
@@ -130,8 +130,8 @@ export class Judge {
   retried(caller: Sender, entry: Entry, timeOfDayMs: number): Outcome<Entry> {
     const found = this.writable(caller, entry.topic)
     if (!found.ok) return found
-    const refusal = this.recordRefusal(entry, timeOfDayMs)
-    if (refusal !== undefined) return refusal
+    const rejection = this.validateRecord(entry, timeOfDayMs)
+    if (rejection !== undefined) return rejection
     const { id: topicId, partitions } = found.value
     const { key } = entry
     // A recreated topic may have a different partition count.

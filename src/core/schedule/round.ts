@@ -11,7 +11,7 @@
  */
 import { assert } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
-import { type ItemError, type Refusal } from '../api/error-code.ts'
+import { type ItemError, type Rejection } from '../api/error-code.ts'
 import { type ChangeScheduledRequest, type ScheduledChange } from '../api/scheduled.ts'
 import {
   decodeEntry,
@@ -90,8 +90,8 @@ export class Round {
     this.#entryBytes += bytes.length
     const entry = decodeEntry(bytes)
     if (topic !== undefined && topic !== entry.topic) return { isDone: false }
-    const refusal = this.#judge.changeRefusal(caller, entry)
-    if (refusal !== undefined) return { isDone: false, error: itemErrorOf(refusal) }
+    const rejection = this.#judge.authorizeChange(caller, entry)
+    if (rejection !== undefined) return { isDone: false, error: itemErrorOf(rejection) }
     if (this.#schedule.shipments.get(targetKey(entry))?.ids.includes(id) === true)
       return { isDone: false }
     if (sparesDoubtful === true && isInDoubt(entry))
@@ -194,6 +194,6 @@ function doubtError({ topic }: Entry): ItemError {
   return { code: 'UNKNOWN_OUTCOME', message }
 }
 
-function itemErrorOf({ code, message }: Refusal): ItemError {
+function itemErrorOf({ code, message }: Rejection): ItemError {
   return { code, message }
 }

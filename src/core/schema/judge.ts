@@ -5,7 +5,7 @@
  */
 import { toBase64 } from '../../base/base64.ts'
 import { unreachable } from '../../base/assert.ts'
-import { type Outcome, refuse } from '../api/error-code.ts'
+import { type Outcome, reject } from '../api/error-code.ts'
 import { type SchemaType } from '../api/schemas.ts'
 import { avroBreakages } from './avro/compatibility.ts'
 import { avroForms } from './avro/forms.ts'
@@ -32,7 +32,7 @@ export function judge(question: Question): Outcome<Verdict> {
   } catch (cause) {
     if (!(cause instanceof SchemaError)) throw cause
     const of = 'schema' in question ? `${question.schema.type} ` : ''
-    return refuse('INVALID_SCHEMA', `The ${of}schema is invalid: ${cause.message}.`)
+    return reject('INVALID_SCHEMA', `The ${of}schema is invalid: ${cause.message}.`)
   }
 }
 

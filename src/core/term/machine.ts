@@ -4,7 +4,7 @@
  * `engine/state-machine` appends, replays, waits for the commit and responds.
  */
 import { type Offset } from '../../base/id.ts'
-import { type Refusal } from '../api/error-code.ts'
+import { type Rejection } from '../api/error-code.ts'
 
 /**
  * A record in a state machine's log. Compaction keeps the newest record of each key. A record without a value is a
@@ -26,7 +26,7 @@ export type Decision<R, T> =
       readonly records: readonly R[]
       readonly reply: (baseOffset: Offset) => T
     }
-  | Refusal
+  | Rejection
 
 /** Creates a decision whose response does not depend on the records' offsets. */
 export function decided<R, T>(records: readonly R[], reply: T): Decision<R, T> {

@@ -27,7 +27,7 @@ export function planPartitions(
   const open = new Set(topology.internalTopics.map(({ name }) => name))
   for (const name of counts.keys()) open.delete(name)
   for (let isMoving = true; isMoving;) {
-    refuseMismatch(topology.coPartitions, counts)
+    checkCopartitioning(topology.coPartitions, counts)
     isMoving =
       matchOthers(topology.coPartitions, counts, open) || followSources(topology, counts, open)
   }
@@ -52,7 +52,7 @@ export function explicitCounts(topics: readonly InternalTopic[]): ReadonlyMap<st
 }
 
 /** Throws if co-partitioned topics are known to have different partition counts. */
-export function refuseMismatch(
+export function checkCopartitioning(
   coPartitions: readonly CoPartition[],
   counts: ReadonlyMap<string, number>,
 ): void {

@@ -4,7 +4,7 @@
  */
 import { describeAsText, describeAsMermaid } from './describe.ts'
 import { type CoPartition, type Graph, type GraphNode, type InternalTopic } from './graph.ts'
-import { explicitCounts, refuseMismatch } from './partitions.ts'
+import { explicitCounts, checkCopartitioning } from './partitions.ts'
 import { type SerdePair, type StoreSpec } from './stores/store.ts'
 import { TopologyError } from './topology-error.ts'
 
@@ -35,9 +35,9 @@ export class Topology {
 
   /** Called by `StreamsBuilder.build`. Throws `TopologyError` if the graph is invalid. */
   constructor(graph: Graph) {
-    refuseCycles(graph.nodes)
-    refuseSharedNames(graph.nodes)
-    refuseMismatch(graph.coPartitions, explicitCounts([...graph.internalTopics.values()]))
+    checkNoCycles(graph.nodes)
+    checkUniqueStoreNames(graph.nodes)
+    checkCopartitioning(graph.coPartitions, explicitCounts([...graph.internalTopics.values()]))
     this.nodes = [...graph.nodes]
     this.internalTopics = [...graph.internalTopics.values()]
     this.coPartitions = [...graph.coPartitions]
@@ -124,7 +124,7 @@ function connectedComponents(
   return [...found.values()]
 }
 
-function refuseCycles(nodes: readonly GraphNode[]): void {
+function checkNoCycles(nodes: readonly GraphNode[]): void {
   const done = new Set<GraphNode>()
   const visit = (node: GraphNode, path: readonly GraphNode[]): void => {
     if (path.includes(node)) {
@@ -140,7 +140,7 @@ function refuseCycles(nodes: readonly GraphNode[]): void {
   for (const node of nodes) visit(node, [])
 }
 
-function refuseSharedNames(nodes: readonly GraphNode[]): void {
+function checkUniqueStoreNames(nodes: readonly GraphNode[]): void {
   const owners = new Map<string, { readonly store: StoreSpec; readonly node: GraphNode }>()
   for (const node of nodes) {
     for (const store of node.stores()) {

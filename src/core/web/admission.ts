@@ -5,7 +5,7 @@
  */
 
 /** An HTTP error response. `code` is machine-readable, and `message` is for users. */
-export interface WebRefusal {
+export interface WebRejection {
   readonly status: number
   readonly code: string
   readonly message: string
@@ -50,11 +50,11 @@ const address = /^(?:\d{1,3}(?:\.\d{1,3}){3}|\[[\da-f:.]+\])$/
  * Denies DNS rebinding, cross-origin requests and framing. With `isPage`, a link on another site may open the page as a
  * top-level document, because the linking site cannot read it.
  */
-export function refusalOfPage(
+export function checkOrigin(
   rules: AdmissionRules,
   visit: Visit,
   isPage: boolean,
-): WebRefusal | undefined {
+): WebRejection | undefined {
   const host = visit.host.toLowerCase()
   const name = host.replace(/\.?(?::\d+)?$/, '')
   // TLS rules out DNS rebinding, because this node has no certificate for an attacker's host name.
@@ -91,7 +91,7 @@ export function anonymousRules(rules: AdmissionRules): AdmissionRules {
  * Denies a request for a local-only route that comes from another host or through a proxy. Credentials do not override
  * this check.
  */
-export function refusalOfRemote(visit: Visit): WebRefusal | undefined {
+export function checkLocalOnly(visit: Visit): WebRejection | undefined {
   if (visit.isLocal) return undefined
   return forbidden(
     'LOCAL_ONLY',
@@ -103,11 +103,11 @@ export function refusalOfRemote(visit: Visit): WebRefusal | undefined {
  * Denies a caller regardless of its password. `isExempt` means that the caller has the key printed at startup, or
  * requests a route that is open to all hosts.
  */
-export function refusalOfCaller(
+export function checkCaller(
   rules: AdmissionRules,
   visit: Visit,
   isInvited: boolean,
-): WebRefusal | undefined {
+): WebRejection | undefined {
   if (rules.needsCertificate && !visit.hasCertificate)
     return forbidden(
       'CERTIFICATE_REQUIRED',
@@ -127,6 +127,6 @@ export function refusalOfCaller(
   )
 }
 
-function forbidden(code: string, message: string): WebRefusal {
+function forbidden(code: string, message: string): WebRejection {
   return { status: 403, code, message }
 }

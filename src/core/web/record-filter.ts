@@ -10,7 +10,7 @@
  *     -key=ann             negates any term
  */
 import { MalformedBytesError, textOf } from '../../base/bytes.ts'
-import { type Outcome, refuse } from '../api/error-code.ts'
+import { type Outcome, reject } from '../api/error-code.ts'
 import { type RecordView } from '../record/batch-reader.ts'
 
 type Operator = ':' | '=' | '<' | '<=' | '>' | '>='
@@ -169,5 +169,5 @@ function numberOf(text: string): number {
 }
 
 function wrong(message: string): Outcome<never> {
-  return refuse('INVALID_REQUEST', message)
+  return reject('INVALID_REQUEST', message)
 }

@@ -3,7 +3,7 @@
  * budget has capacity. Every method whose request contains lists is decoded here, after grpc-js has delivered the
  * bytes.
  */
-import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { TooManyItemsError } from '../../core/api/request-limits.ts'
 import type { ConnectionItems, ItemBudget } from '../listener/item-budget.ts'
 import { malformedMessage } from './codec/frame.ts'
@@ -25,7 +25,7 @@ export interface AdmittedRequest<T> {
   readonly release: () => void
 }
 
-const throttled = refuse(
+const throttled = reject(
   'THROTTLED',
   'The node is busy with other large requests: retry, or send a smaller request.',
 )
@@ -43,7 +43,7 @@ export function admitRequest<T>(
     return { ok: true, value: { request, release: budget.take(connection, count) } }
   } catch (cause) {
     const what = cause instanceof TooManyItemsError ? 'Request too large' : 'Not a request'
-    return refuse('INVALID_REQUEST', `${what}: ${malformedMessage(cause)}.`)
+    return reject('INVALID_REQUEST', `${what}: ${malformedMessage(cause)}.`)
   }
 }
 

@@ -8,7 +8,7 @@
  */
 import { type ClientDuplexStream, status, type StatusObject } from '@grpc/grpc-js'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type HelloAnswer } from '../../core/api/hello.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
@@ -83,7 +83,7 @@ export class CallerStream<A extends ApiName> {
     const frame = requestFrame(mapping, { correlationId, timeoutMs, request })
     if (frame.length > frameBytesMax) {
       const sentence = `The request has ${frame.length} bytes; the frame limit is ${frameBytesMax}.`
-      return refuse('MESSAGE_TOO_LARGE', sentence)
+      return reject('MESSAGE_TOO_LARGE', sentence)
     }
     if (!this.#hasRoom(frame.length)) throw this.#overloaded()
     this.#lastId = correlationId
@@ -171,10 +171,10 @@ export class CallerStream<A extends ApiName> {
     for (const waiting of this.#waiting.takeAll()) {
       if (ended.code === status.UNIMPLEMENTED) {
         const sentence = `${target.host}:${target.port} does not serve ${mapping.service}.${mapping.method}.`
-        waiting.settle(refuse('UNSUPPORTED_VERSION', sentence))
+        waiting.settle(reject('UNSUPPORTED_VERSION', sentence))
       } else if (waiting.frameBytes === longBytes) {
         const sentence = `The request has ${longBytes} bytes, more than ${target.host}:${target.port} accepts.`
-        waiting.settle(refuse('MESSAGE_TOO_LARGE', sentence))
+        waiting.settle(reject('MESSAGE_TOO_LARGE', sentence))
       } else waiting.settle(fault)
     }
     owner.ended(fault, ended.code)

@@ -16,7 +16,7 @@ import {
   status,
 } from '@grpc/grpc-js'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { type Outcome, type Refusal, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, type Rejection, reject } from '../../core/api/error-code.ts'
 import { type HelloAnswer } from '../../core/api/hello.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
@@ -37,7 +37,7 @@ import {
   readLoginAnswer,
   writeLogin,
 } from './login/login-messages.ts'
-import { helloAnswerKey, helloKey, helloRefusalKey, sessionKey } from './metadata-keys.ts'
+import { helloAnswerKey, helloKey, helloRejectionKey, sessionKey } from './metadata-keys.ts'
 import { honestWrites, type OutgoingFrames } from './outgoing-frames.ts'
 import { callerCredentials } from './caller-credentials.ts'
 import { breaksConnection, type CallTarget, faultOf, tooLongBytes } from './status.ts'
@@ -78,15 +78,17 @@ export class Connection {
     this.#options = options
     const { host, port, role } = options.connect
     const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
-    let ifRefused: string | undefined
+    let suspectedTlsFailure: string | undefined
     const distrust = ({ code }: TransportFault): string | undefined =>
-      this.#hasHeard ? undefined : (this.#distrust ?? (code === 'refused' ? ifRefused : undefined))
+      this.#hasHeard
+        ? undefined
+        : (this.#distrust ?? (code === 'refused' ? suspectedTlsFailure : undefined))
     this.#target = { host, port, distrust }
     const failed = (sentence: string): void => {
       this.#distrust ??= sentence
     }
     const mayFail = (sentence: string): void => {
-      ifRefused = sentence
+      suspectedTlsFailure = sentence
     }
     const tls = options.tls && { ...options.tls, host, port, failed, mayFail }
     const made = callerCredentials({ isQuiet: role === 'client', tls })
@@ -276,7 +278,7 @@ export class Connection {
     error: ServiceError | null,
     requestBytes: number,
     promise: {
-      readonly resolve: (refusal: Refusal) => void
+      readonly resolve: (rejection: Rejection) => void
       readonly reject: (fault: TransportFault) => void
     },
   ): void {
@@ -287,10 +289,10 @@ export class Connection {
       promise.reject(this.#fault)
     } else if (ended.code === status.UNIMPLEMENTED) {
       const sentence = `${at} does not serve ${mapping.service}.${mapping.method}.`
-      promise.resolve(refuse('UNSUPPORTED_VERSION', sentence))
+      promise.resolve(reject('UNSUPPORTED_VERSION', sentence))
     } else if (tooLongBytes(ended) === requestBytes) {
       const sentence = `The request has ${requestBytes} bytes, more than ${at} accepts.`
-      promise.resolve(refuse('MESSAGE_TOO_LARGE', sentence))
+      promise.resolve(reject('MESSAGE_TOO_LARGE', sentence))
     } else {
       const fault = faultOf(ended, target)
       promise.reject(fault)
@@ -323,12 +325,12 @@ export class Connection {
     metadata: Metadata,
   ): TransportFault | undefined {
     const answer = metadata.get(helloAnswerKey)[0]
-    const refusal = metadata.get(helloRefusalKey)[0]
+    const rejection = metadata.get(helloRejectionKey)[0]
     const { host, port } = this.#options.connect
     if (Buffer.isBuffer(answer)) this.#heard(readHelloAnswer(mapping.file, answer))
     else this.#heard(undefined)
-    if (refusal === undefined) return undefined
-    return new TransportFault('rejected', `${host}:${port}: ${refusal.toString()}`)
+    if (rejection === undefined) return undefined
+    return new TransportFault('rejected', `${host}:${port}: ${rejection.toString()}`)
   }
 
   #heard(answer: HelloAnswer | undefined): void {

@@ -2,7 +2,7 @@
  * Validates the Hello that opens a stream or accompanies a unary call. The cluster IDs must match, and both sides must
  * support a common protocol version.
  */
-import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type Hello, type HelloAnswer, protocolVersions } from '../../core/api/hello.ts'
 import { fitsKafkaString, stringBytesMax } from '../../core/api/request-limits.ts'
 import { type ClusterId, type NodeId } from '../../base/id.ts'
@@ -18,18 +18,18 @@ export function greet(hello: Hello, { clusterId, nodeId }: AnsweringNode): Outco
     const sentence =
       `Node ${nodeId} belongs to cluster ${clusterId}, the caller to ${hello.clusterId}: ` +
       'check the address, or the directory that the caller was formatted with.'
-    return refuse('INCONSISTENT_CLUSTER_ID', sentence)
+    return reject('INCONSISTENT_CLUSTER_ID', sentence)
   }
   if (!fitsKafkaString(hello.clientId)) {
     const sentence = `The client ID is longer than ${stringBytesMax} bytes: use a shorter one.`
-    return refuse('INVALID_REQUEST', sentence)
+    return reject('INVALID_REQUEST', sentence)
   }
   const protocol = Math.min(hello.protocolMax, protocolVersions.max)
   if (protocol < Math.max(hello.protocolMin, protocolVersions.min)) {
     const sentence =
       `Node ${nodeId} speaks protocol ${protocolVersions.min} to ${protocolVersions.max}, ` +
       `the caller ${hello.protocolMin} to ${hello.protocolMax}: upgrade the older of the two.`
-    return refuse('UNSUPPORTED_VERSION', sentence)
+    return reject('UNSUPPORTED_VERSION', sentence)
   }
   return { ok: true, value: { clusterId, nodeId, protocol, features: [] } }
 }

@@ -7,7 +7,7 @@ export const helloKey = 'sluice-hello-bin'
 export const helloAnswerKey = 'sluice-hello-answer-bin'
 
 /** The reason why the server rejected the Hello, in UTF-8. */
-export const helloRefusalKey = 'sluice-hello-refusal-bin'
+export const helloRejectionKey = 'sluice-hello-refusal-bin'
 
 /** The session ID of a client that has authenticated on this connection. */
 export const sessionKey = 'sluice-session'

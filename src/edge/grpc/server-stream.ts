@@ -10,7 +10,7 @@
  */
 import { type ServerDuplexStream } from '@grpc/grpc-js'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type Hello } from '../../core/api/hello.ts'
 import type { Timer } from '../../engine/ports/clock.ts'
 import { admitRequest } from './admission.ts'
@@ -113,11 +113,11 @@ export class ServerStream<A extends ApiName> {
     } else if (body.type === 'cancel') {
       this.#cancel(correlationId)
     } else if (this.#hello === undefined) {
-      this.#close(refuse('INVALID_REQUEST', 'The first frame of a stream must be a Hello.'))
+      this.#close(reject('INVALID_REQUEST', 'The first frame of a stream must be a Hello.'))
     } else if (correlationId === 0 || this.#running.has(correlationId)) {
-      this.#close(refuse('INVALID_REQUEST', `Correlation ID ${correlationId} is already in use.`))
+      this.#close(reject('INVALID_REQUEST', `Correlation ID ${correlationId} is already in use.`))
     } else if (body.type === 'malformed') {
-      this.#answer(correlationId, refuse('INVALID_REQUEST', `Not a request: ${body.message}.`))
+      this.#answer(correlationId, reject('INVALID_REQUEST', `Not a request: ${body.message}.`))
     } else {
       const call = { correlationId, timeoutMs, bytes: body.bytes, frameBytes }
       this.#run(this.#hello, call)
@@ -127,16 +127,16 @@ export class ServerStream<A extends ApiName> {
   #greet(hello: Hello): void {
     const { service, mapping, api, call } = this.#options
     if (this.#hello !== undefined) {
-      this.#close(refuse('INVALID_REQUEST', 'A stream accepts only one Hello.'))
+      this.#close(reject('INVALID_REQUEST', 'A stream accepts only one Hello.'))
       return
     }
     const answer = greet(hello, service.listen)
     const identity = service.callers.identify(call.getPeer(), call.metadata)
-    const refusal = notServed(service, api)
+    const rejection = notServed(service, api)
     if (!answer.ok) this.#close(answer)
-    else if (refusal !== undefined) this.#close(refusal)
+    else if (rejection !== undefined) this.#close(rejection)
     else if (!identity.ok) this.#turnAway(identity)
-    if (!answer.ok || !identity.ok || refusal !== undefined) return
+    if (!answer.ok || !identity.ok || rejection !== undefined) return
     this.#hello = hello
     this.#write(helloAnswerFrame(mapping.file, answer.value))
   }
@@ -199,7 +199,7 @@ export class ServerStream<A extends ApiName> {
   #expire(correlationId: number, running: RunningRequest): void {
     running.life.abort()
     const sentence = `The request timed out on node ${this.#options.service.listen.nodeId}.`
-    this.#answer(correlationId, refuse('REQUEST_TIMED_OUT', sentence))
+    this.#answer(correlationId, reject('REQUEST_TIMED_OUT', sentence))
     this.#settled(running)
   }
 
@@ -262,8 +262,8 @@ export class ServerStream<A extends ApiName> {
   }
 
   /** Reports a stream-level error under correlation ID 0, and ends the stream. */
-  #close(refusal: Outcome<never>): void {
-    this.#answer(0, refusal)
+  #close(rejection: Outcome<never>): void {
+    this.#answer(0, rejection)
     this.drain()
   }
 

@@ -7,7 +7,7 @@
  * counts as "may have been sent".
  */
 import { status, type StatusObject } from '@grpc/grpc-js'
-import type { Refusal } from '../../core/api/error-code.ts'
+import type { Rejection } from '../../core/api/error-code.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 
 /** The destination of a call, for error messages. */
@@ -59,7 +59,7 @@ function faultOfStatus(
  * The status for a client whose SASL session has expired. The client drops the connection and authenticates on a new
  * one.
  */
-export function overStatus({ message }: Refusal): Pick<StatusObject, 'code' | 'details'> {
+export function overStatus({ message }: Rejection): Pick<StatusObject, 'code' | 'details'> {
   return { code: status.UNAVAILABLE, details: message }
 }
 

@@ -8,7 +8,7 @@ import {
   type UntypedHandleCall,
 } from '@grpc/grpc-js'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { type Outcome, type Refusal, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, type Rejection, reject } from '../../core/api/error-code.ts'
 import { type Hello } from '../../core/api/hello.ts'
 import { admitRequest } from './admission.ts'
 import { helloAnswerBytes, malformedMessage, outcomeMessage, readHello } from './codec/frame.ts'
@@ -18,7 +18,7 @@ import type { GrpcService } from './service.ts'
 import { greet } from './introduction.ts'
 import { defaultTimeoutMs } from './limits.ts'
 import type { Mapping } from './mapping/mapping.ts'
-import { helloAnswerKey, helloKey, helloRefusalKey } from './metadata-keys.ts'
+import { helloAnswerKey, helloKey, helloRejectionKey } from './metadata-keys.ts'
 import { RequestLife } from '../listener/request-life.ts'
 import { overStatus } from './status.ts'
 
@@ -37,9 +37,9 @@ export function unaryHandler<A extends ApiName>(
     }
     const introduction = introduce(mapping, call.metadata, service)
     if (introduction.metadata !== undefined) call.sendMetadata(introduction.metadata)
-    const refusal = introduction.refusal ?? notServed(service, api)
-    if (refusal !== undefined) {
-      answer(refusal)
+    const rejection = introduction.rejection ?? notServed(service, api)
+    if (rejection !== undefined) {
+      answer(rejection)
       return
     }
     const frameBytes = call.request.length
@@ -47,7 +47,7 @@ export function unaryHandler<A extends ApiName>(
     const share = service.shareOf(peer)
     if (!share.hasRoomFor(frameBytes)) {
       answer(
-        refuse(
+        reject(
           'THROTTLED',
           'Too many requests are in flight on this connection: wait for some to complete.',
         ),
@@ -89,7 +89,7 @@ export function unaryHandler<A extends ApiName>(
 interface Introduction {
   readonly hello?: Hello
   readonly metadata?: Metadata
-  readonly refusal?: Refusal
+  readonly rejection?: Rejection
 }
 
 function introduce(
@@ -103,19 +103,19 @@ function introduce(
   try {
     hello = readHello(mapping.file, bytes)
   } catch (cause) {
-    return refused(refuse('INVALID_REQUEST', `Not a Hello: ${malformedMessage(cause)}.`))
+    return rejectHello(reject('INVALID_REQUEST', `Not a Hello: ${malformedMessage(cause)}.`))
   }
   const result = greet(hello, service.listen)
-  if (!result.ok) return refused(result)
+  if (!result.ok) return rejectHello(result)
   const reply = new Metadata()
   reply.set(helloAnswerKey, helloAnswerBytes(mapping.file, result.value))
   return { hello, metadata: reply }
 }
 
-function refused(refusal: Refusal): Introduction {
+function rejectHello(rejection: Rejection): Introduction {
   const metadata = new Metadata()
-  metadata.set(helloRefusalKey, Buffer.from(refusal.message))
-  return { metadata, refusal }
+  metadata.set(helloRejectionKey, Buffer.from(rejection.message))
+  return { metadata, rejection }
 }
 
 /** Returns the milliseconds until a call's deadline, which grpc-js keeps as wall-clock time. */

@@ -5,7 +5,7 @@
 import { Session } from 'node:inspector/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { getHeapSnapshot } from 'node:v8'
-import { HttpRefusal, type RouteFamily, type WebAnswer, type WebRequest } from './routes.ts'
+import { HttpError, type RouteFamily, type WebAnswer, type WebRequest } from './routes.ts'
 
 /** The node's dependencies of the debug routes. */
 export interface DebugReach {
@@ -36,7 +36,7 @@ async function cpuProfile({ query, signal }: WebRequest, reach: DebugReach): Pro
   await reach.requireOperator()
   const seconds = query.get('seconds') ?? '10'
   if (!/^\d{1,3}$/.test(seconds) || Number(seconds) < 1 || Number(seconds) > secondsMax)
-    throw new HttpRefusal(
+    throw new HttpError(
       400,
       'INVALID_ARGUMENT',
       `seconds must be an integer from 1 to ${secondsMax}.`,
@@ -62,7 +62,7 @@ async function heapSnapshot({ signal }: WebRequest, reach: DebugReach): Promise<
   const secret = reach.secretInHeap()
   if (secret !== undefined) {
     const message = `The heap of this node may contain ${secret}, so it is not served over HTTP. Start the node with NODE_OPTIONS=--heapsnapshot-signal=SIGUSR2 and send it that signal.`
-    throw HttpRefusal.denial({ status: 403, code: 'HEAP_HAS_SECRETS', message })
+    throw HttpError.denial({ status: 403, code: 'HEAP_HAS_SECRETS', message })
   }
   occupyUntil(signal)
   return { stream: getHeapSnapshot(), headers: fileHeaders('heapsnapshot') }
@@ -75,7 +75,7 @@ async function heapSnapshot({ signal }: WebRequest, reach: DebugReach): Promise<
 function occupyUntil(signal: AbortSignal): void {
   signal.throwIfAborted()
   if (isBusy)
-    throw new HttpRefusal(429, 'THROTTLED', 'Another profile is being taken: retry after it ends.')
+    throw new HttpError(429, 'THROTTLED', 'Another profile is being taken: retry after it ends.')
   isBusy = true
   signal.addEventListener('abort', () => {
     isBusy = false

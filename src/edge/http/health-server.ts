@@ -142,13 +142,13 @@ function accepting(server: Server, options: HealthServerOptions): (socket: Socke
       return
     }
     lookAtHead(socket, (head) => {
-      const refused = (): void => undefined // The client reports its own TLS errors.
+      const onRejected = (): void => undefined // The client reports its own TLS errors.
       acceptor ??= new TlsAcceptor({
         ...tls,
         handshakeMsMax: idleMsMax,
         protocol: 'http/1.1',
         taken,
-        refused,
+        onRejected,
       })
       if (head[0] === handshakeByte) acceptor.accept(socket, head)
       else taken(socket)

@@ -4,7 +4,7 @@
  */
 import { type IncomingMessage } from 'node:http'
 import { type ItemBudget } from '../listener/item-budget.ts'
-import { HttpRefusal } from './routes.ts'
+import { HttpError } from './routes.ts'
 
 /** Maximum nesting of arrays and objects in a body. Schemas are embedded as strings and have their own limit. */
 export const jsonDepthMax = 64
@@ -57,9 +57,9 @@ async function readBody(request: IncomingMessage, bytesMax: number): Promise<Uin
   return Buffer.concat(chunks)
 }
 
-function tooLarge(bytesMax: number): HttpRefusal {
+function tooLarge(bytesMax: number): HttpError {
   const message = `The body is larger than ${bytesMax} bytes: send a smaller request.`
-  return new HttpRefusal(413, 'BODY_TOO_LARGE', message)
+  return new HttpError(413, 'BODY_TOO_LARGE', message)
 }
 
 /** Parses a body as JSON, skipping a byte order mark. Returns undefined for an empty body. Throws `HttpRefusal`. */
@@ -70,7 +70,7 @@ export function jsonOf(body: Uint8Array, itemCountMax: number): unknown {
     return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(body))
   } catch {
     // The parser's message would repeat a part of the body, which may be a password.
-    throw new HttpRefusal(400, 'INVALID_JSON', 'The body is not JSON in UTF-8.')
+    throw new HttpError(400, 'INVALID_JSON', 'The body is not JSON in UTF-8.')
   }
 }
 
@@ -90,11 +90,11 @@ function checkStructure(body: Uint8Array, itemCountMax: number): void {
       if (byte !== comma) depth += 1
       if (depth > jsonDepthMax) {
         const message = `The body is nested more than ${jsonDepthMax} levels deep: send nested data as a string.`
-        throw new HttpRefusal(400, 'INVALID_JSON', message)
+        throw new HttpError(400, 'INVALID_JSON', message)
       }
       if (count > itemCountMax) {
         const message = `The body has more than ${itemCountMax} array elements and object members: split it into smaller requests.`
-        throw new HttpRefusal(413, 'BODY_TOO_LARGE', message)
+        throw new HttpError(413, 'BODY_TOO_LARGE', message)
       }
     }
   }

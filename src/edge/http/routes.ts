@@ -3,7 +3,7 @@
  * format. `Context` is the object through which a route accesses the node on behalf of the caller.
  */
 import { type RequestContext } from '../../core/api/request-context.ts'
-import { type WebRefusal } from '../../core/web/admission.ts'
+import { type WebRejection } from '../../core/web/admission.ts'
 
 export type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'
 
@@ -83,12 +83,12 @@ export interface RouteFamily<Reach> {
    * Builds the JSON body of an error, including the errors that `WebServer` generates itself: 400, 401, 403, 404, 405,
    * 413, 429, 500, 503.
    */
-  readonly errorBody: (refusal: WebRefusal) => unknown
+  readonly errorBody: (rejection: WebRejection) => unknown
   readonly routes: readonly Route<Reach>[]
 }
 
 /** A route throws this to send an error response. */
-export class HttpRefusal extends Error implements WebRefusal {
+export class HttpError extends Error implements WebRejection {
   override readonly name = 'HttpError'
   readonly status: number
   readonly code: string
@@ -102,7 +102,7 @@ export class HttpRefusal extends Error implements WebRefusal {
     this.isDenial = isDenial
   }
 
-  static denial({ status, code, message }: WebRefusal): HttpRefusal {
-    return new HttpRefusal(status, code, message, true)
+  static denial({ status, code, message }: WebRejection): HttpError {
+    return new HttpError(status, code, message, true)
   }
 }

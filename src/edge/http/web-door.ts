@@ -9,11 +9,11 @@ import { anonymous } from '../../core/api/request-context.ts'
 import {
   anonymousRules,
   type AdmissionRules,
-  refusalOfCaller,
-  refusalOfPage,
-  refusalOfRemote,
+  checkCaller,
+  checkOrigin,
+  checkLocalOnly,
   type Visit,
-  type WebRefusal,
+  type WebRejection,
 } from '../../core/web/admission.ts'
 import { isLocalCaller } from '../../core/web/local-caller.ts'
 import { matchPath } from '../../core/web/path-pattern.ts'
@@ -24,7 +24,7 @@ import { peerOf, principalOf } from '../tls/entrance.ts'
 import { beginEvents, writeStream, writeWhole } from './answers.ts'
 import { jsonOf, withBody } from './request-body.ts'
 import {
-  HttpRefusal,
+  HttpError,
   type Route,
   type RouteFamily,
   type WebAnswer,
@@ -44,7 +44,7 @@ export interface WebServerOptions<Reach> {
   /** Creates the context of a route. It is valid until the request's signal aborts. */
   readonly reachOf: (request: WebRequest) => Reach
   /** Maps an application error to an HTTP error. Returns undefined for a bug. */
-  readonly refusalOf: (cause: unknown) => WebRefusal | undefined
+  readonly rejectionOf: (cause: unknown) => WebRejection | undefined
   readonly onDenied?: ListenOptions['onHttpDenied']
 }
 
@@ -96,11 +96,11 @@ export class WebServer<Reach> {
       else if ('stream' in answer) await writeStream(response, answer, family.contentType)
       else await writeWhole(response, answer, family.contentType)
     } catch (cause) {
-      if (cause instanceof HttpRefusal && cause.isDenial) {
+      if (cause instanceof HttpError && cause.isDenial) {
         const route = `${request.method ?? ''} ${path.slice(0, 200)}`
         this.#options.onDenied?.(callerOf(request, principal), { route, reason: cause.message })
       }
-      if (!abort.signal.aborted) await this.#refuse(passage, this.#refusalOf(cause, path))
+      if (!abort.signal.aborted) await this.#sendError(passage, this.#refusalOf(cause, path))
     }
   }
 
@@ -138,10 +138,10 @@ export class WebServer<Reach> {
     const rules = logins.hasCredentials(authorization)
       ? this.#options.rules
       : anonymousRules(this.#options.rules)
-    throwIf(refusalOfPage(rules, visit, audience === 'page'))
+    throwIf(checkOrigin(rules, visit, audience === 'page'))
     if (audience === 'page') return anonymous
-    if (audience === 'local') throwIf(refusalOfRemote(visit))
-    throwIf(refusalOfCaller(rules, visit, audience === 'all' || logins.isInvited(authorization)))
+    if (audience === 'local') throwIf(checkLocalOnly(visit))
+    throwIf(checkCaller(rules, visit, audience === 'all' || logins.isInvited(authorization)))
     if (!rules.needsLogin) return principalOf(request.socket) ?? anonymous
     return logins.identify(authorization, peerOf(request.socket))
   }
@@ -170,8 +170,11 @@ export class WebServer<Reach> {
     response.end()
   }
 
-  async #refuse({ request, response, family }: Passage<Reach>, refusal: WebRefusal): Promise<void> {
-    const { status } = refusal
+  async #sendError(
+    { request, response, family }: Passage<Reach>,
+    rejection: WebRejection,
+  ): Promise<void> {
+    const { status } = rejection
     // No challenge is sent to the console, because the browser would show its own dialog over the login form.
     const isChallenge = status === 401 && headerOf(request, 'x-requested-with') === ''
     const headers = {
@@ -181,12 +184,12 @@ export class WebServer<Reach> {
     // Discard the rest of the body instead of closing the connection. A client whose connection closes while it is
     // writing may never read the response.
     request.resume()
-    const answer = { status, headers, json: family.errorBody(refusal) }
+    const answer = { status, headers, json: family.errorBody(rejection) }
     await writeWhole(response, answer, family.contentType)
   }
 
-  #refusalOf(cause: unknown, path: string): WebRefusal {
-    const known = cause instanceof HttpRefusal ? cause : this.#options.refusalOf(cause)
+  #refusalOf(cause: unknown, path: string): WebRejection {
+    const known = cause instanceof HttpError ? cause : this.#options.rejectionOf(cause)
     if (known !== undefined)
       return { status: known.status, code: known.code, message: known.message }
     this.#options.telemetry.log('error', 'http-request-failed', { path, cause })
@@ -231,10 +234,10 @@ function routeOf<Reach>(
     methods.add(route.method)
   }
   const shown = path.slice(0, 200)
-  if (methods.size === 0) throw new HttpRefusal(404, 'NOT_FOUND', `There is nothing at ${shown}.`)
+  if (methods.size === 0) throw new HttpError(404, 'NOT_FOUND', `There is nothing at ${shown}.`)
   const allowed = [...methods].join(', ')
   response.setHeader('allow', allowed)
-  throw new HttpRefusal(405, 'METHOD_NOT_ALLOWED', `${shown} accepts ${allowed}, not ${method}.`)
+  throw new HttpError(405, 'METHOD_NOT_ALLOWED', `${shown} accepts ${allowed}, not ${method}.`)
 }
 
 function visitOf(request: IncomingMessage): Visit {
@@ -261,10 +264,10 @@ function headerOf({ headers }: IncomingMessage, name: string): string {
   return String(headers[name] ?? '')
 }
 
-function throwIf(refusal: WebRefusal | undefined): void {
-  if (refusal !== undefined) throw HttpRefusal.denial(refusal)
+function throwIf(rejection: WebRejection | undefined): void {
+  if (rejection !== undefined) throw HttpError.denial(rejection)
 }
 
-function busy(what: string): HttpRefusal {
-  return new HttpRefusal(429, 'THROTTLED', `This node serves ${what} already: try again.`)
+function busy(what: string): HttpError {
+  return new HttpError(429, 'THROTTLED', `This node serves ${what} already: try again.`)
 }

@@ -12,7 +12,7 @@ import { anonymous } from '../../core/api/request-context.ts'
 import { bearerMessage } from '../../core/security/bearer.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { type Logins } from '../../engine/ports/logins.ts'
-import { HttpRefusal } from './routes.ts'
+import { HttpError } from './routes.ts'
 
 export interface WebLoginsOptions {
   readonly clock: Clock
@@ -77,12 +77,12 @@ export class WebLogins {
     if (login === undefined) {
       const token = logins.mechanisms.includes('OAUTHBEARER') ? ', or an access token (Bearer)' : ''
       const message = `This cluster requires authentication: send a user name and password (Basic)${token}. While a running cluster is being secured, http.anonymous.enable=true accepts requests without credentials.`
-      throw HttpRefusal.denial({ status: 401, code: 'LOGIN_REQUIRED', message })
+      throw HttpError.denial({ status: 401, code: 'LOGIN_REQUIRED', message })
     }
     const outcome = await login.answer(scheme === 'basic' ? plainOf(value) : bearerMessage(value))
     if (outcome.ok) return outcome.value.principal ?? anonymous
     const status = outcome.code === 'SASL_AUTHENTICATION_FAILED' ? 401 : 503
-    throw new HttpRefusal(status, outcome.code, outcome.message)
+    throw new HttpError(status, outcome.code, outcome.message)
   }
 
   /**

@@ -35,14 +35,14 @@ import {
   unsentBytesMax,
 } from './limits.ts'
 import { KafkaLogin, type LoginAnswer } from './login.ts'
-import type { Refusals } from '../listener/refusals.ts'
+import type { RejectionLog } from '../listener/refusals.ts'
 import { type ServedApi, type ServedApis } from './served-apis.ts'
 
 export interface KafkaConnectionOptions {
   readonly service: Service
   readonly served: ServedApis
   readonly share: ConnectionShare
-  readonly refusals: Refusals
+  readonly rejections: RejectionLog
   readonly frameBytesMax: number
   /** The principal of the client certificate, or undefined if the client presented none. */
   readonly principal: string | undefined
@@ -143,7 +143,7 @@ export class KafkaConnection {
       })
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
-      this.#refuse(cause.message)
+      this.#disconnect(cause.message)
       return
     }
     const { arrivingBytes } = this.#frames
@@ -183,9 +183,9 @@ export class KafkaConnection {
   }
 
   /** Closes the connection of a client that violates the protocol, as Kafka does. */
-  #refuse(why: string): void {
+  #disconnect(why: string): void {
     this.#isEnding = true
-    this.#options.refusals.add(this.peer, why)
+    this.#options.rejections.add(this.peer, why)
     this.#socket.destroy()
   }
 
@@ -207,10 +207,10 @@ export class KafkaConnection {
   /** Responds with an error where the API has a field for one, and closes the connection otherwise. */
   #reject({ reason, error }: InvalidRequest): void {
     if (error === undefined || (this.#login !== undefined && this.#principal() === undefined)) {
-      this.#refuse(reason)
+      this.#disconnect(reason)
       return
     }
-    this.#options.refusals.add(this.peer, reason)
+    this.#options.rejections.add(this.peer, reason)
     this.#respond({ ...error, answer: this.#answers.expect() }, error.response)
   }
 
@@ -246,7 +246,7 @@ export class KafkaConnection {
         return
       }
       if (!login.isOpen(api.schema.key)) {
-        this.#refuse(`it sent ${api.schema.name} before authenticating`)
+        this.#disconnect(`it sent ${api.schema.name} before authenticating`)
         answer([])
         return
       }
@@ -287,7 +287,7 @@ export class KafkaConnection {
           return
         }
         this.#respond(exchange, reply.response)
-        if (reply.isRefused) this.drain()
+        if (reply.isRejected) this.drain()
       },
       (cause: unknown) => {
         failureOf(service, cause, { api: 'SaslAuthenticate', peer: this.peer })

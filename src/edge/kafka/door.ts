@@ -10,7 +10,7 @@ import { principalOf } from '../tls/entrance.ts'
 import type { Holdings } from '../listener/holdings.ts'
 import { KafkaConnection } from './connection.ts'
 import { lookMs, requestBytesMax } from './limits.ts'
-import { Refusals } from '../listener/refusals.ts'
+import { RejectionLog } from '../listener/refusals.ts'
 import { ServedApis } from './served-apis.ts'
 
 export interface KafkaServerOptions {
@@ -22,14 +22,14 @@ export interface KafkaServerOptions {
 export class KafkaServer {
   readonly #options: KafkaServerOptions
   readonly #served: ServedApis
-  readonly #refusals: Refusals
+  readonly #rejections: RejectionLog
   readonly #connections = new Map<Socket, KafkaConnection>()
   #timer: Timer | undefined
 
   constructor(options: KafkaServerOptions) {
     this.#options = options
     this.#served = new ServedApis(options.service.listen.apis, options.topics)
-    this.#refusals = new Refusals(options.service)
+    this.#rejections = new RejectionLog(options.service)
   }
 
   /** Serves a connection whose first bytes are still unread. */
@@ -44,7 +44,7 @@ export class KafkaServer {
       frameBytesMax,
       share: holdings.open({ requiresSasl: service.listen.logins !== undefined }),
       served: this.#served,
-      refusals: this.#refusals,
+      rejections: this.#rejections,
       principal: principalOf(socket),
     })
     this.#connections.set(socket, connection)

@@ -192,9 +192,9 @@ function certificatesOf(tls: SourceTls, clock: Clock): Certificates {
 
 async function fetchToken(login: SourceLogin): Promise<string> {
   const { username, password, tokenUrl = '', scope } = login
-  const refusal = (what: string): TransportFault =>
+  const rejection = (what: string): TransportFault =>
     new TransportFault('rejected', `the token endpoint of the source ${what}`)
-  if (!/^https?:\/\//.test(tokenUrl)) throw refusal('is not an http or https URL')
+  if (!/^https?:\/\//.test(tokenUrl)) throw rejection('is not an http or https URL')
   const credentials = `${encodeURIComponent(username)}:${encodeURIComponent(password)}`
   const response = await fetch(tokenUrl, {
     method: 'POST',
@@ -206,10 +206,10 @@ async function fetchToken(login: SourceLogin): Promise<string> {
     redirect: 'error',
     signal: AbortSignal.timeout(tokenTimeoutMs),
   }).catch(() => undefined)
-  if (response === undefined) throw refusal('cannot be reached')
+  if (response === undefined) throw rejection('cannot be reached')
   const body: unknown = await response.json().catch(() => undefined)
-  if (!response.ok) throw refusal(`rejected the client ${username} (status ${response.status})`)
+  if (!response.ok) throw rejection(`rejected the client ${username} (status ${response.status})`)
   const isToken = typeof body === 'object' && body !== null && 'access_token' in body
   if (isToken && typeof body.access_token === 'string') return body.access_token
-  throw refusal('returned no token')
+  throw rejection('returned no token')
 }

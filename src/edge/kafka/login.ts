@@ -7,7 +7,7 @@
  * If sessions have a limited lifetime, the client receives it and reauthenticates as the same user before it expires
  * (KIP-368). Its other requests are still served in the meantime.
  */
-import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { errorFields, errorNumber } from '../../core/wire/apis/step.ts'
 import { type Read, type Written } from '../../core/wire/schema.ts'
 import type { RequestHeader } from '../../core/wire/header.ts'
@@ -20,7 +20,7 @@ import type { ListenOptions } from '../../engine/ports/transport.ts'
 
 /** The result of a SASL request. */
 export type LoginAnswer =
-  | { readonly response: object; readonly isRefused: boolean }
+  | { readonly response: object; readonly isRejected: boolean }
   /** The node cannot verify credentials yet. The connection is closed, and the client reconnects. */
   | 'later'
 
@@ -84,7 +84,7 @@ export class KafkaLogin {
   ): Promise<LoginAnswer> | undefined {
     if (apiKey === saslHandshakeApi.key) {
       const answer = this.#begin(request as Read<typeof saslHandshakeApi.request>)
-      this.#hasBareMessages = version === 0 && !answer.isRefused
+      this.#hasBareMessages = version === 0 && !answer.isRejected
       return Promise.resolve(answer)
     }
     if (apiKey !== saslAuthenticateApi.key) return undefined
@@ -105,7 +105,7 @@ export class KafkaLogin {
     this.#talk = login && { mechanism, login }
     const code = isSame ? 'UNSUPPORTED_SASL_MECHANISM' : 'ILLEGAL_SASL_STATE'
     const errorCode = login === undefined ? errorNumber(code) : 0
-    return { response: { errorCode, mechanisms }, isRefused: login === undefined }
+    return { response: { errorCode, mechanisms }, isRejected: login === undefined }
   }
 
   async #goOn({ authBytes }: Read<typeof saslAuthenticateApi.request>): Promise<LoginAnswer> {
@@ -119,17 +119,17 @@ export class KafkaLogin {
         ? loginMs(outcome.value, this.#options.loginMsMax(this.#session?.mechanism ?? ''))
         : 0,
     }
-    return { response, isRefused: !outcome.ok }
+    return { response, isRejected: !outcome.ok }
   }
 
   async #step(message: Uint8Array): Promise<Outcome<LoginStep>> {
     const talk = this.#talk
-    if (talk === undefined) return refuse('ILLEGAL_SASL_STATE', 'SaslHandshake must be sent first')
+    if (talk === undefined) return reject('ILLEGAL_SASL_STATE', 'SaslHandshake must be sent first')
     const outcome = await talk.login.answer(message)
     if (!outcome.ok || outcome.value.principal === undefined) return outcome
     const { principal } = outcome.value
     if (this.#session !== undefined && this.#session.principal !== principal)
-      return refuse(
+      return reject(
         'SASL_AUTHENTICATION_FAILED',
         `This connection is authenticated as ${this.#session.principal}: a different user requires a separate connection.`,
       )

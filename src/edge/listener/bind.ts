@@ -20,7 +20,7 @@ export interface Takers {
   /** Absent for a plaintext listener. */
   readonly tls: ServerTls | undefined
   /** Called with the reason when a connection is rejected. */
-  readonly refused: (peer: string, why: string) => void
+  readonly onRejected: (peer: string, why: string) => void
   readonly strangers: Strangers
   /**
    * Returns how long a new connection from this address is throttled by its `connection_creation_rate` quota, or 0 to
@@ -63,7 +63,7 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
   }
   const takers = { ...accept, grpc }
   const acceptor = accept.tls && createTlsAcceptor(takers, accept.tls)
-  const { strangers, earlyMs, refused } = accept
+  const { strangers, earlyMs, onRejected } = accept
   const server = createServer((socket) => {
     const peer = peerOf(socket)
     sockets.set(peer, socket)
@@ -79,7 +79,10 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
       // Hold the connection before closing it. Otherwise the client would reconnect immediately.
       socket.on('error', () => undefined)
       strangers.add(peer, end, Math.min(tooEarlyMs, earlyMsMax))
-      refused(peer, 'its address opens connections faster than its quota connection_creation_rate')
+      onRejected(
+        peer,
+        'its address opens connections faster than its quota connection_creation_rate',
+      )
       return
     }
     strangers.add(peer, end)
@@ -89,7 +92,7 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
       })
     } else recognise(socket, takers)
   })
-  limitConnections(server, refused)
+  limitConnections(server, onRejected)
   return new Promise((resolve, reject) => {
     server.once('error', (error) => {
       reject(new TransportFault('refused', sentence(endpoint, error), { cause: error }))
@@ -113,26 +116,26 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
   })
 }
 
-function limitConnections(server: Server, refused: Takers['refused']): void {
+function limitConnections(server: Server, onRejected: Takers['onRejected']): void {
   const countMax = connectionCountMax(openFileCountMax())
   server.maxConnections = countMax
   server.on('drop', (dropped) => {
     const why = `the listener has reached its limit of ${countMax} connections (at most 100000, and three quarters of ulimit -n)`
-    refused(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, why)
+    onRejected(`${dropped?.remoteAddress ?? ''}:${dropped?.remotePort ?? 0}`, why)
   })
 }
 
 /** Routes TLS connections by ALPN: gRPC clients negotiate `h2`, and Kafka clients negotiate nothing. */
-function createTlsAcceptor({ grpc, kafka, refused }: Takers, tls: ServerTls): TlsAcceptor {
+function createTlsAcceptor({ grpc, kafka, onRejected }: Takers, tls: ServerTls): TlsAcceptor {
   const taken = (socket: TLSSocket): void => {
     if (socket.alpnProtocol === 'h2') grpc(socket)
     else if (kafka === undefined) socket.destroy()
     else kafka(socket)
   }
-  return new TlsAcceptor({ ...tls, handshakeMsMax, refused, taken })
+  return new TlsAcceptor({ ...tls, handshakeMsMax, onRejected, taken })
 }
 
-function recognise(socket: Socket, { grpc, kafka, refused }: Takers): void {
+function recognise(socket: Socket, { grpc, kafka, onRejected }: Takers): void {
   if (kafka === undefined) {
     socket.on('error', () => undefined)
     grpc(socket)
@@ -142,7 +145,7 @@ function recognise(socket: Socket, { grpc, kafka, refused }: Takers): void {
     const start = head.length === 4 ? head.readUInt32BE(0) : 0
     if (start === http2Start) grpc(socket)
     else if (start >>> 16 === handshakeStart) {
-      refused(peerOf(socket), 'it started a TLS handshake on a plaintext listener')
+      onRejected(peerOf(socket), 'it started a TLS handshake on a plaintext listener')
       socket.destroy()
     } else kafka(socket)
   })

@@ -3,7 +3,7 @@
  * both use it.
  */
 import type { ApiName, Apis } from '../../core/api/apis.ts'
-import { type Outcome, type Refusal, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, type Rejection, reject } from '../../core/api/error-code.ts'
 import { Defect } from '../../base/assert.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
@@ -26,7 +26,7 @@ export function notServed(service: Service, api: ApiName): Outcome<never> | unde
   const { endpoint, apis } = service.listen
   if (apis.includes(api)) return undefined
   const sentence = `The listener ${endpoint.listener} at ${endpoint.host}:${endpoint.port} does not serve ${api}.`
-  return refuse('INVALID_REQUEST', sentence)
+  return reject('INVALID_REQUEST', sentence)
 }
 
 /**
@@ -52,7 +52,7 @@ export function failureOf(
   { listen, telemetry }: Pick<Service, 'listen' | 'telemetry'>,
   cause: unknown,
   asked: { readonly api: string; readonly peer: string },
-): Refusal {
+): Rejection {
   if (cause instanceof Defect) {
     setImmediate(() => {
       throw cause
@@ -60,5 +60,5 @@ export function failureOf(
   }
   telemetry.log('error', 'request-failed', { ...asked, cause })
   const what = cause instanceof Error ? cause.message : String(cause)
-  return refuse('UNKNOWN_SERVER_ERROR', `Node ${listen.nodeId} failed: ${what}`)
+  return reject('UNKNOWN_SERVER_ERROR', `Node ${listen.nodeId} failed: ${what}`)
 }

@@ -16,7 +16,7 @@ import { type ServerTls, peerOf } from '../tls/entrance.ts'
 import { bind, type BoundPort } from './bind.ts'
 import { Holdings } from './holdings.ts'
 import { connectionBytesMax, frameStallMsMax, strangerCountMax } from './limits.ts'
-import { Refusals } from './refusals.ts'
+import { RejectionLog } from './refusals.ts'
 import { ItemBudget } from './item-budget.ts'
 import { requestItemCountMax } from '../../core/api/request-limits.ts'
 import type { ItemLimits } from '../../core/config/memory-plan.ts'
@@ -101,10 +101,10 @@ class SocketListener implements Listener {
   ): Promise<SocketListener> {
     const { clock, telemetry, holdings, itemBudget } = options
     const { endpoint, topics, protocol = 'PLAINTEXT' } = listen
-    const refusals = new Refusals(options)
+    const rejections = new RejectionLog(options)
     const strangers = new Strangers(clock, (peer) => {
       const why = `more than ${strangerCountMax} connections are unauthenticated or have sent no request, and its address has the most of them`
-      refusals.add(peer, why)
+      rejections.add(peer, why)
     })
     const service = { listen, clock, telemetry, strangers, itemBudget }
     // Without SASL, a connection stops being pending as soon as it is passed to a protocol server.
@@ -117,8 +117,8 @@ class SocketListener implements Listener {
       tls: isEncrypted(protocol)
         ? present(options.serverTls?.(endpoint.listener), `TLS of ${endpoint.listener}`)
         : undefined,
-      refused: (peer, why) => {
-        refusals.add(peer, why)
+      onRejected: (peer, why) => {
+        rejections.add(peer, why)
       },
       strangers,
       earlyMs: listen.earlyMs ?? (() => 0),

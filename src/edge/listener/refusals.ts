@@ -14,7 +14,7 @@ interface LoggedAddress {
 const pauseMs = 600_000
 const addressCountMax = 1000
 
-export class Refusals {
+export class RejectionLog {
   readonly #service: Pick<Service, 'clock' | 'telemetry'>
   readonly #logged = new RecentMap<string, LoggedAddress>(addressCountMax)
 

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises'
 import type * as joseModule from 'jose'
-import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../core/api/error-code.ts'
 import type { Settings } from '../../core/config/settings.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import type { Telemetry } from '../../engine/ports/telemetry.ts'
@@ -46,7 +46,7 @@ export class AccessTokens implements Tokens {
     const again = await this.#verify(jose, token)
     if (again !== 'no-key') return again
     if (!this.#tried.hasFailed) return wrong('the issuer has no key with its key ID')
-    return refuse(
+    return reject(
       'NOT_READY',
       'Cannot fetch the JWKS of the token issuer: see the log of the node.',
     )
@@ -109,5 +109,5 @@ async function textAt(url: string): Promise<string> {
 }
 
 function wrong(why: string): Outcome<never> {
-  return refuse('SASL_AUTHENTICATION_FAILED', `The access token is not accepted: ${why}.`)
+  return reject('SASL_AUTHENTICATION_FAILED', `The access token is not accepted: ${why}.`)
 }

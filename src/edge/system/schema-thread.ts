@@ -4,7 +4,7 @@
  * request.
  */
 import { Worker } from 'node:worker_threads'
-import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type Question, type Verdict } from '../../core/schema/question.ts'
 import { type SchemaJudge } from '../../engine/ports/schema-judge.ts'
 import { Gate, GateFullError } from '../../engine/runtime/gate.ts'
@@ -42,7 +42,7 @@ export function threadJudge(program: URL, questionMsMax = 5000): SchemaJudge {
     } catch (cause) {
       end()
       const why = cause instanceof Error ? cause.message : String(cause)
-      return refuse('INVALID_SCHEMA', `The schema could not be checked: ${why}.`)
+      return reject('INVALID_SCHEMA', `The schema could not be checked: ${why}.`)
     }
   }
   return async (question) => {
@@ -50,7 +50,7 @@ export function threadJudge(program: URL, questionMsMax = 5000): SchemaJudge {
       return await gate.run(async () => ask(question))
     } catch (cause) {
       if (!(cause instanceof GateFullError)) throw cause
-      return refuse('THROTTLED', 'Too many schema checks are pending: try again shortly.')
+      return reject('THROTTLED', 'Too many schema checks are pending: try again shortly.')
     }
   }
 }

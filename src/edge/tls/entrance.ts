@@ -25,7 +25,7 @@ export interface TlsAcceptorOptions extends ServerTls {
   /** Takes ownership of a connection after its handshake. */
   readonly taken: (socket: TLSSocket) => void
   /** Called with the reason when a client is rejected. */
-  readonly refused: (peer: string, why: string) => void
+  readonly onRejected: (peer: string, why: string) => void
 }
 
 /** The first byte of a TLS handshake. */
@@ -41,7 +41,7 @@ export class TlsAcceptor {
   #loaded: LoadedCertificates
 
   constructor(options: TlsAcceptorOptions) {
-    const { certificates, clientAuth, handshakeMsMax, refused } = options
+    const { certificates, clientAuth, handshakeMsMax, onRejected } = options
     this.#options = options
     this.#loaded = certificates.newest()
     this.#server = createServer({
@@ -55,7 +55,10 @@ export class TlsAcceptor {
       this.#take(socket)
     })
     this.#server.on('tlsClientError', (error, socket) => {
-      refused(peerOf(socket), distrustOf(socket) ?? `its TLS handshake failed (${error.message})`)
+      onRejected(
+        peerOf(socket),
+        distrustOf(socket) ?? `its TLS handshake failed (${error.message})`,
+      )
     })
     this.#forPlainCallers.on('stream', (stream) => {
       stream.on('error', () => undefined)
@@ -82,7 +85,7 @@ export class TlsAcceptor {
       this.#server.emit('connection', socket)
       return
     }
-    this.#options.refused(peerOf(socket), 'it sent plaintext to a TLS listener')
+    this.#options.onRejected(peerOf(socket), 'it sent plaintext to a TLS listener')
     if (head.length === 4 && head.readUInt32BE(0) === http2Start) {
       this.#forPlainCallers.emit('connection', socket)
       socket.setTimeout(this.#options.handshakeMsMax, () => socket.destroy())
@@ -96,7 +99,7 @@ export class TlsAcceptor {
       this.#options.taken(socket)
       return
     }
-    this.#options.refused(peerOf(socket), why)
+    this.#options.onRejected(peerOf(socket), why)
     socket.destroy()
   }
 

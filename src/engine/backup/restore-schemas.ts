@@ -72,7 +72,7 @@ async function restoreCopy(
   const isResumed = !wasOn && here.lastId().life === life
   if (records.length === 0 && !isResumed) return undefined
   if (!wasOn && !isResumed)
-    throw refused(
+    throw notPermitted(
       `another registry may be writing ${schemasTopic}. Stop it, and run: sluice schema takeover`,
     )
   await schemas.undoTakeOver()
@@ -91,12 +91,12 @@ function checked(plan: RestorePlan): RestorePlan {
   const { conflicts } = plan
   if (conflicts.length === 0) return plan
   const more = conflicts.length - conflictsShownMax
-  throw refused(
+  throw notPermitted(
     conflicts.slice(0, conflictsShownMax).join('; ') + (more > 0 ? `; and ${more} more` : ''),
   )
 }
 
-function refused(why: string): SluiceError {
+function notPermitted(why: string): SluiceError {
   return new SluiceError('SCHEMA_OPERATION_NOT_PERMITTED', why)
 }
 

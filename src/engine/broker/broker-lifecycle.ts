@@ -17,7 +17,7 @@ import { supportedFeatures } from '../../core/metadata/features.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { Notifier } from '../runtime/bell.ts'
-import { RefusalWatch } from '../runtime/refusal-watch.ts'
+import { RejectionMonitor } from '../runtime/refusal-watch.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { type LogDirectories } from '../storage/log-directories.ts'
 import { type BrokerIdentity } from './broker-identity.ts'
@@ -40,7 +40,7 @@ export interface BrokerLifecycleDeps {
 }
 
 /** A permanent rejection of this broker's registration. */
-export interface RegistrationRefused {
+export interface RegistrationRejected {
   readonly code: ErrorCode
   readonly message: string
 }
@@ -64,19 +64,19 @@ export class BrokerLifecycle {
   #mayShutdown = false
   /** No controller has responded for so long during shutdown that the whole cluster must be stopping. */
   #isForsaken = false
-  #refused: RegistrationRefused | undefined
+  #rejected: RegistrationRejected | undefined
   /** Why the last registration attempt failed. */
   #waitsFor: string | undefined
-  readonly #beatRefusals: RefusalWatch
+  readonly #heartbeatRejections: RejectionMonitor
 
   constructor(deps: BrokerLifecycleDeps) {
     this.#deps = deps
-    this.#beatRefusals = new RefusalWatch(deps.ports, 'broker-heartbeat')
+    this.#heartbeatRejections = new RejectionMonitor(deps.ports, 'broker-heartbeat')
   }
 
   /** Set if the controller permanently rejected the registration. */
-  refused(): RegistrationRefused | undefined {
-    return this.#refused
+  refused(): RegistrationRejected | undefined {
+    return this.#rejected
   }
 
   /** Why this broker is not registered yet, if known. */
@@ -86,7 +86,7 @@ export class BrokerLifecycle {
 
   /** Registers and sends heartbeats until `signal` aborts or the registration is permanently rejected. */
   async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted && this.#refused === undefined) {
+    while (!signal.aborted && this.#rejected === undefined) {
       if (await this.#register(signal)) await this.#beat(signal)
     }
   }
@@ -146,7 +146,7 @@ export class BrokerLifecycle {
         continue
       }
       ports.telemetry.log('warn', 'broker-registration-refused', { ...outcome })
-      this.#refused = outcome
+      this.#rejected = outcome
       standing.become('stopped')
       return false
     }
@@ -155,7 +155,7 @@ export class BrokerLifecycle {
 
   async #tryToRegister(
     signal: AbortSignal,
-  ): Promise<'again' | Extract<BrokerRegistered, object> | RegistrationRefused> {
+  ): Promise<'again' | Extract<BrokerRegistered, object> | RegistrationRejected> {
     const { identity, settings, endpoints, directories, link } = this.#deps
     const { 'broker.rack': rack, 'broker.machine': machine } = settings
     const request = {
@@ -174,7 +174,7 @@ export class BrokerLifecycle {
       const outcome = await link.request('register-broker', request, options)
       this.#waitsFor = outcome.ok ? undefined : reasonToWait(outcome)
       if (outcome.ok) return { brokerEpoch: outcome.value.brokerEpoch }
-      const isFinal = finalRefusals.has(outcome.code)
+      const isFinal = fatalCodes.has(outcome.code)
       return isFinal ? { code: outcome.code, message: outcome.message } : 'again'
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
@@ -246,10 +246,10 @@ export class BrokerLifecycle {
     const outcome = await this.#send(request, signal, isOverdue)
     if (typeof outcome === 'string') return outcome
     if (outcome.ok) {
-      this.#beatRefusals.passed()
+      this.#heartbeatRejections.passed()
       return outcome.value
     }
-    this.#beatRefusals.refused(outcome)
+    this.#heartbeatRejections.recordRejection(outcome)
     return goneCodes.has(outcome.code) ? 'gone' : 'silent'
   }
 
@@ -324,7 +324,7 @@ interface BrokerRegistered {
   readonly brokerEpoch: NonNullable<ReturnType<Standing['brokerEpoch']>>
 }
 
-const finalRefusals: ReadonlySet<ErrorCode> = new Set([
+const fatalCodes: ReadonlySet<ErrorCode> = new Set([
   'DUPLICATE_BROKER_REGISTRATION',
   'INCONSISTENT_CLUSTER_ID',
   'UNSUPPORTED_VERSION',
@@ -341,7 +341,7 @@ function isOfNamesake(outcome: object): boolean {
   return 'code' in outcome && outcome.code === 'DUPLICATE_BROKER_REGISTRATION'
 }
 
-function reasonToWait({ code, message }: RegistrationRefused): string {
+function reasonToWait({ code, message }: RegistrationRejected): string {
   if (code === 'DUPLICATE_BROKER_REGISTRATION')
     return 'An earlier process with this node.id and different directories is still registered. Waiting for its session to expire (broker.session.timeout.ms).'
   // The controller's message contains this node's principal exactly as `super.users` must list it.

@@ -7,7 +7,7 @@ import { type Authorizer } from '../../core/access/authorizer.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { knowsExtensions } from '../../core/metadata/features.ts'
-import { refuseCopy } from '../../core/metadata/image/read-only.ts'
+import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 import { Announcer } from '../partitions/announcer.ts'
 import { Appender } from '../partitions/appender.ts'
 import { LogMoves } from '../partitions/log-moves.ts'
@@ -261,7 +261,7 @@ function makeLeading({ settings, metadata }: OpenBroker, ground: Ground): Leadin
     upkeep,
     standing,
     localId: identity.nodeId,
-    readOnly: ({ topicId }) => refuseCopy(ground.metadata.current(), topicId),
+    readOnly: ({ topicId }) => rejectMirrorWrite(ground.metadata.current(), topicId),
   })
   const sessions = new ReplicaSessions({
     clock,

@@ -5,7 +5,7 @@
  */
 import { type BrokerEpoch } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Machine } from '../../core/term/machine.ts'
 import { GroupCoordinator, groupPlan } from '../coordinator/group-coordinator.ts'
@@ -20,7 +20,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { sweep } from '../runtime/sweep.ts'
 import { Coordinator } from '../term/coordinator.ts'
 import { type MachinePlan } from '../term/seat.ts'
-import { BrokerLifecycle, type RegistrationRefused } from './broker-lifecycle.ts'
+import { BrokerLifecycle, type RegistrationRejected } from './broker-lifecycle.ts'
 import { createBrokerDeps, type BrokerDeps, type OpenBroker } from './broker-parts.ts'
 import { watchFollowers } from './follower-evidence.ts'
 import { groupProgress, type GroupPosition } from './group-progress.ts'
@@ -69,8 +69,8 @@ export class Broker {
       enlist: deps.enlist,
       makeTopics: async (topics, { onTopicMade }) => {
         const deadlineAtMs = ports.clock.nowMs() + topicsTimeoutMs
-        const [refused] = await createTopics(deps, topics, { deadlineAtMs, onTopicMade })
-        return refused?.[1]
+        const [rejected] = await createTopics(deps, topics, { deadlineAtMs, onTopicMade })
+        return rejected?.[1]
       },
       configOf: (groupId) => groupConfig(metadata.current(), deps.viewer, groupId),
       shareStorage: shareStorage(deps),
@@ -153,7 +153,7 @@ export class Broker {
     request: Apis[A]['request'],
     context: RequestContext,
   ): Promise<Outcome<Apis[A]['response']>> {
-    if (this.#deps.background.isClosing) return refuse('NOT_READY', 'this broker is stopping')
+    if (this.#deps.background.isClosing) return reject('NOT_READY', 'this broker is stopping')
     return answer(this.#deps, api, request, context)
   }
 
@@ -197,7 +197,7 @@ export class Broker {
   }
 
   /** Resolves once the broker is serving, or with the rejection that prevents it from ever serving. */
-  async ready(): Promise<RegistrationRefused | undefined> {
+  async ready(): Promise<RegistrationRejected | undefined> {
     const { standing } = this.#deps
     await standing.changed.until(() => standing.isServing() || standing.state() === 'stopped')
     return this.#life.refused()

@@ -2,7 +2,7 @@
  * A lazily opened connection to one node: the active controller or another broker. It reconnects when the target
  * endpoint changes, or when this broker's epoch changes, because the handshake carries that epoch.
  */
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
 import { type Hello } from '../../core/api/hello.ts'
@@ -34,7 +34,7 @@ export class ControllerLink {
   ): Promise<Outcome<Apis[A]['response']>> {
     const endpoint = this.#deps.controller()
     if (this.#isClosed) throw new TransportFault('closed', 'the connection to the node is closed')
-    if (endpoint === undefined) return refuse('NOT_CONTROLLER', 'no active controller is known')
+    if (endpoint === undefined) return reject('NOT_CONTROLLER', 'no active controller is known')
     return this.#channel(endpoint).request(api, request, options)
   }
 

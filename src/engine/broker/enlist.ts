@@ -1,5 +1,5 @@
 /** Sends AddPartitionsToTxn to a producer's transaction coordinator on the producer's behalf (KIP-890). */
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { transactionsTopic } from '../../core/api/internal-topics.ts'
 import {
   type AddPartitionsToTransactionRequest,
@@ -25,7 +25,7 @@ export async function enlist(
   const name = `“${request.transactionalId}”`
   const topicId = metadata.current().topicIds.get(transactionsTopic)
   if (topicId === undefined)
-    return refuse(
+    return reject(
       'INVALID_PRODUCER_ID_MAPPING',
       `no producer has initialized the transactional ID ${name}`,
     )
@@ -36,6 +36,6 @@ export async function enlist(
   const call = { api: 'add-partitions-to-transaction', request } as const
   return (
     (await leaderCalls.call(coordinator, () => call, { deadlineAtMs, attemptTimeoutMs })) ??
-    refuse('COORDINATOR_NOT_AVAILABLE', `the coordinator of ${name} did not respond`)
+    reject('COORDINATOR_NOT_AVAILABLE', `the coordinator of ${name} did not respond`)
   )
 }

@@ -41,7 +41,7 @@ export async function watchFollowers(deps: CrashDetectorDeps, signal: AbortSigna
     const hosted = suspects.size === 0 ? [] : [...deps.partitions.all()]
     pauseMs = Math.max(lookIntervalMs, hosted.length / lookCountPerMs)
     for (const [id, partitions] of silentFollowers(hosted, suspects, clock.nowMs())) {
-      const isGone = (await isRefused(deps, id, signal)) && isSilent(deps, id)
+      const isGone = (await refusesConnections(deps, id, signal)) && isSilent(deps, id)
       if (isGone) suspect(deps, id, partitions)
     }
   }
@@ -87,7 +87,7 @@ function isSilent(deps: CrashDetectorDeps, id: NodeId): boolean {
   return !contact.isWaiting && deps.ports.clock.nowMs() - contact.seenAtMs >= silenceMs
 }
 
-async function isRefused(
+async function refusesConnections(
   deps: CrashDetectorDeps,
   id: NodeId,
   signal: AbortSignal,

@@ -17,7 +17,7 @@ import { type Clock } from '../ports/clock.ts'
 import { type Entropy } from '../ports/entropy.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { Notifier } from '../runtime/bell.ts'
-import { RefusalWatch } from '../runtime/refusal-watch.ts'
+import { RejectionMonitor } from '../runtime/refusal-watch.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { type ControllerLink } from './controller-link.ts'
@@ -61,11 +61,11 @@ export class IsrChanges {
     { readonly hosted: HostedPartition; readonly alteration: PartitionAlteration }
   >()
   readonly #added = new Notifier()
-  readonly #refusals: RefusalWatch
+  readonly #rejections: RejectionMonitor
 
   constructor(deps: AlterPartitionManagerDeps) {
     this.#deps = deps
-    this.#refusals = new RefusalWatch(deps, 'alter-partition')
+    this.#rejections = new RejectionMonitor(deps, 'alter-partition')
   }
 
   /** Proposes an ISR change if a follower may join or must leave. Resigns if no follower can fetch from this leader. */
@@ -156,10 +156,10 @@ export class IsrChanges {
       const options = { timeoutMs: requestTimeoutMs, signal }
       const outcome = await link.request('alter-partition', request, options)
       if (!outcome.ok) {
-        this.#refusals.refused(outcome)
+        this.#rejections.recordRejection(outcome)
         return false
       }
-      this.#refusals.passed()
+      this.#rejections.passed()
       // A partition may be in the list twice, with a resignation and then a proposal. The map keeps the resignation.
       const byKey = new Map(alterations.toReversed().map((asked) => [partitionKey(asked), asked]))
       const isMany = alterations.length > loggedCountMax
@@ -167,8 +167,8 @@ export class IsrChanges {
       let isSettled = true
       for (const answer of outcome.value.partitions) {
         const [key, code] = [partitionKey(answer), answer.error?.code]
-        if (answer.error === undefined) this.#refusals.passed(key)
-        else this.#refusals.refused(answer.error, key)
+        if (answer.error === undefined) this.#rejections.passed(key)
+        else this.#rejections.recordRejection(answer.error, key)
         this.#log(byKey.get(key), code, isMany)
         if (!this.#answered(key, byKey.get(key), code)) isSettled = false
       }

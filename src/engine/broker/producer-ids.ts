@@ -6,13 +6,13 @@ import {
   type AllocateProducerIdsRequest,
   transactionalProducerIdMin,
 } from '../../core/api/producer-ids.ts'
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type Notifier } from '../runtime/bell.ts'
-import { RefusalWatch } from '../runtime/refusal-watch.ts'
+import { RejectionMonitor } from '../runtime/refusal-watch.ts'
 import { type ControllerLink } from './controller-link.ts'
 import { type Standing } from './standing.ts'
 
@@ -30,14 +30,14 @@ const requestTimeoutMs = 2000
 
 export class ProducerIds {
   readonly #deps: ProducerIdManagerDeps
-  readonly #refusals: RefusalWatch
+  readonly #rejections: RejectionMonitor
   #next = 0
   #end = 0
   #asking: Promise<void> | undefined
 
   constructor(deps: ProducerIdManagerDeps) {
     this.#deps = deps
-    this.#refusals = new RefusalWatch(deps, 'allocate-producer-ids')
+    this.#rejections = new RejectionMonitor(deps, 'allocate-producer-ids')
   }
 
   /** Returns an unused producer ID. */
@@ -47,7 +47,7 @@ export class ProducerIds {
       if (this.#next < this.#end) return { ok: true, value: this.#next++ }
       const leftMs = context.deadlineAtMs - clock.nowMs()
       if (leftMs <= 0 || context.signal?.aborted === true)
-        return refuse('NOT_READY', 'timed out waiting for producer IDs from the controller')
+        return reject('NOT_READY', 'timed out waiting for producer IDs from the controller')
       await this.#ask()
       if (this.#next < this.#end) continue
       const timeout = { clock, ms: Math.min(retryMs, leftMs) }
@@ -80,8 +80,8 @@ export class ProducerIds {
       if (outcome.ok) {
         this.#next = outcome.value.firstProducerId
         this.#end = this.#next + outcome.value.producerIdCount
-        this.#refusals.passed()
-      } else this.#refusals.refused(outcome)
+        this.#rejections.passed()
+      } else this.#rejections.recordRejection(outcome)
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       telemetry.log('debug', 'no-producer-ids', { cause })

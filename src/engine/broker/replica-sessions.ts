@@ -11,7 +11,7 @@
  */
 import { unreachable } from '../../base/assert.ts'
 import { type NodeId } from '../../base/id.ts'
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import {
   type ReplicaFetched,
   type ReplicaFetchRequest,
@@ -110,7 +110,7 @@ export class ReplicaSessions {
   ): Promise<Outcome<ReplicaFetchResponse>> {
     const stream = this.#streamOf(request)
     if (stream === undefined || !stream.session.accept(request)) {
-      return refuse('INVALID_REQUEST', 'unknown fetch session: start a new one')
+      return reject('INVALID_REQUEST', 'unknown fetch session: start a new one')
     }
     const nowMs = this.#deps.clock.nowMs()
     stream.seenAtMs = nowMs

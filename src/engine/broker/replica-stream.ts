@@ -18,7 +18,7 @@ import { type Ports } from '../ports/ports.ts'
 import { type Channel } from '../ports/transport.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
-import { RefusalWatch } from '../runtime/refusal-watch.ts'
+import { RejectionMonitor } from '../runtime/refusal-watch.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
 import { type PartitionLog } from '../storage/partition-log.ts'
@@ -71,7 +71,7 @@ export class ReplicaStream {
   readonly #members = new Map<string, HostedPartition>()
   readonly #sent = new Map<string, ReplicaPosition>()
   readonly #changed = new Notifier()
-  readonly #refusals: RefusalWatch
+  readonly #rejections: RejectionMonitor
   readonly #moveOver: (hosted: HostedPartition) => void
   #waiting: AbortController | undefined
   /** Makes the leader complete the fetch in flight. Undefined if there is none or this was already requested. */
@@ -88,7 +88,7 @@ export class ReplicaStream {
   ) {
     this.#deps = deps
     this.#name = name
-    this.#refusals = new RefusalWatch(deps.ports, 'replica-fetch')
+    this.#rejections = new RejectionMonitor(deps.ports, 'replica-fetch')
     this.#moveOver = moveOver
   }
 
@@ -198,10 +198,10 @@ export class ReplicaStream {
       this.#hurry = undefined
       if (!outcome.ok) {
         this.#log('replica-fetch-refused', { code: outcome.code, message: outcome.message })
-        this.#refusals.refused(outcome, this.#name.leaderId)
+        this.#rejections.recordRejection(outcome, this.#name.leaderId)
         return 'badly'
       }
-      this.#refusals.passed(this.#name.leaderId)
+      this.#rejections.passed(this.#name.leaderId)
       await this.#apply(outcome.value.partitions)
       return 'well'
     } catch (cause) {
@@ -294,7 +294,7 @@ export class ReplicaStream {
     sent: ReplicaPosition,
   ): Promise<void> {
     const damagedFrom = fetched.mayRebuild === true ? hosted.log.damagedFrom() : undefined
-    if (fetched.error !== undefined) await this.#refused(hosted, fetched)
+    if (fetched.error !== undefined) await this.#handleError(hosted, fetched)
     else if (damagedFrom !== undefined) await this.#rebuild(hosted, damagedFrom)
     else if (fetched.diverging !== undefined) {
       const end = planTruncation(hosted.log, fetched.diverging)
@@ -418,11 +418,11 @@ export class ReplicaStream {
     )
   }
 
-  async #refused(hosted: HostedPartition, fetched: ReplicaFetched): Promise<void> {
+  async #handleError(hosted: HostedPartition, fetched: ReplicaFetched): Promise<void> {
     this.#log('replica-fetch-refused', { ...nameOf(hosted), ...fetched.error })
     // Responses omit partitions without updates, so only a new epoch ends a series of rejections.
     const subject = `${hosted.topicName}-${hosted.partition} at epoch ${hosted.followedEpoch() ?? ''}`
-    if (fetched.error !== undefined) this.#refusals.refused(fetched.error, subject)
+    if (fetched.error !== undefined) this.#rejections.recordRejection(fetched.error, subject)
     if (fetched.error?.code === 'OFFSET_OUT_OF_RANGE') {
       await this.#cut(hosted, async (log) => log.restartAt(fetched.logStartOffset))
     } else this.#retryLater(hosted)

@@ -38,14 +38,14 @@ import { askAnyBroker } from './ask-any-broker.ts'
 import { untilAnswered } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
-import { errorOfRefusal, SluiceError } from './errors.ts'
+import { errorOfRejection, SluiceError } from './errors.ts'
 import { DeadLetterAdmin } from './dead-letter-admin.ts'
 import { checkDeletions, deleteRecords } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminDeps } from './group/group-admin.ts'
 import { askOffsets } from './list-offsets.ts'
 import { throwItem, unlessDoneBefore } from './lost-answer.ts'
 import { MirrorAdmin } from './mirror-admin.ts'
-import { checkSelector, refuseForeign } from './option-names.ts'
+import { checkSelector, rejectForeignOptions } from './option-names.ts'
 import { QuotaAdmin } from './quota-admin.ts'
 import { type CallOptions } from './records.ts'
 import { checkedNodeId, ReassignmentAdmin } from './reassignment-admin.ts'
@@ -109,7 +109,7 @@ export class Admin {
 
   /** Creates a topic. `TOPIC_ALREADY_EXISTS`, `INVALID_PARTITIONS`, `INVALID_REPLICATION_FACTOR`, `INVALID_CONFIG`, … */
   async createTopic(given: NamedTopic, options: NewTopicOptions = {}): Promise<CreatedTopic> {
-    refuseForeign(options)
+    rejectForeignOptions(options)
     const name = nameOf(given)
     const { partitions, replicationFactor, assignments, config } = options
     const topic = {
@@ -300,7 +300,7 @@ export class Admin {
     const calls = new CoordinatorCalls(this.#cluster, { type, key: name })
     const outcome = await calls.ask('explain', subject, this.#deadline(options))
     if (outcome.ok) return outcome.value.events
-    throw errorOfRefusal(outcome)
+    throw errorOfRejection(outcome)
   }
 
   /** Describes the metadata quorum, as seen by its leader. */

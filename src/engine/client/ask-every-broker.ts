@@ -5,12 +5,12 @@
  */
 import { type NodeId } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
-import { refuse } from '../../core/api/error-code.ts'
+import { reject } from '../../core/api/error-code.ts'
 import { offsetsTopic, transactionsTopic } from '../../core/api/internal-topics.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type ClusterView } from './cluster-view.ts'
-import { errorOfRefusal, type SluiceError, sluiceErrorOf } from './errors.ts'
+import { errorOfRejection, type SluiceError, sluiceErrorOf } from './errors.ts'
 import { type CallOptions } from './records.ts'
 import { type Deadline, leftMs } from './waiting.ts'
 
@@ -90,7 +90,7 @@ function awaitedIn(
   const ids = new Set(answers.flatMap(({ awaitedBrokers = [] }) => awaitedBrokers))
   return [...ids].map((id) => ({
     id,
-    error: errorOfRefusal(refuse('COORDINATOR_NOT_AVAILABLE', message)),
+    error: errorOfRejection(reject('COORDINATOR_NOT_AVAILABLE', message)),
   }))
 }
 
@@ -104,5 +104,5 @@ async function askOne<A extends ListApi>(
   const signal = deadline.signal === undefined ? {} : { signal: deadline.signal }
   const outcome = await cluster.request(id, api, request, { timeoutMs, ...signal })
   if (outcome.ok) return outcome.value
-  throw errorOfRefusal(outcome)
+  throw errorOfRejection(outcome)
 }

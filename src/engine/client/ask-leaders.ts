@@ -5,10 +5,10 @@
 import { type NodeId, type PartitionIndex, type TopicId } from '../../base/id.ts'
 import {
   isRetriable,
-  refuse,
+  reject,
   type ErrorCode,
   type Outcome,
-  type Refusal,
+  type Rejection,
 } from '../../core/api/error-code.ts'
 import { retryPauses } from '../../core/client/retry-policy.ts'
 import { faultOutcome, TransportFault } from '../ports/fault.ts'
@@ -119,11 +119,11 @@ async function askOne<I, T>(
   } catch (cause) {
     if (!(cause instanceof TransportFault) || cause.code === 'cancelled') throw cause
     const isCertain = faultOutcome(cause) === 'refused'
-    return refuse(isCertain ? 'BROKER_NOT_AVAILABLE' : call.onFault, cause.message)
+    return reject(isCertain ? 'BROKER_NOT_AVAILABLE' : call.onFault, cause.message)
   }
 }
 
-function noLeader({ topic, partition }: Inquiry): Refusal {
+function noLeader({ topic, partition }: Inquiry): Rejection {
   const message = `${topic}-${partition} has no leader: sluice topic describe ${topic}`
-  return refuse('LEADER_NOT_AVAILABLE', message)
+  return reject('LEADER_NOT_AVAILABLE', message)
 }

@@ -65,7 +65,7 @@ export class ClusterClient {
       clientId: full.clientId,
       bootstrap: bootstrap.addresses,
       connectTimeoutMs: full.connectTimeoutMs,
-      refusedTimeoutMs: full.refusedTimeoutMs,
+      rejectedTimeoutMs: full.refusedTimeoutMs,
     })
     this.admin = new Admin(this.#cluster, full.requestTimeoutMs)
   }

@@ -7,7 +7,7 @@
  */
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { isRetriable, type Outcome, outcomeOf, refuse } from '../../core/api/error-code.ts'
+import { isRetriable, type Outcome, outcomeOf, reject } from '../../core/api/error-code.ts'
 import { protocolVersions } from '../../core/api/hello.ts'
 import { type BrokerDescription } from '../../core/api/metadata.ts'
 import { type Address } from '../../core/client/address.ts'
@@ -23,7 +23,7 @@ import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { Backoff } from '../runtime/retry.ts'
-import { errorOfRefusal, SluiceError, sluiceErrorOf } from './errors.ts'
+import { errorOfRejection, SluiceError, sluiceErrorOf } from './errors.ts'
 import { LongWaits } from './long-waits.ts'
 import { PassedOver } from './passed-over.ts'
 import { before, checkDeadline, type Deadline } from './waiting.ts'
@@ -58,10 +58,10 @@ const foreignPauseMs = 500
 const controllerListener = 'CONTROLLER'
 
 /** Returns the error of a response that no retry can change, such as an authentication failure. */
-function finalRefusal(outcome: Outcome<unknown>): SluiceError | undefined {
+function fatalErrorOf(outcome: Outcome<unknown>): SluiceError | undefined {
   if (outcome.ok || isRetriable(outcome.code) || outcomeOf(outcome.code) === 'unknown')
     return undefined
-  return errorOfRefusal(outcome)
+  return errorOfRejection(outcome)
 }
 
 /** Shared by everything that one client creates. */
@@ -77,7 +77,7 @@ export class ClusterView {
   readonly #clientId: string
   readonly #bootstrap: readonly Address[]
   readonly #connectTimeoutMs: number
-  readonly #refusedTimeoutMs: number
+  readonly #rejectedTimeoutMs: number
   readonly #channels = new Map<string, Channel>()
   /** Reference counts of the topics in use. */
   readonly #interest = new Map<string, number>()
@@ -96,14 +96,14 @@ export class ClusterView {
       readonly clientId: string
       readonly bootstrap: readonly Address[]
       readonly connectTimeoutMs: number
-      readonly refusedTimeoutMs?: number
+      readonly rejectedTimeoutMs?: number
     },
   ) {
     this.ports = ports
     this.#clientId = options.clientId
     this.#bootstrap = options.bootstrap
     this.#connectTimeoutMs = options.connectTimeoutMs
-    this.#refusedTimeoutMs = options.refusedTimeoutMs ?? Infinity
+    this.#rejectedTimeoutMs = options.rejectedTimeoutMs ?? Infinity
     this.#lifecycle = new Lifecycle(ports.telemetry)
     this.waits = new LongWaits(ports)
     this.passedOver = new PassedOver(ports.telemetry)
@@ -181,7 +181,7 @@ export class ClusterView {
         if (error.code !== 'BROKER_UNREACHABLE') throw error
         const pauseMs = backoff.nextMs()
         const isDown = error.cause instanceof TransportFault && error.cause.code !== 'timeout'
-        const giveUpAtMs = isNew && isDown ? startMs + this.#refusedTimeoutMs : Infinity
+        const giveUpAtMs = isNew && isDown ? startMs + this.#rejectedTimeoutMs : Infinity
         if (clock.nowMs() + pauseMs >= Math.min(deadline.atMs, giveUpAtMs)) throw error
         await sleep(clock, pauseMs, deadline.signal)
       }
@@ -218,7 +218,7 @@ export class ClusterView {
     if (address === undefined) {
       throw new TransportFault('unresolved', `broker ${to} is not registered with an address`)
     }
-    if (this.#lost !== undefined) return refuse('INCONSISTENT_CLUSTER_ID', this.#lost.message)
+    if (this.#lost !== undefined) return reject('INCONSISTENT_CLUSTER_ID', this.#lost.message)
     const channel = this.#channel(address)
     try {
       return await channel.request(api, request, options)
@@ -260,7 +260,7 @@ export class ClusterView {
     request: Apis[A]['request'],
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
-    if (this.#lost !== undefined) return refuse('INCONSISTENT_CLUSTER_ID', this.#lost.message)
+    if (this.#lost !== undefined) return reject('INCONSISTENT_CLUSTER_ID', this.#lost.message)
     return this.#channel(address).request(api, request, options)
   }
 
@@ -317,7 +317,7 @@ export class ClusterView {
         if (outcome.ok && this.#learn(outcome.value)) return
         if (outcome.ok) foreign = this.#foreignAt(address, outcome.value.clusterId)
         else lastFailure = outcome.message
-        final ??= finalRefusal(outcome)
+        final ??= fatalErrorOf(outcome)
       } catch (failure) {
         if (!(failure instanceof TransportFault)) throw failure
         if (isTlsFailure(cause)) continue // more useful than an address that is down

@@ -16,7 +16,7 @@ import { isCutOff, SluiceError, sluiceErrorOf } from './errors.ts'
 import { type StartQuestion } from './fetcher.ts'
 import { askOffsets } from './list-offsets.ts'
 import { withAllRights } from './missing-rights.ts'
-import { refuseForeign } from './option-names.ts'
+import { rejectForeignOptions } from './option-names.ts'
 import { type Ends, Reading } from './reading.ts'
 import { RecordIteration } from './record-iteration.ts'
 import {
@@ -240,7 +240,7 @@ export class Consumer {
 
   /** Subscribes to the topics. Returns the end offsets at which the iteration stops, if `until` is set. */
   async #begin<K, V>(handles: Handles<K, V>, options: SubscribeOptions): Promise<Ends | undefined> {
-    refuseForeign(options)
+    rejectForeignOptions(options)
     const until: unknown = options.until // untyped callers may pass anything
     if (until !== undefined && until !== 'end')
       throw new SluiceError('INVALID_ARGUMENT', "until can only be 'end'")

@@ -7,9 +7,9 @@ import { type Apis } from '../../core/api/apis.ts'
 import {
   isRetriable,
   outcomeOf,
-  refuse,
+  reject,
   type Outcome,
-  type Refusal,
+  type Rejection,
 } from '../../core/api/error-code.ts'
 import { type AnsweredBy } from '../../core/api/operations.ts'
 import { retryPauses } from '../../core/client/retry-policy.ts'
@@ -71,7 +71,7 @@ export class CoordinatorCalls {
   }
 
   /** Reports that the caller has been retrying after this error since `sinceMs`, so that a long wait is logged. */
-  asksAgain(what: string, { code, message }: Refusal, sinceMs: number): void {
+  asksAgain(what: string, { code, message }: Rejection, sinceMs: number): void {
     this.#cluster.waits.failed({ what, why: new SluiceError(code, message), sinceMs })
   }
 
@@ -95,7 +95,7 @@ export class CoordinatorCalls {
     const { clock, entropy } = this.#cluster.ports
     const backoff = new Backoff(retryPauses, entropy)
     const what = `contacting the coordinator of ${this.#of.type} ${this.key}`
-    let last: Refusal | undefined
+    let last: Rejection | undefined
     this.#mayHaveHappened = false
     for (;;) {
       if (last !== undefined && clock.nowMs() >= deadline.atMs) return last
@@ -124,7 +124,7 @@ export class CoordinatorCalls {
   }
 
   /** Returns the coordinator's node ID, or a non-retriable error such as an authorization failure. */
-  async #find(deadline: Deadline): Promise<NodeId | Refusal> {
+  async #find(deadline: Deadline): Promise<NodeId | Rejection> {
     const { clock, entropy } = this.#cluster.ports
     const backoff = new Backoff(retryPauses, entropy)
     const sinceMs = clock.nowMs()
@@ -137,7 +137,7 @@ export class CoordinatorCalls {
         this.#coordinator = nodeId
         return nodeId
       }
-      if (error !== undefined && !isRetriable(error.code)) return refuse(error.code, error.message)
+      if (error !== undefined && !isRetriable(error.code)) return reject(error.code, error.message)
       const what = `looking for the coordinator of ${this.#of.type} ${this.key}`
       const message =
         error?.message ??
@@ -163,12 +163,12 @@ export class CoordinatorCalls {
         timeoutMs,
         ...signal,
       })
-      const refusal = outcome.ok ? passingRefusalIn(outcome.value) : outcome
-      const isUnsure = refusal !== undefined && outcomeOf(refusal.code) === 'unknown'
-      return { outcome: refusal ?? outcome, isUnsure }
+      const rejection = outcome.ok ? retriableErrorIn(outcome.value) : outcome
+      const isUnsure = rejection !== undefined && outcomeOf(rejection.code) === 'unknown'
+      return { outcome: rejection ?? outcome, isUnsure }
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
-      const outcome = refuse('COORDINATOR_NOT_AVAILABLE', cause.message)
+      const outcome = reject('COORDINATOR_NOT_AVAILABLE', cause.message)
       return { outcome, isUnsure: faultOutcome(cause) === 'unknown' }
     }
   }
@@ -178,11 +178,11 @@ export class CoordinatorCalls {
  * Some APIs take several groups or transactional IDs and return an error for each. This client sends only one, so a
  * retriable error of that item counts as an error of the request.
  */
-function passingRefusalIn(answer: Apis[CoordinatorApi]['response']): Refusal | undefined {
+function retriableErrorIn(answer: Apis[CoordinatorApi]['response']): Rejection | undefined {
   const items =
     'groups' in answer ? answer.groups : 'transactions' in answer ? answer.transactions : []
   const [item] = items
   const error = item !== undefined && 'error' in item ? item.error : undefined
   if (error === undefined || !isRetriable(error.code)) return undefined
-  return refuse(error.code, error.message)
+  return reject(error.code, error.message)
 }

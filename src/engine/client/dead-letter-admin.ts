@@ -10,7 +10,7 @@ import { type ClusterView } from './cluster-view.ts'
 import { type DeadLetterChoice, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
 import { SluiceError } from './errors.ts'
 import { type LetterAction, LetterTopic, type TopicLetter } from './letter-topic.ts'
-import { isRefusedRight, withAllRights } from './missing-rights.ts'
+import { isAuthorizationError, withAllRights } from './missing-rights.ts'
 import { Producer } from './producer.ts'
 import { type CallOptions } from './records.ts'
 import { type ScheduledCalls } from './scheduled-admin.ts'
@@ -201,7 +201,7 @@ export class DeadLetterAdmin {
     { action, isChosen }: { readonly action: LetterAction; readonly isChosen: Selector },
     options: CallOptions,
   ): Promise<unknown> {
-    if (!isRefusedRight(cause)) return cause
+    if (!isAuthorizationError(cause)) return cause
     const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
     const used = await LetterTopic.open(parts, name)
       .then(async (topic) => topic?.usedBy(action, (of) => isChosen(topicLetter(of), topic.id)))

@@ -3,7 +3,7 @@
  * reach partition leaders. Errors are returned as values, where the SDK would throw.
  */
 import { type Apis } from '../../core/api/apis.ts'
-import { outcomeOf, refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { outcomeOf, reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import {
   type KnownTopic,
@@ -15,7 +15,7 @@ import {
 import { type ListenOptions } from '../ports/transport.ts'
 import { askLeaders, untilAnswered, type Inquiry, type Located } from './ask-leaders.ts'
 import { ClusterView, type ClientPorts } from './cluster-view.ts'
-import { refusalOf, SluiceError } from './errors.ts'
+import { rejectionOf, SluiceError } from './errors.ts'
 import { ownAddress, transportWithin } from './own-node.ts'
 import { leftMs, type Deadline } from './waiting.ts'
 
@@ -43,8 +43,8 @@ class PartitionLeaderClient implements PartitionLeaders {
   }
 
   async topic(name: string, context: RequestContext): Promise<Outcome<KnownTopic>> {
-    const refusal = await this.#refusalToSee(name, context)
-    if (refusal !== undefined) return refusal
+    const rejection = await this.#checkDescribePermission(name, context)
+    if (rejection !== undefined) return rejection
     return this.#withTopic(name, async () => {
       // Unlike the SDK, this does not wait for a new topic to appear, because the node would hold the caller's records
       // meanwhile.
@@ -59,12 +59,15 @@ class PartitionLeaderClient implements PartitionLeaders {
   /**
    * This client fetches metadata as the node itself, so the caller's permission to describe the topic is checked first.
    */
-  async #refusalToSee(name: string, context: RequestContext): Promise<Refusal | undefined> {
+  async #checkDescribePermission(
+    name: string,
+    context: RequestContext,
+  ): Promise<Rejection | undefined> {
     if (this.#listen.topicsSeenBy === undefined) return undefined
     const outcome = await this.#listen.handler.handle('metadata', { topics: [name] }, context)
     if (!outcome.ok) return outcome
     const error = outcome.value.topics[0]?.error
-    return error && refuse(error.code, error.message)
+    return error && reject(error.code, error.message)
   }
 
   async ask<A extends LeaderApi>(
@@ -87,7 +90,7 @@ class PartitionLeaderClient implements PartitionLeaders {
             const options = { timeoutMs, ...(signal && { signal }), caller: callerOf(context) }
             const outcome = await this.#cluster.request(leader, call.api, call.request, options)
             const error = outcome.ok ? outcome.value.partitions[0]?.error : undefined
-            if (error !== undefined) return refuse(error.code, error.message)
+            if (error !== undefined) return reject(error.code, error.message)
             return outcome.ok ? { ok: true, value: [outcome] } : outcome
           },
         })
@@ -112,7 +115,7 @@ class PartitionLeaderClient implements PartitionLeaders {
     try {
       return { ok: true, value: await work() }
     } catch (cause) {
-      return refusalOf(cause, `looking up ${name}`)
+      return rejectionOf(cause, `looking up ${name}`)
     } finally {
       this.#cluster.release(name)
     }

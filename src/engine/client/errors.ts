@@ -6,9 +6,9 @@
 import {
   isRetriable,
   outcomeOf,
-  refuse,
+  reject,
   type ErrorCode,
-  type Refusal,
+  type Rejection,
 } from '../../core/api/error-code.ts'
 import { faultOutcome, TransportFault } from '../ports/fault.ts'
 
@@ -78,7 +78,7 @@ function isRetriableCode(code: SluiceErrorCode): boolean {
 }
 
 /** Converts an error response to a `SluiceError`. */
-export function errorOfRefusal({ code, message }: Refusal): SluiceError {
+export function errorOfRejection({ code, message }: Rejection): SluiceError {
   return new SluiceError(code, message)
 }
 
@@ -97,9 +97,9 @@ export function sluiceErrorOf(cause: unknown, what: string): SluiceError {
 }
 
 /** Converts a thrown error to an error response, for a client that runs inside a node. */
-export function refusalOf(cause: unknown, what: string): Refusal {
+export function rejectionOf(cause: unknown, what: string): Rejection {
   const { code, message } = sluiceErrorOf(cause, what)
-  return refuse(isClientCode(code) ? (answered[code] ?? 'UNKNOWN_SERVER_ERROR') : code, message)
+  return reject(isClientCode(code) ? (answered[code] ?? 'UNKNOWN_SERVER_ERROR') : code, message)
 }
 
 const answered: Readonly<Partial<Record<ClientErrorCode, ErrorCode>>> = {
@@ -122,11 +122,11 @@ export function partlyDone(cause: unknown, takenCount: number): SluiceError {
 }
 
 /** The error of a call that accepted some of its records and rejected the others. */
-export function partlyRefused(
+export function partiallyRejectedError(
   error: SluiceError,
-  { count, refusedCount }: { readonly count: number; readonly refusedCount: number },
+  { count, rejectedCount }: { readonly count: number; readonly rejectedCount: number },
 ): SluiceError {
-  const message = `${refusedCount} records of the call were rejected, and the other ${count} accepted. First error: ${error.message}`
+  const message = `${rejectedCount} records of the call were rejected, and the other ${count} accepted. First error: ${error.message}`
   const { code, isRetriable } = error
   return new SluiceError(code, message, { outcome: 'unknown', isRetriable, cause: error })
 }

@@ -210,7 +210,7 @@ export class Fetcher {
   #leaderOf(reader: PartitionReader): NodeId | undefined {
     const { lost } = this.#cluster
     if (lost !== undefined) {
-      this.#refused(reader, { code: 'INCONSISTENT_CLUSTER_ID', message: lost.message })
+      this.#onError(reader, { code: 'INCONSISTENT_CLUSTER_ID', message: lost.message })
       return undefined
     }
     const found = this.#cluster.cache.leaderOf(reader.topic, reader.partition)
@@ -227,7 +227,7 @@ export class Fetcher {
     if (found?.leader !== undefined) return found.leader
     const why = this.#cluster.cache.topic(reader.topic)?.error
     const message = `it has no leader: sluice topic describe ${reader.topic}`
-    this.#refused(reader, why ?? { code: 'LEADER_NOT_AVAILABLE', message })
+    this.#onError(reader, why ?? { code: 'LEADER_NOT_AVAILABLE', message })
     return undefined
   }
 
@@ -249,7 +249,7 @@ export class Fetcher {
       if (!(cause instanceof TransportFault)) throw cause
       if (cause.code !== 'cancelled' && !this.#lifecycle.isClosing) {
         const why = { code: 'BROKER_NOT_AVAILABLE', message: cause.message } as const
-        for (const reader of readers) this.#refused(reader, why)
+        for (const reader of readers) this.#onError(reader, why)
       }
     } finally {
       for (const reader of readers) reader.isInFlight = false
@@ -279,7 +279,7 @@ export class Fetcher {
 
   #hear(readers: readonly PartitionReader[], outcome: Outcome<FetchResponse>): void {
     if (!outcome.ok) {
-      for (const reader of readers) this.#refused(reader, outcome)
+      for (const reader of readers) this.#onError(reader, outcome)
       return
     }
     for (const reader of readers) {
@@ -287,7 +287,7 @@ export class Fetcher {
         ({ topicId, partition }) => topicId === reader.topicId && partition === reader.partition,
       )
       if (answer === undefined) reader.isBehind = false
-      else if (answer.error !== undefined) this.#refused(reader, answer.error)
+      else if (answer.error !== undefined) this.#onError(reader, answer.error)
       else this.#take(reader, answer)
     }
     this.arrived.notify()
@@ -303,7 +303,7 @@ export class Fetcher {
     reader.failure = undefined
     reader.isSuspect = wrong !== undefined
     if (wrong !== undefined) {
-      this.#refused(reader, {
+      this.#onError(reader, {
         code: 'CORRUPT_MESSAGE',
         message: `a fetched batch is invalid: ${wrong}`,
       })
@@ -321,7 +321,7 @@ export class Fetcher {
   }
 
   /** Schedules a retry with backoff for a retriable error. Any other error is reported to the application. */
-  #refused(
+  #onError(
     reader: PartitionReader,
     why: { readonly code: ErrorCode; readonly message: string },
   ): void {
@@ -453,7 +453,7 @@ export class Fetcher {
 
   #found(reader: PartitionReader, finding: Outcome<FoundOffset> | undefined): void {
     if (finding === undefined) return
-    if (!finding.ok) this.#refused(reader, finding)
+    if (!finding.ok) this.#onError(reader, finding)
     else if (finding.value.offset !== undefined) {
       reader.failureCount = 0
       this.start(reader, { type: 'offset', offset: finding.value.offset })

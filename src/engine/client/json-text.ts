@@ -7,7 +7,7 @@
 /** Returns the JSON text, or an error message such as `items[2].tags is a Set, which JSON cannot represent`. */
 export function jsonTextOf(
   value: unknown,
-): { readonly text: string } | { readonly refusal: string } {
+): { readonly text: string } | { readonly rejection: string } {
   let text: unknown // undefined for a function or for undefined, despite the declared return type
   let cause: unknown
   try {
@@ -19,12 +19,12 @@ export function jsonTextOf(
   const place = unfitPlaceIn(value, 0)
   if (place !== undefined) {
     const path = place.path.replace(/^\./, '')
-    const refusal = `${path === '' ? 'the value' : path} is ${place.what}, which JSON cannot represent`
-    return { refusal }
+    const rejection = `${path === '' ? 'the value' : path} is ${place.what}, which JSON cannot represent`
+    return { rejection }
   }
   if (typeof text === 'string') return { text }
   const why = cause instanceof Error ? cause.message.replace(/\n[^]*/, '') : 'it is undefined'
-  return { refusal: `the value cannot be written as JSON: ${why}` }
+  return { rejection: `the value cannot be written as JSON: ${why}` }
 }
 
 /** Values nested deeper than this are left to `JSON.stringify`, which rejects cycles. */

@@ -11,8 +11,8 @@ import { askAnyBroker, existingTopic } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { type ConsumedRecord } from './consumed-record.ts'
 import { Consumer } from './consumer.ts'
-import { errorOfRefusal, SluiceError } from './errors.ts'
-import { isRefusedRight, type UsedResources } from './missing-rights.ts'
+import { errorOfRejection, SluiceError } from './errors.ts'
+import { isAuthorizationError, type UsedResources } from './missing-rights.ts'
 import { type Producer } from './producer.ts'
 import { before, type Deadline } from './waiting.ts'
 
@@ -83,7 +83,7 @@ export class LetterTopic {
     const letters = this.#lettersWithout(async () => {
       topics.push(this.#settledName)
       return this.#settled().catch((cause: unknown) => {
-        if (!isRefusedRight(cause)) throw cause
+        if (!isAuthorizationError(cause)) throw cause
         return new Map<number, Range[]>()
       })
     })
@@ -124,7 +124,7 @@ export class LetterTopic {
     const made = await askAnyBroker(cluster, 'create-topics', request, { deadline: deadline() })
     const error = made.topics[0]?.error
     if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS')
-      throw errorOfRefusal({ ok: false, ...error })
+      throw errorOfRejection({ ok: false, ...error })
     this.#hasSettled = true
   }
 

@@ -46,11 +46,11 @@ export async function withAllRights<E>(
   used: UsedResources,
   signal?: AbortSignal,
 ): Promise<E | SluiceError> {
-  if (!isRefusedRight(cause)) return cause
+  if (!isAuthorizationError(cause)) return cause
   return (await missingRights(cluster, used, signal)) ?? cause
 }
 
-export function isRefusedRight(cause: unknown): boolean {
+export function isAuthorizationError(cause: unknown): boolean {
   return cause instanceof SluiceError && cause.code.endsWith('_AUTHORIZATION_FAILED')
 }
 

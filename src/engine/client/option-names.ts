@@ -82,7 +82,7 @@ export function checkIsObject(options: unknown, example: string): void {
  * Throws `INVALID_ARGUMENT` for options of other Kafka clients instead of ignoring them. A consumer that ignored
  * `fromBeginning` would make the topic look empty.
  */
-export function refuseForeign(options: object): void {
+export function rejectForeignOptions(options: object): void {
   const foreign = Object.keys(options).find((name) => Object.hasOwn(namesHere, name))
   if (foreign === undefined) return
   const message = `there is no option ${foreign}, ${hintFor(foreign)}`

@@ -5,7 +5,7 @@
  */
 import { findListener } from '../../base/listener-name.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type BrokerDescription, type MetadataResponse } from '../../core/api/metadata.ts'
 import { ownNode, type RequestContext } from '../../core/api/request-context.ts'
@@ -39,7 +39,7 @@ export function transportWithin(
           if (api === 'metadata') return own.request(api, request, how)
           if (isForLater(listen, request)) {
             const message = `${scheduledTopic} accepts records only from the SDK, with deliverAtMs or delayMs`
-            return refuse('INVALID_TOPIC_EXCEPTION', message)
+            return reject('INVALID_TOPIC_EXCEPTION', message)
           }
           // The other broker sees this node as its caller, so the real caller's ACLs and quotas are applied here.
           const passing: RequestHandler = {

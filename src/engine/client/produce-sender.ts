@@ -87,7 +87,7 @@ export class ProduceSender {
   #writing: WritingProducer | undefined
   #hasSent = false
   /** The latest error message for a record of the current transaction. */
-  #refusal: string | undefined
+  #rejection: string | undefined
   readonly #requests = new InFlight<ProduceRequest>()
   readonly #missingSinceMs = new Map<string, number>()
   readonly #topicNames = new Set<string>()
@@ -129,7 +129,7 @@ export class ProduceSender {
   beginTransaction(writing: WritingProducer): void {
     this.#writing = writing
     this.#hasSent = false
-    this.#refusal = undefined
+    this.#rejection = undefined
     this.accumulator.beginTransaction(writing)
   }
 
@@ -234,7 +234,7 @@ export class ProduceSender {
 
   /** Fails all buffered records, because a record of the transaction was lost or the transaction has already ended. */
   #failTransaction(): void {
-    const why = this.#refusal === undefined ? '' : `: ${this.#refusal}`
+    const why = this.#rejection === undefined ? '' : `: ${this.#rejection}`
     const message = `a record of the transaction was not written, so it cannot be committed${why}`
     this.#failAll(new SluiceError('TRANSACTION_ABORTABLE', message))
   }
@@ -333,7 +333,7 @@ export class ProduceSender {
     const { clock, entropy } = this.#cluster.ports
     const nowMs = clock.nowMs()
     const first = present(run.batches[0], 'a run with a batch')
-    this.#refusal = failure.message
+    this.#rejection = failure.message
     const isProven = failure.code !== 'CORRUPT_MESSAGE' || run.queue.failureCount >= corruptTriesMax
     const isOfRecord = mayBeOfRecord(run.queue, failure) && isProven
     if (isOfRecord && !this.#isStopped) {

@@ -11,7 +11,7 @@ import { Lifecycle } from '../runtime/lifecycle.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { type Delivery } from './deliveries.ts'
 import { copyOf, encodeRecord, iteratorOf, partitionFor } from './encode-record.ts'
-import { partlyDone, partlyRefused, SluiceError, sluiceErrorOf } from './errors.ts'
+import { partlyDone, partiallyRejectedError, SluiceError, sluiceErrorOf } from './errors.ts'
 import { LaterRecords } from './later.ts'
 import { OldRecords } from './old-records.ts'
 import { RecordFields } from './record-fields.ts'
@@ -211,9 +211,9 @@ export class Producer {
       if (taken.count === 0) throw cause
       throw partlyDone(cause, taken.count)
     }
-    if (taken.refusal === undefined) return
-    if (taken.count === 0) throw taken.refusal
-    throw partlyRefused(taken.refusal, taken)
+    if (taken.rejection === undefined) return
+    if (taken.count === 0) throw taken.rejection
+    throw partiallyRejectedError(taken.rejection, taken)
   }
 
   async #handOver(

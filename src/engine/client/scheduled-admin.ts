@@ -18,7 +18,7 @@ import {
 import { existingTopic } from './ask-any-broker.ts'
 import { askLeaders, untilAnswered } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
-import { errorOfRefusal, SluiceError, sluiceErrorOf } from './errors.ts'
+import { errorOfRejection, SluiceError, sluiceErrorOf } from './errors.ts'
 import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { nameOf, type NamedTopic } from './topic-handle.ts'
@@ -234,7 +234,7 @@ export class ScheduledCalls {
         const error = changes.find((change) => change.error !== undefined)?.error
         if (error?.code === 'UNKNOWN_OUTCOME')
           throw new SluiceError(error.code, error.message, { isRetriable: false })
-        if (error !== undefined) throw errorOfRefusal({ ok: false, ...error })
+        if (error !== undefined) throw errorOfRejection({ ok: false, ...error })
         doneCount += changes.filter(({ isDone }) => isDone).length
         isSure &&= asked.isSure
         ids.splice(0, Math.max(1, changes.length))

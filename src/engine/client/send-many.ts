@@ -30,15 +30,15 @@ export interface PutHost {
 }
 
 /** Nominal size of a rejected record, so that a long series of rejections also ends the turn. */
-const refusedBytes = 1024
+const rejectedBytes = 1024
 
 /** The records and progress of one `sendMany` call. */
 export class RecordsOfCall<K, V> {
   /** Number of accepted records. */
   count = 0
-  refusedCount = 0
+  rejectedCount = 0
   /** The error of the first rejected record. */
-  refusal: SluiceError | undefined
+  rejection: SluiceError | undefined
   readonly #host: PutHost
   readonly #topic: TopicHandle<K, V>
   readonly #records: Iterator<ProducerRecord<K, V>>
@@ -73,9 +73,9 @@ export class RecordsOfCall<K, V> {
         }
         this.count += 1
       } catch (cause) {
-        this.refusal ??= sluiceErrorOf(cause, 'sending')
-        this.refusedCount += 1
-        host.spend(refusedBytes)
+        this.rejection ??= sluiceErrorOf(cause, 'sending')
+        this.rejectedCount += 1
+        host.spend(rejectedBytes)
       }
     }
     return 'turn-over'

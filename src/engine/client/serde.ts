@@ -115,7 +115,7 @@ function encodeJson(value: unknown): string {
     throw new SluiceError('SERIALIZATION_FAILED', 'undefined is not JSON: use serde.nullable(…)')
   const written = jsonTextOf(value)
   if ('text' in written) return written.text
-  throw new SluiceError('SERIALIZATION_FAILED', written.refusal)
+  throw new SluiceError('SERIALIZATION_FAILED', written.rejection)
 }
 
 function decoding<T>(decode: () => T, what: string): T {

@@ -10,7 +10,7 @@ import {
 import { askEveryBroker, type ListOptions } from './ask-every-broker.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
 import { type ClusterView } from './cluster-view.ts'
-import { errorOfRefusal } from './errors.ts'
+import { errorOfRejection } from './errors.ts'
 import { checkSelector } from './option-names.ts'
 import { type CallOptions } from './records.ts'
 import { deadlineOf, type Deadline } from './waiting.ts'
@@ -60,7 +60,7 @@ export class TransactionAdmin {
     const [{ error, transaction } = {}] = transactions
     if (transaction !== undefined) return transaction
     const code = 'TRANSACTIONAL_ID_NOT_FOUND'
-    throw errorOfRefusal({ ok: false, ...(error ?? { code, message: transactionalId }) })
+    throw errorOfRejection({ ok: false, ...(error ?? { code, message: transactionalId }) })
   }
 
   /** Aborts an open transaction; false when none was open. Its producer gets an error and can start a new one. */
@@ -83,7 +83,7 @@ export class TransactionAdmin {
   ): Promise<Apis[A]['response']> {
     const calls = new CoordinatorCalls(this.#cluster, { type: 'transaction', key })
     const outcome = await calls.ask(api, request, this.#deadline(options))
-    if (!outcome.ok) throw errorOfRefusal(outcome)
+    if (!outcome.ok) throw errorOfRejection(outcome)
     return outcome.value
   }
 

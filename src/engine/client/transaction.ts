@@ -314,12 +314,12 @@ async function neverBegan(
   work: (transaction: Transaction) => Promise<unknown>,
   why: SluiceError,
 ): Promise<never> {
-  const refuse = async (): Promise<never> => Promise.reject(why)
+  const rejectCall = async (): Promise<never> => Promise.reject(why)
   const transaction = new Transaction({
-    send: refuse,
-    sendMany: refuse,
-    flush: refuse,
-    close: refuse,
+    send: rejectCall,
+    sendMany: rejectCall,
+    flush: rejectCall,
+    close: rejectCall,
   })
   transaction.end(why)
   try {

@@ -4,11 +4,11 @@
  * Invariant: only a producer that never had an epoch claims its transactional ID. After that it presents its last
  * epoch, so the coordinator lets it recover from a timeout or an abort, but never from a newer instance (KIP-360, KIP-588).
  */
-import { type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { type ProducerIdentity } from '../../core/api/producer-ids.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
-import { errorOfRefusal, SluiceError } from './errors.ts'
+import { errorOfRejection, SluiceError } from './errors.ts'
 import { withAllRights } from './missing-rights.ts'
 import { type Deadline } from './waiting.ts'
 import { type WritingProducer } from './writing-producer.ts'
@@ -27,7 +27,7 @@ export class TransactionalIdentity {
   /** The coordinator may have raised the epoch, or may still have a transaction open in it. */
   #isStale = false
   /** Kept here as well, because the coordinator forgets a transactional ID when it expires. */
-  #fenced: Refusal | undefined
+  #fenced: Rejection | undefined
 
   constructor(cluster: ClusterView, { transactionalId, transactionTimeoutMs }: IdentityOptions) {
     this.#cluster = cluster
@@ -38,7 +38,7 @@ export class TransactionalIdentity {
   /** The identity for the next transaction. Rejects with `PRODUCER_FENCED` if a newer instance has the transactional ID. */
   async acquire(deadline: Deadline): Promise<WritingProducer> {
     const { transactionalId } = this.#options
-    if (this.#fenced !== undefined) throw errorOfRefusal(this.#fenced)
+    if (this.#fenced !== undefined) throw errorOfRejection(this.#fenced)
     if (this.#current !== undefined && !this.#isStale) return { transactionalId, ...this.#current }
     try {
       const outcome = await this.#init(deadline)
@@ -67,7 +67,7 @@ export class TransactionalIdentity {
    */
   async recoverFrom(rejection: SluiceError, deadline: Deadline): Promise<SluiceError> {
     await this.acquire(deadline).catch(() => undefined) // the next transaction tries again
-    if (this.#fenced !== undefined) return errorOfRefusal(this.#fenced)
+    if (this.#fenced !== undefined) return errorOfRejection(this.#fenced)
     return new SluiceError(rejection.code, rejection.message, { isRetriable: true })
   }
 
@@ -83,7 +83,7 @@ export class TransactionalIdentity {
   }
 
   #adopt(outcome: Outcome<ProducerIdentity>): ProducerIdentity {
-    if (!outcome.ok) throw errorOfRefusal(outcome)
+    if (!outcome.ok) throw errorOfRejection(outcome)
     this.#current = outcome.value
     this.#isStale = false
     return outcome.value
@@ -105,6 +105,6 @@ export function isFencedPermanently(error: unknown): error is SluiceError {
  * A coordinator of release 0.1.0 accepts only the newest epoch. Only this message tells that it raised the epoch by
  * one for an abort, and has given it to no producer.
  */
-function isAbortOfOldCoordinator({ code, message }: Refusal): boolean {
+function isAbortOfOldCoordinator({ code, message }: Rejection): boolean {
   return code === 'PRODUCER_FENCED' && message.includes('was aborted, and its producer shut out.')
 }

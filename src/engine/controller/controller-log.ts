@@ -4,7 +4,7 @@
  */
 import { present } from '../../base/assert.ts'
 import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
-import { refuse, type Refusal } from '../../core/api/error-code.ts'
+import { reject, type Rejection } from '../../core/api/error-code.ts'
 import { type DescribeQuorumResponse } from '../../core/api/quorum.ts'
 import { type Notifier } from '../runtime/bell.ts'
 import { type LedLog } from '../term/led-log.ts'
@@ -44,10 +44,10 @@ export interface ControllerLog {
 /** Adapts the metadata log for one epoch of this node's leadership. */
 export function metadataLog(quorum: ControllerLog, epoch: Epoch): LedLog {
   const isLed = (): boolean => quorum.activeSince()?.epoch === epoch
-  const refusal = (): Refusal | undefined => {
+  const rejection = (): Rejection | undefined => {
     if (!isLed()) return notController(quorum)
     if (quorum.hasRoom()) return undefined
-    return refuse(
+    return reject(
       'THROTTLED',
       'Too many changes are waiting for the metadata quorum: try again shortly.',
     )
@@ -56,13 +56,13 @@ export function metadataLog(quorum: ControllerLog, epoch: Epoch): LedLog {
     epoch,
     isLed,
     isCertain: isLed,
-    refusal,
+    rejection,
     endOffset: () => quorum.endOffset(),
     propose: ({ records }) => {
       const values = records.map(({ value }) => present(value, 'the value of a metadata record'))
       const proposed = quorum.propose({ epoch, records: values })
       return proposed === undefined
-        ? (refusal() ?? notController(quorum))
+        ? (rejection() ?? notController(quorum))
         : { ok: true, ...proposed }
     },
   }

@@ -9,7 +9,7 @@ import {
   type BrokerHeartbeatRequest,
   type BrokerHeartbeatResponse,
 } from '../../core/api/broker-heartbeat.ts'
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { dynamicSetting } from '../../core/config/effective-config.ts'
 import { type Settings } from '../../core/config/settings.ts'
@@ -84,7 +84,7 @@ export class ControllerRuntime {
       return notController(this.#options.quorum)
     }
     if (context.deadlineAtMs <= this.#nowMs()) {
-      return refuse('THROTTLED', 'The request timed out in the queue; nothing was changed.')
+      return reject('THROTTLED', 'The request timed out in the queue; nothing was changed.')
     }
     hear(active, request, this.#nowMs())
     remember(active, request)

@@ -30,12 +30,12 @@ export interface EvidenceHunt {
 
 /** Resolves to true if both connections were refused and the broker stayed unresponsive. */
 export async function findCrashEvidence(hunt: EvidenceHunt): Promise<boolean> {
-  if (!(await isRefused(hunt))) return false
+  if (!(await isRejected(hunt))) return false
   await sleep(hunt.clock, probePauseMs, hunt.signal)
-  return (await isRefused(hunt)) && hunt.isSilent()
+  return (await isRejected(hunt)) && hunt.isSilent()
 }
 
-async function isRefused(hunt: EvidenceHunt): Promise<boolean> {
+async function isRejected(hunt: EvidenceHunt): Promise<boolean> {
   if (hunt.signal.aborted || !hunt.isSilent()) return false
   const { host, port } = hunt.endpoint
   return (await hunt.transport.probe(host, port, probeTimeoutMs)) === 'refused'

@@ -7,7 +7,7 @@ import { type Apis } from '../../core/api/apis.ts'
 import { type Outcome } from '../../core/api/error-code.ts'
 import { type Controller, type ControllerApi } from '../../core/controller/controller.ts'
 import { type Decision } from '../../core/controller/decision.ts'
-import { refusalOfCutLog } from '../../core/controller/feature/update.ts'
+import { validateDowngradeAgainstLog } from '../../core/controller/feature/update.ts'
 import { encodeRecord } from '../../core/metadata/record-codec.ts'
 import { type MetadataRecord } from '../../core/metadata/records/record.ts'
 import { type Clock } from '../ports/clock.ts'
@@ -76,9 +76,11 @@ export class ControllerTerm {
     api: A,
     request: Apis[A]['request'],
   ): Promise<Outcome<Apis[A]['response']>> {
-    const refusal =
-      'updates' in request ? refusalOfCutLog(request, this.#log.startOffset()) : undefined
-    return refusal ?? this.perform(() => this.#controller.decide(api, request))
+    const rejection =
+      'updates' in request
+        ? validateDowngradeAgainstLog(request, this.#log.startOffset())
+        : undefined
+    return rejection ?? this.perform(() => this.#controller.decide(api, request))
   }
 
   /** Runs a decision, appends its records, and resolves once they are committed. */

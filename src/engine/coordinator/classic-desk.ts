@@ -13,7 +13,7 @@ import {
   type SyncGroupRequest,
   type SyncGroupResponse,
 } from '../../core/api/classic-groups.ts'
-import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
+import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
 import { stringBytesMax, truncateUtf8 } from '../../core/api/request-limits.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { ClassicGroup, type ClassicStore } from '../../core/coordinator/group/classic-group.ts'
@@ -37,7 +37,7 @@ export interface ClassicGroupServiceDeps {
   /** Returns the topics of the latest metadata image. */
   readonly topics: () => Topics
   /** Persists a group's metadata. Resolves with undefined once it is committed, or with the error. */
-  readonly store: (groupId: string, group: ClassicStore['group']) => Promise<Refusal | undefined>
+  readonly store: (groupId: string, group: ClassicStore['group']) => Promise<Rejection | undefined>
 }
 
 export class ClassicGroupService {
@@ -88,7 +88,7 @@ export class ClassicGroupService {
   ): Promise<Outcome<JoinGroupResponse>> {
     const newMemberId = `${truncateUtf8(context.clientId, memberIdPrefixBytesMax)}-${this.#deps.ports.entropy.uuid()}`
     const { clientId, peer: host, principal } = context
-    const lack = this.#deps.topics().refuseNames({ principal, host }, topicsNamedIn(request))
+    const lack = this.#deps.topics().authorizeNames({ principal, host }, topicsNamedIn(request))
     return this.#joins.park(context, (ticket) => {
       group.join({ request, clientId, host, principal, lack, ticket }, newMemberId, this.#nowMs())
       this.#follow(group)
@@ -127,12 +127,12 @@ export class ClassicGroupService {
   }
 
   /** Rejects all delayed requests. */
-  close(refusal: Refusal): void {
+  close(rejection: Rejection): void {
     for (const { entry } of this.#wakes.values()) entry.cancel()
     this.#wakes.clear()
     this.#served.clear()
-    this.#joins.callAll(refusal)
-    this.#syncs.callAll(refusal)
+    this.#joins.callAll(rejection)
+    this.#syncs.callAll(rejection)
   }
 
   #nowMs(): number {
@@ -146,8 +146,8 @@ export class ClassicGroupService {
     for (const [ticket, outcome] of syncs) this.#syncs.call(ticket, outcome)
     for (const { id, group: state } of stores) {
       this.#deps.background.spawn('store-group', async () => {
-        const refusal = await this.#deps.store(group.id, state)
-        group.stored(id, refusal, this.#nowMs())
+        const rejection = await this.#deps.store(group.id, state)
+        group.stored(id, rejection, this.#nowMs())
         this.#follow(group)
       })
     }
@@ -170,7 +170,7 @@ export class ClassicGroupService {
 }
 
 /** The response to all delayed requests when this broker stops being the coordinator. */
-export const movedAway: Refusal = refuse(
+export const movedAway: Rejection = reject(
   'NOT_COORDINATOR',
   'The group coordinator has changed: find the new coordinator and retry.',
 )

@@ -6,7 +6,7 @@
 import { type PartitionIndex } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import { type DescribedGroup, type ListedGroup } from '../../core/api/consumer-groups.ts'
-import { type ItemError, type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type ItemError, type Outcome, reject } from '../../core/api/error-code.ts'
 import {
   type CommitOffsetsRequest,
   type CommitOffsetsResponse,
@@ -235,7 +235,7 @@ export class GroupCoordinator {
     )
     if (!described.ok) return described
     const error = described.value.groups[0]?.error
-    if (error !== undefined && events.length === 0) return refuse(error.code, error.message)
+    if (error !== undefined && events.length === 0) return reject(error.code, error.message)
     return { ok: true, value: { events } }
   }
 
@@ -348,7 +348,7 @@ export class GroupCoordinator {
     partition: PartitionIndex | undefined,
   ): Promise<Outcome<GroupShardService>> {
     if (partition === undefined) {
-      return refuse(
+      return reject(
         'NOT_COORDINATOR',
         `This broker does not know ${offsetsTopic} yet: try again shortly.`,
       )
@@ -361,7 +361,7 @@ export class GroupCoordinator {
     { groupId }: { readonly groupId: string },
     serve: (service: GroupShardService) => Promise<Outcome<T>>,
   ): Promise<Outcome<T>> {
-    if (groupId === '') return refuse('INVALID_GROUP_ID', 'The group ID must not be empty.')
+    if (groupId === '') return reject('INVALID_GROUP_ID', 'The group ID must not be empty.')
     const service = await this.#serviceForPartition(this.#partitionOf(groupId))
     return service.ok ? serve(service.value) : service
   }
@@ -424,8 +424,8 @@ export class GroupCoordinator {
     request: Apis['list-groups']['request'],
     { deadlineAtMs }: RequestContext,
   ): Promise<Outcome<Apis['list-groups']['response']>> {
-    const refusal = await this.#options.coordinator.loaded(loadMsMax)
-    if (refusal !== undefined) return refusal
+    const rejection = await this.#options.coordinator.loaded(loadMsMax)
+    if (rejection !== undefined) return rejection
     const groups: ListedGroup[] = []
     for (const shard of [...this.#options.coordinator.seats()]) {
       const service = await this.#serviceOfShard(shard)

@@ -21,7 +21,7 @@ import {
   type ConsumerGroupHeartbeatRequest,
   type ConsumerGroupHeartbeatResponse,
 } from '../../core/api/consumer-groups.ts'
-import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
+import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
 import {
   type CommitOffsetsRequest,
   type CommitOffsetsResponse,
@@ -50,7 +50,7 @@ import {
   decideCommitOffsets,
   decideEndOffsets,
   decideExpireOffsets,
-  refuseStaleEnd,
+  rejectStaleEnd,
   type TransactionEnd,
 } from '../../core/coordinator/group/offsets.ts'
 import {
@@ -68,7 +68,7 @@ import { EndedTransactions } from './ended-transactions.ts'
 import { type GroupServiceDeps } from './desk-parts.ts'
 import { Heartbeats } from './heartbeats.ts'
 import { type SessionEnd, Sessions } from './sessions.ts'
-import { refuseSharedName } from '../../core/coordinator/share/share-decisions.ts'
+import { rejectShareGroupId } from '../../core/coordinator/share/share-decisions.ts'
 import { type ShareGroup } from '../../core/coordinator/share/share-group.ts'
 import {
   type ShareGroupHeartbeatRequest,
@@ -189,7 +189,7 @@ export class GroupShardService {
       const { producerId, producerEpoch, transactionalId } = transaction
       if (!this.#ended.isOver(producerId, producerEpoch))
         return decideCommitOffsets(view, request, coordinatorEpoch)
-      return refuse('INVALID_TXN_STATE', `The transaction of “${transactionalId}” has ended.`)
+      return reject('INVALID_TXN_STATE', `The transaction of “${transactionalId}” has ended.`)
     }, deadlineAtMs)
   }
 
@@ -212,7 +212,7 @@ export class GroupShardService {
   ): Promise<Outcome<{ readonly hasNext: boolean }>> {
     return this.ask((view) => {
       this.#ended.decided(end)
-      return refuseStaleEnd(view, end) ?? decideEndOffsets(view, end)
+      return rejectStaleEnd(view, end) ?? decideEndOffsets(view, end)
     }, deadlineAtMs)
   }
 
@@ -242,14 +242,14 @@ export class GroupShardService {
     context: RequestContext,
   ): Promise<Outcome<JoinGroupResponse>> {
     const { groupId } = request
-    const taken = refuseSharedName({ groups: this.#groups }, groupId)
+    const taken = rejectShareGroupId({ groups: this.#groups }, groupId)
     if (taken !== undefined) return taken
     const consumers = this.#consumers(groupId)
     if (consumers === undefined) {
       const group = this.#groups.group(groupId)
       if (group?.type === 'streams' && group.members.size > 0) {
         const message = `Group ${groupId} belongs to a Streams application.`
-        return refuse('INCONSISTENT_GROUP_PROTOCOL', message)
+        return reject('INCONSISTENT_GROUP_PROTOCOL', message)
       }
       const stored = group?.type === 'classic' ? group : undefined
       return this.#classic.join(this.#classic.serve(groupId, stored), request, context)
@@ -375,7 +375,7 @@ export class GroupShardService {
       (view) => {
         const group = view.groups.group(groupId)
         if (group?.type === 'consumer') return decide(view, group)
-        return refuse('UNKNOWN_MEMBER_ID', `Group ${groupId} has no such member: join again.`)
+        return reject('UNKNOWN_MEMBER_ID', `Group ${groupId} has no such member: join again.`)
       },
       deadlineAtMs,
     )
@@ -403,14 +403,14 @@ export class GroupShardService {
     return outcome
   }
 
-  async #store(groupId: string, group: ClassicStore['group']): Promise<Refusal | undefined> {
+  async #store(groupId: string, group: ClassicStore['group']): Promise<Rejection | undefined> {
     const { clock } = this.#deps.ports
     const decide = ({ groups, timeMs }: GroupsView): GroupDecision<undefined> => {
       const before = groups.group(groupId)
       const isOther = before !== undefined && before.type !== 'classic'
       // The group was classic when this write was requested, but has since been converted.
       if (isOther && (before.members.size > 0 || before.type === 'share')) {
-        return refuse('REBALANCE_IN_PROGRESS', `Group ${groupId} is a ${before.type} group now.`)
+        return reject('REBALANCE_IN_PROGRESS', `Group ${groupId} is a ${before.type} group now.`)
       }
       const ended = isOther ? groupTombstones(before) : []
       const value = { ...group, changedAtMs: timeMs }

@@ -7,7 +7,7 @@ import {
   type ConsumerGroupHeartbeatResponse,
   leavingEpoch,
 } from '../../core/api/consumer-groups.ts'
-import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import {
   type StreamsGroupHeartbeatRequest,
@@ -185,7 +185,7 @@ export class Heartbeats {
       const decideHeard = (view: GroupsView): GroupDecision<A> => {
         const memberId = again?.memberId ?? report.memberId
         if (sessions.count(groupId, memberId, reportNumber) === 'overtaken')
-          return refuse('STALE_MEMBER_EPOCH', `Member ${memberId} has sent a newer heartbeat.`)
+          return reject('STALE_MEMBER_EPOCH', `Member ${memberId} has sent a newer heartbeat.`)
         sessions.heard(groupId, memberId)
         return decide(view, again)
       }
@@ -247,13 +247,17 @@ export class Heartbeats {
     this.#makingTopics.add(groupId)
     const { missingTopics } = planTopology(group.topology, this.#deps.topics())
     this.#deps.background.spawn('make-topics', async () => {
-      const refusal = await this.#deps.makeTopics(missingTopics, context)
+      const rejection = await this.#deps.makeTopics(missingTopics, context)
       this.#makingTopics.delete(groupId)
-      if (refusal === undefined) return
+      if (rejection === undefined) return
       const what = 'its internal topics could not be created'
       const topics = missingTopics.map(({ name }) => name)
-      this.#deps.history.note(groupId, what, refusal.message, { topics, what, why: refusal.code })
-      this.#deps.ports.telemetry.log('warn', 'group-topics-not-made', { groupId, ...refusal })
+      this.#deps.history.note(groupId, what, rejection.message, {
+        topics,
+        what,
+        why: rejection.code,
+      })
+      this.#deps.ports.telemetry.log('warn', 'group-topics-not-made', { groupId, ...rejection })
     })
   }
 }

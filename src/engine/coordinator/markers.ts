@@ -13,7 +13,7 @@ import { type EndingTransaction } from '../../core/coordinator/transaction/trans
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
-import { RefusalWatch } from '../runtime/refusal-watch.ts'
+import { RejectionMonitor } from '../runtime/refusal-watch.ts'
 import { type LeaderCalls, type LeaderLookup } from '../term/leader-calls.ts'
 
 const timeoutMs = 10_000
@@ -48,11 +48,11 @@ export type MarkersEnd = 'written' | 'followed' | 'stopped'
 export class Markers {
   readonly #deps: MarkerWriterDeps
   readonly #leaving = new Map<NodeId, Leaving>()
-  readonly #refusals: RefusalWatch
+  readonly #rejections: RejectionMonitor
 
   constructor(deps: MarkerWriterDeps) {
     this.#deps = deps
-    this.#refusals = new RefusalWatch(deps, 'write-transaction-markers')
+    this.#rejections = new RejectionMonitor(deps, 'write-transaction-markers')
   }
 
   /** Resolves once every partition has its marker, or with `stopped` if `signal` aborts first. */
@@ -75,11 +75,11 @@ export class Markers {
       left = answered.filter(({ error }) => error?.code !== 'CONCURRENT_TRANSACTIONS')
       if (left.length < answered.length) end = 'followed'
       if (left.length === 0) {
-        this.#refusals.passed(ending.producerId)
+        this.#rejections.passed(ending.producerId)
         return end
       }
       const error = left.find((place) => place.error !== undefined)?.error
-      if (error !== undefined) this.#refusals.refused(error, ending.producerId)
+      if (error !== undefined) this.#rejections.recordRejection(error, ending.producerId)
       if (!(await retries.backOff())) break
     }
     return 'stopped'
@@ -105,7 +105,7 @@ export class Markers {
       topics,
       ...(hasNewEpoch && { hasNewEpoch }),
     })
-    if (outcome?.ok === false) this.#refusals.refused(outcome, producerId)
+    if (outcome?.ok === false) this.#rejections.recordRejection(outcome, producerId)
     if (outcome?.ok !== true) return places
     return outcome.value.failed.filter((failed) => failed.producerId === producerId)
   }

@@ -2,7 +2,7 @@
  * Holds JoinGroup and SyncGroup requests whose responses depend on other members, like Kafka's purgatory. Each request
  * completes exactly once: through its ticket, or at its deadline.
  */
-import { type Outcome, refuse } from '../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Ticket } from '../../core/coordinator/group/classic-members.ts'
 import { type TimerWheel } from '../runtime/timer-wheel.ts'
@@ -27,7 +27,7 @@ export class Parking<T> {
       const late = (): void => {
         this.call(
           ticket,
-          refuse('REQUEST_TIMED_OUT', 'Timed out waiting for the other members of the group.'),
+          reject('REQUEST_TIMED_OUT', 'Timed out waiting for the other members of the group.'),
         )
       }
       const timer = this.#wheel.at(deadlineAtMs, late)

@@ -5,7 +5,7 @@
  */
 import { type Offset, offset } from '../../base/id.ts'
 import { type DeleteGroupsResponse, joiningEpoch } from '../../core/api/consumer-groups.ts'
-import { type ItemError, type Outcome, type Refusal, refuse } from '../../core/api/error-code.ts'
+import { type ItemError, type Outcome, type Rejection, reject } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import {
   type AlterShareOffsetsRequest,
@@ -30,7 +30,7 @@ import { type GroupHistory } from './group-history.ts'
 /** Access to `__share_group_state` and to partition leaders. */
 export interface ShareStorage {
   /** Creates the topic if it does not exist. Rejects while the cluster does not support share groups. */
-  readonly prepare: (context: RequestContext) => Promise<Refusal | undefined>
+  readonly prepare: (context: RequestContext) => Promise<Rejection | undefined>
   readonly reset: (
     request: ResetShareStateRequest,
     context: RequestContext,
@@ -69,15 +69,15 @@ export class ShareOffsets {
   async refuseJoin(
     { memberEpoch }: ShareGroupHeartbeatRequest,
     context: RequestContext,
-  ): Promise<Refusal | undefined> {
+  ): Promise<Rejection | undefined> {
     return memberEpoch === joiningEpoch ? this.#deps.storage.prepare(context) : undefined
   }
 
   /** Rejects a request while the group's offsets are being changed. */
-  refuseBusy(groupId: string): Refusal | undefined {
+  refuseBusy(groupId: string): Rejection | undefined {
     if (!this.#busy.has(groupId)) return undefined
     const message = `The offsets of group ${groupId} are being changed: try again shortly.`
-    return refuse('COORDINATOR_LOAD_IN_PROGRESS', message)
+    return reject('COORDINATOR_LOAD_IN_PROGRESS', message)
   }
 
   /** Returns a share group's progress in each partition. Any other group ID has no partitions. */
@@ -112,13 +112,13 @@ export class ShareOffsets {
   ): Promise<Outcome<AlterShareOffsetsResponse>> {
     const { storage, history } = this.#deps
     const partitions = asked.map(({ topicId, partition }) => {
-      const error = this.#refusePlace({ topicId, partition })
+      const error = this.#validatePartition({ topicId, partition })
       return { topicId, partition, ...(error && { error }) }
     })
     const changes = asked.filter((_, index) => partitions[index]?.error === undefined)
     const makesIt = asked.some(({ startOffset }) => startOffset !== undefined)
-    const refusal = (await storage.prepare(context)) ?? this.refuseBusy(groupId)
-    if (refusal !== undefined) return refusal
+    const rejection = (await storage.prepare(context)) ?? this.refuseBusy(groupId)
+    if (rejection !== undefined) return rejection
     return this.#whileBusy([groupId], async () => {
       const request = { groupId, partitions: changes, ...(token !== undefined && { token }) }
       const reset = await this.#reset(request, { makesIt }, context)
@@ -137,31 +137,31 @@ export class ShareOffsets {
     context: RequestContext,
     remove: (groupIds: readonly string[]) => Promise<Outcome<DeleteGroupsResponse>>,
   ): Promise<Outcome<DeleteGroupsResponse>> {
-    const refusals = new Map<string, Refusal>()
+    const rejections = new Map<string, Rejection>()
     const shares: string[] = []
     for (const groupId of new Set(groupIds)) {
       const isShare = await this.#isShareGroup(groupId, context)
       if (isShare.ok && isShare.value) shares.push(groupId)
-      else if (!isShare.ok && groupId !== '') refusals.set(groupId, isShare)
+      else if (!isShare.ok && groupId !== '') rejections.set(groupId, isShare)
     }
     const busy = shares.map((groupId) => this.refuseBusy(groupId)).find((one) => one !== undefined)
     if (busy !== undefined) return busy
     return this.#whileBusy(shares, async () => {
       for (const groupId of shares) {
-        const refusal = await this.#forget(groupId, context)
-        if (refusal !== undefined) refusals.set(groupId, refusal)
+        const rejection = await this.#forget(groupId, context)
+        if (rejection !== undefined) rejections.set(groupId, rejection)
       }
-      const removed = await remove(groupIds.filter((groupId) => !refusals.has(groupId)))
+      const removed = await remove(groupIds.filter((groupId) => !rejections.has(groupId)))
       if (!removed.ok) return removed
       const answers = new Map(removed.value.groups.map((group) => [group.groupId, group]))
-      for (const [groupId, { code, message }] of refusals)
+      for (const [groupId, { code, message }] of rejections)
         answers.set(groupId, { groupId, error: { code, message } })
       const groups = groupIds.map((groupId) => answers.get(groupId) ?? { groupId })
       return { ok: true, value: { groups } }
     })
   }
 
-  async #forget(groupId: string, context: RequestContext): Promise<Refusal | undefined> {
+  async #forget(groupId: string, context: RequestContext): Promise<Rejection | undefined> {
     const request = { groupId, partitions: [], forgetsAll: true } as const
     const outcome = await this.#reset(request, { makesIt: false }, context)
     return outcome.ok ? undefined : outcome
@@ -193,10 +193,10 @@ export class ShareOffsets {
       if (!outcome.ok || outcome.value.isStale !== true) return outcome
       if (request.token !== undefined) {
         const message = `The token for group ${groupId} has expired, or its offsets have changed. Request a new token.`
-        return refuse('STALE_MEMBER_EPOCH', message)
+        return reject('STALE_MEMBER_EPOCH', message)
       }
     }
-    return refuse(
+    return reject(
       'COORDINATOR_LOAD_IN_PROGRESS',
       `The offsets of group ${groupId} are still changing: try again shortly.`,
     )
@@ -220,7 +220,7 @@ export class ShareOffsets {
     }
   }
 
-  #refusePlace({ topicId, partition }: ShareStart): ItemError | undefined {
+  #validatePartition({ topicId, partition }: ShareStart): ItemError | undefined {
     if (this.#deps.topics().byId(topicId)?.partitions[partition] !== undefined) return undefined
     const message = `There is no partition ${partition} of a topic with the ID ${topicId}.`
     return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }

@@ -6,7 +6,7 @@
  */
 import { Ages } from '../../base/ages.ts'
 import { type Apis } from '../../core/api/apis.ts'
-import { refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { type ExplainResponse } from '../../core/api/explain.ts'
 import { offsetsTopic, transactionsTopic } from '../../core/api/internal-topics.ts'
 import { type AnsweredBy } from '../../core/api/operations.ts'
@@ -140,7 +140,7 @@ export class TransactionCoordinator {
         await this.#options.makeOffsetsTopic(groupId, context)
       const count = this.#partitionCountOf(offsetsTopic)
       if (count === 0)
-        return refuse('COORDINATOR_NOT_AVAILABLE', `Group “${groupId}” has no coordinator yet.`)
+        return reject('COORDINATOR_NOT_AVAILABLE', `Group “${groupId}” has no coordinator yet.`)
       const partitions = [coordinatorPartition(groupId, count)]
       const topics = [{ topic: offsetsTopic, partitions }]
       return this.#add({ ...of, topics }, context)
@@ -165,7 +165,7 @@ export class TransactionCoordinator {
           )
           if (!outcome.ok) return { transactionalId, error: outcome }
           if (outcome.value !== undefined) return { transactionalId, transaction: outcome.value }
-          return { transactionalId, error: refuseUnknown(transactionalId) }
+          return { transactionalId, error: rejectUnknown(transactionalId) }
         }),
       )
       return { ok: true, value: { transactions } }
@@ -238,10 +238,10 @@ export class TransactionCoordinator {
     const timeoutMsMax = this.#options.settings['transaction.max.timeout.ms']
     if (timeoutMs < 1 || timeoutMs > timeoutMsMax) {
       const message = `The transaction timeout of “${transactionalId}” must be 1 to ${timeoutMsMax} ms (transaction.max.timeout.ms), not ${timeoutMs}.`
-      return refuse('INVALID_TRANSACTION_TIMEOUT', message)
+      return reject('INVALID_TRANSACTION_TIMEOUT', message)
     }
     if ((request.incarnationId?.length ?? 0) > 64)
-      return refuse('INVALID_REQUEST', 'An incarnation ID may have at most 64 characters.')
+      return reject('INVALID_REQUEST', 'An incarnation ID may have at most 64 characters.')
     const newProducerId = await this.#options.newProducerId(context)
     if (!newProducerId.ok) return newProducerId
     const asked = { ...request, newProducerId: newProducerId.value }
@@ -256,7 +256,7 @@ export class TransactionCoordinator {
       `a new producer initialized this transactional ID (${who}) while it was open`,
     )
     const message = `The open transaction of “${transactionalId}” is being aborted: try again shortly.`
-    return refuse('CONCURRENT_TRANSACTIONS', message)
+    return reject('CONCURRENT_TRANSACTIONS', message)
   }
 
   /** Returns the reasons for this ID's aborts since this broker became its coordinator. */
@@ -268,7 +268,7 @@ export class TransactionCoordinator {
       decided([], machine.last(transactionalId)),
     )
     if (!known.ok) return known
-    if (known.value === undefined) return refuseUnknown(transactionalId)
+    if (known.value === undefined) return rejectUnknown(transactionalId)
     const { state, updatedAtMs, startedAtMs } = known.value
     const events = this.#aborts.of(transactionalId)
     const wasAborted = state === 'prepare-abort' || state === 'complete-abort'
@@ -426,7 +426,7 @@ export class TransactionCoordinator {
     decide: (machine: Transactions, nowMs: number) => Decision<TransactionRecord, T>,
   ): Promise<Outcome<T>> {
     if (transactionalId === '')
-      return refuse('INVALID_REQUEST', 'The transactional ID must not be empty.')
+      return reject('INVALID_REQUEST', 'The transactional ID must not be empty.')
     const shard = this.#seatOf(transactionalId)
     if (!shard.ok) return shard
     this.#unnoted.get(transactionalId)?.note()
@@ -452,7 +452,7 @@ export class TransactionCoordinator {
   #seatOf(transactionalId: string): Outcome<TransactionShard> {
     const count = this.#partitionCountOf(transactionsTopic)
     if (count === 0)
-      return refuse('NOT_COORDINATOR', `This broker does not know ${transactionsTopic} yet.`)
+      return reject('NOT_COORDINATOR', `This broker does not know ${transactionsTopic} yet.`)
     return this.#options.coordinator.seat(coordinatorPartition(transactionalId, count))
   }
 
@@ -468,9 +468,9 @@ export class TransactionCoordinator {
     { deadlineAtMs }: RequestContext,
   ): Promise<Outcome<ListTransactionsResponse>> {
     const pattern = parseTopicPattern(idPattern ?? '.*')
-    if (!pattern.ok) return refuse('INVALID_REGULAR_EXPRESSION', pattern.message)
-    const refusal = await this.#options.coordinator.loaded(loadMsMax)
-    if (refusal !== undefined) return refusal
+    if (!pattern.ok) return reject('INVALID_REGULAR_EXPRESSION', pattern.message)
+    const rejection = await this.#options.coordinator.loaded(loadMsMax)
+    if (rejection !== undefined) return rejection
     const nowMs = this.#options.ports.clock.wallMs()
     const transactions: ListTransactionsResponse['transactions'][number][] = []
     for (const { note } of [...this.#unnoted.values()]) note()
@@ -513,7 +513,7 @@ function mayFollow(
   return hasNewEpoch === true && isNext && isIn && request.verifyOnly !== true
 }
 
-function refuseUnknown(transactionalId: string): Refusal {
+function rejectUnknown(transactionalId: string): Rejection {
   const message = `No producer has initialized the transactional ID “${transactionalId}”.`
-  return refuse('TRANSACTIONAL_ID_NOT_FOUND', message)
+  return reject('TRANSACTIONAL_ID_NOT_FOUND', message)
 }

@@ -40,7 +40,7 @@ export async function compareCopies(
     const errorCode = [epochEnd, start].find((one) => one?.errorCode !== 0)?.errorCode ?? 0
     const startOffset = start?.offset ?? -1
     if (errorCode !== 0 || epochEnd === undefined || epochEnd.endOffset < 0 || startOffset < 0) {
-      led.rest(errorCode === 0 ? unknownEpoch(epoch, place) : refusedSentence(errorCode))
+      led.rest(errorCode === 0 ? unknownEpoch(epoch, place) : sourceErrorMessage(errorCode))
       isCurrent = false
       continue
     }
@@ -59,7 +59,7 @@ export async function compareCopies(
 }
 
 /** Describes an error code that the source returned for a partition. */
-export function refusedSentence(errorCode: number): string {
+export function sourceErrorMessage(errorCode: number): string {
   const name = errorName(errorCode)
   const advice = name.endsWith('AUTHORIZATION_FAILED')
     ? ': the mirror needs the Read permission'

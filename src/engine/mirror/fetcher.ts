@@ -22,7 +22,7 @@ import { fetchApi } from '../../core/wire/schemas/log.ts'
 import { StorageFault, TransportFault } from '../ports/fault.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { compareCopies, type PlacedCopy, refusedSentence } from './compare.ts'
+import { compareCopies, type PlacedCopy, sourceErrorMessage } from './compare.ts'
 import { haltNote, type LedCopy, type Note, progressTime, storeNotes } from './led-copy.ts'
 import { type MirrorDeps } from './mirror-parts.ts'
 import { byTopic, nameOf } from './source-cluster.ts'
@@ -219,7 +219,7 @@ export class Fetcher {
       { min: 10, max: hasIds ? idsVersion : idsVersion - 1, silenceMsMax },
     )
     if (answer.errorCode !== 0)
-      throw new TransportFault('rejected', refusedSentence(answer.errorCode))
+      throw new TransportFault('rejected', sourceErrorMessage(answer.errorCode))
     const names = new Map(topics.map(({ topic, topicId }) => [topicId, topic]))
     const partitions = new Map<string, Fetched>()
     let bytes = 0
@@ -268,7 +268,7 @@ export class Fetcher {
     const { led, endOffset, askedAt } = asked
     const { hosted, progress } = led
     if (fetched.errorCode !== 0) {
-      led.rest(refusedSentence(fetched.errorCode))
+      led.rest(sourceErrorMessage(fetched.errorCode))
       this.#deps.doubt()
       return undefined
     }

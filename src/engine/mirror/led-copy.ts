@@ -85,8 +85,8 @@ export class LedCopy {
 
   /** Returns the reason why this broker cannot append to the partition right now, if any. */
   hindrance(): string | undefined {
-    const refused = this.#deps.appender.copyRefusal(this.hosted)
-    if (refused !== undefined || this.leader.hasEnoughInSync()) return refused?.message
+    const rejected = this.#deps.appender.checkImport(this.hosted)
+    if (rejected !== undefined || this.leader.hasEnoughInSync()) return rejected?.message
     return `only ${this.leader.registration().isr.length} of its replicas here are in sync`
   }
 

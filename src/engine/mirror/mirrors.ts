@@ -2,7 +2,7 @@
  * Manages the mirrors on one broker. It runs a `MirrorRunner` for each mirror in the metadata image and handles the
  * mirror APIs. Without mirrors, it only waits for new images.
  */
-import { refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import {
   type CopyReport,
   type DescribeMirrorsResponse,
@@ -14,17 +14,17 @@ import {
 } from '../../core/api/mirrors.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { mirroredNamed } from '../../core/controller/mirrors/sync.ts'
-import { refuseExtension } from '../../core/metadata/features.ts'
+import { requireExtensions } from '../../core/metadata/features.ts'
 import { type MirrorRecord } from '../../core/metadata/records/mirror.ts'
 import {
   type Chosen,
   idleGroupPatterns,
   idlePatterns,
   parseChoice,
-  refuseImpossible,
+  rejectUnmatchable,
   someOf,
 } from '../../core/mirror/names.ts'
-import { refuseMisplacedReference } from '../../core/mirror/secret-references.ts'
+import { rejectMisplacedReference } from '../../core/mirror/secret-references.ts'
 import { abortedOf, mirrorStatus, type SourceEnds } from '../../core/mirror/status.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Metric } from '../ports/telemetry.ts'
@@ -79,10 +79,10 @@ export class Mirrors {
   ): Promise<Outcome<StartMirrorResponse>> {
     const { metadata, ports, askController } = this.#deps
     const chosen =
-      refuseExtension(metadata.current(), 'A mirror') ??
-      refuseNumbers(settings) ??
-      refuseMisplacedReference(settings) ??
-      refuseImpossible(settings) ??
+      requireExtensions(metadata.current(), 'A mirror') ??
+      rejectOutOfRange(settings) ??
+      rejectMisplacedReference(settings) ??
+      rejectUnmatchable(settings) ??
       parseChoice(settings)
     if (!chosen.ok) return chosen
     const source = new SourceCluster(ports, settings)
@@ -90,7 +90,7 @@ export class Mirrors {
       this.#survey(source, settings, chosen),
     )
     if (surveyed instanceof TransportFault)
-      return refuse('INVALID_CONFIG', unreachedSentence(surveyed))
+      return reject('INVALID_CONFIG', unreachedSentence(surveyed))
     if ('ok' in surveyed) return surveyed
     const [{ problems }, request] = [surveyed, syncRequestOf(surveyed)]
     const outcome = await askController('sync-mirror', { ...request, settings }, deadlineAtMs)
@@ -168,10 +168,10 @@ export class Mirrors {
     source: SourceCluster,
     settings: MirrorSettings,
     chosen: Chosen,
-  ): Promise<Survey | Refusal> {
+  ): Promise<Survey | Rejection> {
     const layout = await source.layout()
     if (layout.clusterId === this.#deps.identity.clusterId)
-      return refuse(
+      return reject(
         'INVALID_CONFIG',
         `${settings.from} is this cluster itself: specify the address of the source cluster.`,
       )
@@ -179,7 +179,7 @@ export class Mirrors {
     if (!names.some(chosen.topics)) {
       const seen = names.length === 0 ? 'It lists no topics.' : `It has ${someOf(names)}.`
       const message = `No topic at ${settings.from} matches ${settings.topics} (the pattern must match the whole name). ${seen}`
-      return refuse('INVALID_CONFIG', message)
+      return reject('INVALID_CONFIG', message)
     }
     // Brokers are reached at their advertised addresses, which may differ from the bootstrap address.
     const opened = await Promise.all(
@@ -192,9 +192,9 @@ export class Mirrors {
           `The source advertises a broker that is unreachable from this cluster: ${message}.`,
       )
     if (away.length === opened.length)
-      return refuse('INVALID_CONFIG', `${away[0] ?? ''} Check advertised.listeners at the source.`)
+      return reject('INVALID_CONFIG', `${away[0] ?? ''} Check advertised.listeners at the source.`)
     const surveyed = await survey(layout, chosen, settings.copiesAcls)
-    if (surveyed.topics.length === 0) return refuse('INVALID_CONFIG', surveyed.problems.join(' '))
+    if (surveyed.topics.length === 0) return reject('INVALID_CONFIG', surveyed.problems.join(' '))
     const idle = [
       ...idlePatterns(settings, names),
       ...(await idleOfGroups(source, layout, settings)),
@@ -272,14 +272,14 @@ function reportOf(led: LedCopy, commits: CopyReport['commits']): CopyReport {
   }
 }
 
-function refuseNumbers({ bytesPerSecondMax, syncMs }: MirrorSettings): Refusal | undefined {
+function rejectOutOfRange({ bytesPerSecondMax, syncMs }: MirrorSettings): Rejection | undefined {
   if (bytesPerSecondMax === 0)
-    return refuse(
+    return reject(
       'INVALID_CONFIG',
       'The rate limit of a mirror must be above 0 bytes per second. To copy nothing, stop the mirror.',
     )
   if (syncMs >= syncMsMin && syncMs <= syncMsMax) return undefined
-  return refuse(
+  return reject(
     'INVALID_CONFIG',
     `The sync interval of a mirror must be ${syncMsMin} ms to 1 hour, not ${syncMs} ms.`,
   )

@@ -137,7 +137,7 @@ export class SourceLink {
     const send = async (authBytes: Uint8Array): Promise<Uint8Array> => {
       const versions = { min: 0, max: 2 }
       const answer = await this.#exchange(line, saslAuthenticateApi, { authBytes }, versions)
-      if (answer.errorCode !== 0) throw this.#refusedLogin(login)
+      if (answer.errorCode !== 0) throw this.#authenticationFault(login)
       const { sessionLifetimeMs: lifetimeMs } = answer
       this.#renewAtMs = lifetimeMs > 0 ? startedAtMs + renewalShare * lifetimeMs : Infinity
       return answer.authBytes
@@ -146,7 +146,7 @@ export class SourceLink {
     else if (mechanism === 'OAUTHBEARER') {
       const token = (await this.#ports.kafka?.token(login)) ?? ''
       // A server rejects a token with a non-empty response (RFC 7628 §3.2.2).
-      if ((await send(bearerMessage(token))).length > 0) throw this.#refusedLogin(login)
+      if ((await send(bearerMessage(token))).length > 0) throw this.#authenticationFault(login)
     } else await this.#scram({ ...login, mechanism }, send)
   }
 
@@ -193,7 +193,7 @@ export class SourceLink {
     }
   }
 
-  #refusedLogin({ username, mechanism }: SourceLogin): TransportFault {
+  #authenticationFault({ username, mechanism }: SourceLogin): TransportFault {
     return this.#fault('rejected', `rejected the credentials of ${username} (${mechanism})`)
   }
 

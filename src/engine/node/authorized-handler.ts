@@ -4,7 +4,7 @@
  */
 import { type TopicId } from '../../base/id.ts'
 import { type Apis, type ApiName } from '../../core/api/apis.ts'
-import { refuse, type ItemError, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type ItemError, type Outcome } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
 import { type Authorizer } from '../../core/access/authorizer.ts'
@@ -40,7 +40,7 @@ export function authorized(
       if (access === undefined) return handler.handle(api, request, context)
       if (!isReady())
         return Promise.resolve(
-          refuse('NOT_READY', 'This node is starting and has not loaded the ACLs yet.'),
+          reject('NOT_READY', 'This node is starting and has not loaded the ACLs yet.'),
         )
       const guard: Guard<A> = guards[api]
       const ruling = guard(access, request)
@@ -66,16 +66,16 @@ export function topicNamesOf(images: MetadataPublisher): TopicNames {
 export function topicsSeenBy(
   names: TopicNames,
   { authorizer }: Authority,
-  onRefused: (caller: Caller, refusal: ItemError) => void,
+  onDenied: (caller: Caller, rejection: ItemError) => void,
 ): (caller: Caller) => TopicNames {
   return (caller) => {
     const access = authorizer.accessOf(caller.principal, caller.peer)
     if (access === undefined) return names
     return {
       ...names,
-      refusalTo: (operation, resource) => access.refusal(operation, resource),
-      onRefused: (refusal) => {
-        onRefused(caller, refusal)
+      rejectionTo: (operation, resource) => access.denial(operation, resource),
+      onDenied: (rejection) => {
+        onDenied(caller, rejection)
       },
     }
   }

@@ -8,7 +8,7 @@ import { incarnationId, type DirectoryId } from '../../base/id.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { Broker, type BrokerStatus } from '../broker/broker.ts'
 import { type OpenBroker } from '../broker/broker-parts.ts'
-import { type RegistrationRefused } from '../broker/broker-lifecycle.ts'
+import { type RegistrationRejected } from '../broker/broker-lifecycle.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
 import { Notifier } from '../runtime/bell.ts'
@@ -83,12 +83,12 @@ export class BrokerHost {
   }
 
   /** Resolves once a broker is serving, or with the rejection that permanently prevents it. */
-  async ready(signal: AbortSignal): Promise<RegistrationRefused | undefined> {
+  async ready(signal: AbortSignal): Promise<RegistrationRejected | undefined> {
     for (;;) {
       await this.#started.until(() => this.#broker !== undefined, { signal })
       const broker = this.#broker
-      const refused = await broker?.ready()
-      if (refused !== undefined || broker === this.#broker || signal.aborted) return refused
+      const rejected = await broker?.ready()
+      if (rejected !== undefined || broker === this.#broker || signal.aborted) return rejected
     }
   }
 

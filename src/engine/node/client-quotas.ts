@@ -10,10 +10,10 @@ import {
   isMutation,
   type MutationName,
   mutationsIn,
-  withoutRefused,
+  withoutThrottled,
 } from '../../core/access/mutations.ts'
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
+import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
 import { type FetchResponse } from '../../core/api/fetch.ts'
 import { type ProduceRequest } from '../../core/api/produce.ts'
 import { ownNode, type RequestContext } from '../../core/api/request-context.ts'
@@ -151,8 +151,10 @@ export class ClientQuotas {
       return this.#fetch(handler, call as LimitedCall<'fetch'>, bytes)
     if (bytes !== undefined && api === 'share-fetch')
       return this.#shareFetch(handler, call as LimitedCall<'share-fetch'>, bytes)
-    const refusal = bytes && this.#chargeWrite(call, bytes)
-    return refusal === undefined ? handler.handle(api, request, context) : Promise.resolve(refusal)
+    const rejection = bytes && this.#chargeWrite(call, bytes)
+    return rejection === undefined
+      ? handler.handle(api, request, context)
+      : Promise.resolve(rejection)
   }
 
   /**
@@ -162,12 +164,12 @@ export class ClientQuotas {
   #chargeWrite(
     { api, request, context }: LimitedCall<ApiName>,
     budget: Budget,
-  ): Refusal | undefined {
+  ): Rejection | undefined {
     const nowMs = this.#options.clock.nowMs()
     const owedMs = budget.waitMs(nowMs)
     if (owedMs > owedMsMax && context.pause === undefined) {
       const message = `The produce quota (producer_byte_rate) is exceeded, and nothing was appended: retry in ${owedMs - owedMsMax} ms.`
-      return refuse('THROTTLED', message)
+      return reject('THROTTLED', message)
     }
     budget.spend(bytesWritten(api, request), nowMs)
     return undefined
@@ -202,7 +204,7 @@ export class ClientQuotas {
     if (context.pause !== undefined) return { ok: true, value: { partitions: [] } }
     // The SDK would mistake an empty response for the end of its partitions.
     const message = `The fetch quota (consumer_byte_rate) is exceeded: throttled for ${owedMs} ms.`
-    return refuse('THROTTLED', message)
+    return reject('THROTTLED', message)
   }
 
   /**
@@ -220,16 +222,16 @@ export class ClientQuotas {
       image: image(),
       partitionCount: () => dynamicSetting(image(), viewer, 'num.partitions'),
     }
-    const refusals = new Map<string, Refusal>()
+    const rejections = new Map<string, Rejection>()
     for (const [name, count] of mutationsIn(view, request)) {
       const ms = budget.waitMs(nowMs)
       if (ms === 0 || request.pausesAfterwards === true) budget.spend(count, nowMs)
-      else if (context.pause === undefined) return refuse('THROTTLED', sentence(ms))
-      else refusals.set(name, refuse('THROTTLING_QUOTA_EXCEEDED', sentence(ms)))
+      else if (context.pause === undefined) return reject('THROTTLED', sentence(ms))
+      else rejections.set(name, reject('THROTTLING_QUOTA_EXCEEDED', sentence(ms)))
     }
-    if (refusals.size > 0 || request.pausesAfterwards === true)
+    if (rejections.size > 0 || request.pausesAfterwards === true)
       context.pause?.(budget.waitMs(nowMs))
-    const part = withoutRefused(request, refusals)
+    const part = withoutThrottled(request, rejections)
     if (part === undefined) return handler.handle(api, request, context)
     if (part.request === undefined) return { ok: true, value: part.complete(undefined) }
     const outcome = await handler.handle(api, part.request, context)

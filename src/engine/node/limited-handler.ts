@@ -5,7 +5,7 @@
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type JoinGroupRequest, type SyncGroupRequest } from '../../core/api/classic-groups.ts'
 import { rejectEntries } from '../../core/api/entry-check.ts'
-import { type Refusal } from '../../core/api/error-code.ts'
+import { type Rejection } from '../../core/api/error-code.ts'
 import { rejectStrings } from '../../core/api/string-check.ts'
 import { rejectEmbeddedItems } from '../../core/coordinator/group/embedded-items.ts'
 import {
@@ -30,7 +30,7 @@ export function withRequestLimits(handler: RequestHandler): RequestHandler {
 function rejectEmbedded<A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
-): Refusal | undefined {
+): Rejection | undefined {
   if (api === 'join-group') {
     const encoded = (request as JoinGroupRequest).protocols.map(({ metadata }) => metadata)
     return rejectEmbeddedItems(consumerSubscription, encoded)

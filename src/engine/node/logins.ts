@@ -5,7 +5,7 @@
  */
 import { toBase64 } from '../../base/base64.ts'
 import { equalBytes, utf8 } from '../../base/bytes.ts'
-import { refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { type UserCredentials } from '../../core/metadata/image/image.ts'
 import { type NodeLogin } from '../../core/security/node-login.ts'
 import { readBearer } from '../../core/security/bearer.ts'
@@ -164,7 +164,7 @@ export class NodeLogins implements Logins {
     }
   }
 
-  async #known(name: string, mechanism: ScramMechanism): Promise<KnownUser | Refusal> {
+  async #known(name: string, mechanism: ScramMechanism): Promise<KnownUser | Rejection> {
     const { nodes, user, hasUsers } = this.#options
     if (name === nodes?.username) {
       const stored = user(name)?.[mechanism]
@@ -244,18 +244,18 @@ export class NodeLogins implements Logins {
     return credentialOf(passwords, mechanism, { saltedPassword, salt, iterations })
   }
 
-  async #wrong(name: string): Promise<Refusal> {
+  async #wrong(name: string): Promise<Rejection> {
     await sleep(this.#options.clock, failurePauseMs)
     const who = JSON.stringify(name.slice(0, 100))
-    return refuse(
+    return reject(
       'SASL_AUTHENTICATION_FAILED',
       `The user ${who} does not exist, or the password is wrong.`,
     )
   }
 
-  async #nonsense(mechanism: string): Promise<Refusal> {
+  async #nonsense(mechanism: string): Promise<Rejection> {
     await sleep(this.#options.clock, failurePauseMs)
-    return refuse('SASL_AUTHENTICATION_FAILED', `Invalid ${mechanism} authentication message.`)
+    return reject('SASL_AUTHENTICATION_FAILED', `Invalid ${mechanism} authentication message.`)
   }
 }
 
@@ -263,13 +263,13 @@ function done(name: string, bytes: Uint8Array): Outcome<LoginStep> {
   return { ok: true, value: { bytes, principal: `User:${name}` } }
 }
 
-function noPasswords(): Refusal {
-  return refuse(
+function noPasswords(): Rejection {
+  return reject(
     'SASL_AUTHENTICATION_FAILED',
     'This node accepts only access tokens, not passwords (sasl.enabled.mechanisms).',
   )
 }
 
-function notReady(): Refusal {
-  return refuse('NOT_READY', 'This node is starting and has not loaded the user credentials yet.')
+function notReady(): Rejection {
+  return reject('NOT_READY', 'This node is starting and has not loaded the user credentials yet.')
 }

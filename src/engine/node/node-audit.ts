@@ -9,7 +9,7 @@ import { type ItemError, type Outcome } from '../../core/api/error-code.ts'
 import { type MetadataRequest } from '../../core/api/metadata.ts'
 import { anonymous, ownNode, type RequestContext } from '../../core/api/request-context.ts'
 import { type TopicNames } from '../../core/api/topic-names.ts'
-import { auditEvents, refused, topicMade } from '../../core/access/audit.ts'
+import { auditEvents, deniedEvent, topicMade } from '../../core/access/audit.ts'
 import { type Audit, type AuditLine } from '../ports/audit.ts'
 import { type Login, type Logins } from '../ports/logins.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -85,14 +85,14 @@ export class NodeAudit {
   }
 
   /** Records a denied topic lookup that no handler's response shows. */
-  readonly refusedLookUp = ({ principal, peer, clientId }: Caller, refusal: ItemError): void => {
+  readonly lookupDenied = ({ principal, peer, clientId }: Caller, rejection: ItemError): void => {
     if (this.#ports.openAudit === undefined) return
     this.#write({
       principal,
       host: peer,
       client: clientId,
       request: 'metadata',
-      ...refused(refusal),
+      ...deniedEvent(rejection),
     })
   }
 
@@ -177,10 +177,10 @@ export class NodeAudit {
     const access = this.#authority?.authorizer.accessOf(caller.principal, caller.peer)
     if (access === undefined || typeof topics === 'string' || createsNothing === true) return
     for (const name of topics) {
-      const refusal = access.refusalToCreate(name)
-      if (refusal === undefined || !this.#makesTopicsByUse()) continue
-      if (access.refusal('describe', { type: 'topic', name }) === undefined)
-        this.refusedLookUp(caller, refusal)
+      const rejection = access.denialToCreate(name)
+      if (rejection === undefined || !this.#makesTopicsByUse()) continue
+      if (access.denial('describe', { type: 'topic', name }) === undefined)
+        this.lookupDenied(caller, rejection)
     }
   }
 

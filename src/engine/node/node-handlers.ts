@@ -3,7 +3,7 @@
  * While a component is not open, its requests get NOT_READY.
  */
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { apisAnsweredBy, apisOfBrokers } from '../../core/api/operations.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Broker } from '../broker/broker.ts'
@@ -31,7 +31,7 @@ type Handlers = {
   ) => Promise<Outcome<Apis[A]['response']>>
 }
 
-const notReady = refuse('NOT_READY', 'this node is starting or stopping')
+const notReady = reject('NOT_READY', 'this node is starting or stopping')
 
 /** The service of controller listeners: the APIs of voters, the quorum leader and the active controller. */
 export function controllerService(targets: RequestTargets): ListenerService {
@@ -85,7 +85,7 @@ function serviceOf(handlers: Handlers): ListenerService {
         context: RequestContext,
       ): Promise<Outcome<Apis[A]['response']>> => {
         const handle: Handlers[A] = handlers[api]
-        if (handle === undefined) return refuse('INVALID_REQUEST', `${api} is not served here`)
+        if (handle === undefined) return reject('INVALID_REQUEST', `${api} is not served here`)
         return handle(request, context)
       },
     },

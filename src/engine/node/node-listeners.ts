@@ -86,7 +86,7 @@ export class NodeListeners {
     const named = {
       earlyMs: (address: string): number => this.#quotas.earlyMs(address),
       topics,
-      ...(authority && { topicsSeenBy: topicsSeenBy(topics, authority, audit.refusedLookUp) }),
+      ...(authority && { topicsSeenBy: topicsSeenBy(topics, authority, audit.lookupDenied) }),
     }
     const options = isOfBroker ? { ...common, ...named } : common
     try {

@@ -195,12 +195,12 @@ export class Node {
     if (quorum !== undefined) await awaitQuorum(quorum, this.#options.ports, signal)
     const stranger = quorum?.leadership().leaderId === undefined ? quorum?.refusal() : undefined
     if (stranger !== undefined) throw new StartFailure(stranger.code, stranger.message)
-    const refused = signal.aborted ? undefined : await this.#broker?.ready(signal)
-    if (refused !== undefined) {
-      const isDuplicate = refused.code === 'DUPLICATE_BROKER_REGISTRATION'
-      const isForeign = refused.code === 'INCONSISTENT_CLUSTER_ID'
+    const rejected = signal.aborted ? undefined : await this.#broker?.ready(signal)
+    if (rejected !== undefined) {
+      const isDuplicate = rejected.code === 'DUPLICATE_BROKER_REGISTRATION'
+      const isForeign = rejected.code === 'INCONSISTENT_CLUSTER_ID'
       const other = isForeign ? 'WRONG_CLUSTER_ID' : 'INVALID_CONFIG'
-      throw new StartFailure(isDuplicate ? 'DUPLICATE_NODE_ID' : other, refused.message)
+      throw new StartFailure(isDuplicate ? 'DUPLICATE_NODE_ID' : other, rejected.message)
     }
     if (this.#closing !== undefined || this.#background.isClosing) {
       throw new StartFailure(

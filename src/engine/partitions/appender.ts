@@ -4,7 +4,7 @@
  */
 import { concatBytes } from '../../base/bytes.ts'
 import { type Epoch, type NodeId, type Offset } from '../../base/id.ts'
-import { refuse, type Refusal } from '../../core/api/error-code.ts'
+import { reject, type Rejection } from '../../core/api/error-code.ts'
 import {
   baseOffset as offsetOf,
   forEachBatch,
@@ -46,7 +46,7 @@ export interface AppenderDeps {
   readonly upkeep: ProducerUpkeep
   readonly standing: BrokerStanding
   /** Returns a rejection for a partition that accepts only imported batches. By default every partition is writable. */
-  readonly readOnly?: (hosted: HostedPartition) => Refusal | undefined
+  readonly readOnly?: (hosted: HostedPartition) => Rejection | undefined
 }
 
 /**
@@ -67,19 +67,19 @@ export class Appender {
   }
 
   /** Returns a rejection if the partition cannot accept appends now, regardless of the sender and of `acks`. */
-  refusal(hosted: HostedPartition): Refusal | undefined {
-    return this.copyRefusal(hosted) ?? this.readOnly(hosted)
+  checkAppend(hosted: HostedPartition): Rejection | undefined {
+    return this.checkImport(hosted) ?? this.readOnly(hosted)
   }
 
   /** Returns a rejection if the partition accepts only imported batches, whose offsets any other batch would take. */
-  readOnly(hosted: HostedPartition): Refusal | undefined {
+  readOnly(hosted: HostedPartition): Rejection | undefined {
     if (!hosted.isRestoring) return this.#deps.readOnly?.(hosted)
     const message = `Topic ${hosted.topicName} is being restored from a backup, and accepts records once sluice backup restore has finished`
-    return refuse('POLICY_VIOLATION', message)
+    return reject('POLICY_VIOLATION', message)
   }
 
   /** Like `checkAppend`, for `appendImported` and `finishImport`. */
-  copyRefusal(hosted: HostedPartition): Refusal | undefined {
+  checkImport(hosted: HostedPartition): Rejection | undefined {
     const isLed = hosted.state.leader() !== undefined && this.#deps.standing.isServing()
     const isReady = hosted.hasRoom() && !hosted.isHeld() && hosted.producers.isCurrent()
     return isLed && isReady ? undefined : this.#why(hosted, isLed)
@@ -170,10 +170,10 @@ export class Appender {
       isLed,
       isCertain: () => standing.isCertain(clock.nowMs()) && hosted.log.home().state() !== 'offline',
       confirm: async (deadlineAtMs) => this.#confirm(hosted, leader, deadlineAtMs),
-      refusal: () => (isLed() ? this.#machineRefusal(hosted, leader) : notLed(hosted)),
+      rejection: () => (isLed() ? this.#checkProposal(hosted, leader) : notLed(hosted)),
       propose: ({ records }) => {
-        const refusal = log.refusal()
-        if (refusal !== undefined) return refusal
+        const rejection = log.rejection()
+        if (rejection !== undefined) return rejection
         const proposed = this.#propose(hosted, leader, records)
         endOffset = hosted.log.endOffset()
         return proposed
@@ -187,7 +187,7 @@ export class Appender {
     hosted: HostedPartition,
     leader: Leader,
     deadlineAtMs: number,
-  ): Promise<Refusal | undefined> {
+  ): Promise<Rejection | undefined> {
     const { clock, announcer, purgatory } = this.#deps
     const { confirmations } = leader
     const round = confirmations.begin(clock.nowMs())
@@ -210,36 +210,36 @@ export class Appender {
     if (confirmations.isConfirmed(round)) return undefined
     if (!isLed()) return notLed(hosted)
     const message = `Not all replicas of ${hosted.topicName}-${hosted.partition} confirm that this broker leads it: try again shortly.`
-    return refuse('COORDINATOR_NOT_AVAILABLE', message)
+    return reject('COORDINATOR_NOT_AVAILABLE', message)
   }
 
-  #why(hosted: HostedPartition, isLed: boolean): Refusal {
+  #why(hosted: HostedPartition, isLed: boolean): Rejection {
     const { localId, upkeep } = this.#deps
     const name = `${hosted.topicName}-${hosted.partition}`
-    if (!isLed) return refuse('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
+    if (!isLed) return reject('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
     if (!hosted.hasRoom())
-      return refuse(
+      return reject(
         'STORAGE_FULL',
         `${name}: the disk of ${hosted.log.home().path} on broker ${localId} is full, or below its reserve (log.dir.reserve.bytes): delete records or free disk space, and writes resume automatically`,
       )
     if (hosted.isHeld())
-      return refuse('NOT_READY', `${name} is changing its log directory: try again`)
+      return reject('NOT_READY', `${name} is changing its log directory: try again`)
     upkeep.load(hosted)
-    return refuse('NOT_READY', `${name} is still loading its producer state`)
+    return reject('NOT_READY', `${name} is still loading its producer state`)
   }
 
-  #machineRefusal(hosted: HostedPartition, leader: Leader): Refusal | undefined {
+  #checkProposal(hosted: HostedPartition, leader: Leader): Rejection | undefined {
     if (!leader.hasEnoughInSync()) {
       const isrCount = leader.registration().isr.length
       const name = `${hosted.topicName}-${hosted.partition}`
-      return refuse('COORDINATOR_NOT_AVAILABLE', `${name} has ${isrCount} in-sync replicas`)
+      return reject('COORDINATOR_NOT_AVAILABLE', `${name} has ${isrCount} in-sync replicas`)
     }
     if (!this.#deps.purgatory.hasRoom('append'))
-      return refuse(
+      return reject(
         'THROTTLED',
         'too many requests are pending on this broker; nothing was appended',
       )
-    return this.refusal(hosted)
+    return this.checkAppend(hosted)
   }
 
   #propose(hosted: HostedPartition, leader: Leader, records: readonly KeyedRecord[]): Proposed {
@@ -284,6 +284,6 @@ export class Appender {
   }
 }
 
-function notLed({ topicName, partition }: HostedPartition): Refusal {
-  return refuse('NOT_COORDINATOR', `${topicName}-${partition} is no longer led by this broker`)
+function notLed({ topicName, partition }: HostedPartition): Rejection {
+  return reject('NOT_COORDINATOR', `${topicName}-${partition} is no longer led by this broker`)
 }

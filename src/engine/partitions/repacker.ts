@@ -27,10 +27,10 @@ import { inflatedBytesMax, type CompressionName } from '../../core/record/compre
 import { RecordCheck, type RecordRules } from '../../core/record/record-check.ts'
 import {
   batchName,
-  refuseClaim,
+  rejectBatch,
   validateClaim,
   type ClaimLimits,
-  type ClaimRefusal,
+  type BatchRejection,
 } from '../../core/record/validate.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Compressor } from '../ports/compressor.ts'
@@ -38,7 +38,7 @@ import { StorageFault } from '../ports/fault.ts'
 import { Gate } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type SteadyTime } from '../runtime/steady-time.ts'
-import { type BatchToValidate, type SchemaRefusal } from '../schemas/schema-validation.ts'
+import { type BatchToValidate, type SchemaRejection } from '../schemas/schema-validation.ts'
 
 /** The partition that an entry is for. `config` is read when the entry reaches the head of the queue. */
 export interface RepackFor {
@@ -46,7 +46,7 @@ export interface RepackFor {
   /** Validates the schema IDs in a batch, if the topic requires it. */
   readonly validate?: (
     batch: Omit<BatchToValidate, 'topic' | 'deadlineAtMs'>,
-  ) => Promise<SchemaRefusal | undefined>
+  ) => Promise<SchemaRejection | undefined>
   readonly config: () => TopicConfig
   /** On the monotonic clock. */
   readonly deadlineAtMs: number
@@ -103,7 +103,7 @@ export class Repacker {
   async run<T>(
     partition: RepackFor,
     records: Uint8Array,
-    place: (records: Uint8Array | SchemaRefusal) => T,
+    place: (records: Uint8Array | SchemaRejection) => T,
   ): Promise<T | undefined> {
     const { key } = partition
     const turn = this.#takeTurn(this.#turns.get(key), partition, async () => {
@@ -132,7 +132,7 @@ export class Repacker {
   async #repack(
     partition: RepackFor,
     records: Uint8Array,
-  ): Promise<Uint8Array | SchemaRefusal | undefined> {
+  ): Promise<Uint8Array | SchemaRejection | undefined> {
     const config = partition.config()
     const codec = codecOf(config)
     const batchBytesMax = config['max.message.bytes']
@@ -149,8 +149,8 @@ export class Repacker {
       const came = compression(batch.bytes, batch.at)
       const wanted = codec === 'producer' ? came : codec
       if (came === wanted && !isEach) {
-        const refused = await this.#tooLong(batch)
-        if (refused !== undefined) return refused
+        const rejected = await this.#tooLong(batch)
+        if (rejected !== undefined) return rejected
         packed.push(whole)
         continue
       }
@@ -198,19 +198,19 @@ export class Repacker {
   }
 
   /** Rejects a batch that decompresses to more than consumers accept, because no consumer could get past it. */
-  async #tooLong(batch: OneBatch): Promise<ClaimRefusal | undefined> {
+  async #tooLong(batch: OneBatch): Promise<BatchRejection | undefined> {
     const { bytes, at, length, name } = batch
     const codec = compression(bytes, at)
     if (!this.#mayBeTooLong(bytes.subarray(at, at + length), codec)) return undefined
     const plain = await this.#gate.run(async () => this.#inflated(batch, inflatedBytesMax))
-    return 'ok' in plain ? refuseClaim(plain.code, `${name} ${plain.message}`) : undefined
+    return 'ok' in plain ? rejectBatch(plain.code, `${name} ${plain.message}`) : undefined
   }
 
   async #repackOne(
     batch: OneBatch,
     codec: CompressionName,
     how: RecordRules & { readonly plainBytesMax: number },
-  ): Promise<{ readonly bytes: Uint8Array; readonly plain: Uint8Array } | ClaimRefusal> {
+  ): Promise<{ readonly bytes: Uint8Array; readonly plain: Uint8Array } | BatchRejection> {
     const { bytes, at, length } = batch
     const plain = await this.#inflated(batch, how.plainBytesMax)
     if ('ok' in plain) return plain
@@ -227,7 +227,7 @@ export class Repacker {
     return { bytes: repacked, plain }
   }
 
-  async #inflated(batch: OneBatch, plainBytesMax: number): Promise<Uint8Array | ClaimRefusal> {
+  async #inflated(batch: OneBatch, plainBytesMax: number): Promise<Uint8Array | BatchRejection> {
     const { bytes, at, length } = batch
     const came = compression(bytes, at)
     const packed = bytes.subarray(at + batchHeaderBytes, at + length)
@@ -237,15 +237,15 @@ export class Repacker {
       if (!(cause instanceof StorageFault)) throw cause
       if (cause.code === 'too-large') {
         const bound = `decompresses to more than the limit of ${plainBytesMax} bytes`
-        return refuseClaim('MESSAGE_TOO_LARGE', `${bound}: send smaller batches`)
+        return rejectBatch('MESSAGE_TOO_LARGE', `${bound}: send smaller batches`)
       }
       if (cause.code === 'no-codec')
-        return refuseClaim(
+        return rejectBatch(
           'UNSUPPORTED_COMPRESSION_TYPE',
           `cannot be decompressed: ${cause.message}`,
         )
       const wrong = `cannot be decompressed: ${cause.message}`
-      return refuseClaim('CORRUPT_MESSAGE', `${wrong}; compress it again`)
+      return rejectBatch('CORRUPT_MESSAGE', `${wrong}; compress it again`)
     }
   }
 }
@@ -279,10 +279,10 @@ export function claimLimitsOf(config: TopicConfig, time: SteadyTime): ClaimLimit
   }
 }
 
-function tooLarge(batch: OneBatch, length: number, config: TopicConfig): ClaimRefusal {
+function tooLarge(batch: OneBatch, length: number, config: TopicConfig): BatchRejection {
   const stored = `has ${length} bytes when stored with compression.type=${config['compression.type']}`
   const bound = `max.message.bytes is ${config['max.message.bytes']}: send smaller batches or raise it`
-  return refuseClaim('MESSAGE_TOO_LARGE', `${batch.name} ${stored}, ${bound}`)
+  return rejectBatch('MESSAGE_TOO_LARGE', `${batch.name} ${stored}, ${bound}`)
 }
 
 function batchesOf(records: Uint8Array): readonly OneBatch[] {

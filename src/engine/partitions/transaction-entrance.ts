@@ -11,7 +11,7 @@
  */
 import { partitionIndex } from '../../base/id.ts'
 import { RecentMap } from '../../base/recent-map.ts'
-import { type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { transactionalProducerIdMin } from '../../core/api/producer-ids.ts'
 import { type TopicWithPartitions, type TransactionOf } from '../../core/api/transactions.ts'
 import {
@@ -95,7 +95,7 @@ export class TransactionVerifier {
   async run<T>(
     hosted: HostedPartition,
     writing: WritingTransaction & { readonly records: Uint8Array },
-    place: (refused: Refusal | undefined) => Promise<T>,
+    place: (rejected: Rejection | undefined) => Promise<T>,
   ): Promise<T> {
     const key = turnKey(hosted, producerId(writing.records, 0))
     const before = this.#turns.get(key)
@@ -124,7 +124,7 @@ export class TransactionVerifier {
       addsPartitions,
       deadlineAtMs,
     }: WritingTransaction & { readonly records: Uint8Array },
-  ): Promise<Refusal | undefined> {
+  ): Promise<Rejection | undefined> {
     const of = { producerId: producerId(records, 0), producerEpoch: producerEpoch(records, 0) }
     const isRunning = hosted.producers.hasTransaction(of.producerId, of.producerEpoch)
     if (isRunning && this.#isOwner(transactionalId, of.producerId)) return undefined

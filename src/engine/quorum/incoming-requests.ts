@@ -6,7 +6,7 @@
 import { assert } from '../../base/assert.ts'
 import { type Epoch } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { type ChangeVotersResponse } from '../../core/api/quorum.ts'
 import { type RaftRequest, type VoterChange } from '../../core/raft/event.ts'
 import { type ChangeAnswer, type RaftAnswer, type SnapshotPiece } from '../../core/raft/ready.ts'
@@ -98,7 +98,7 @@ export class IncomingRequests {
     for (const resolve of this.#waiting.values()) resolve(undefined)
     const message =
       'The quorum leader stopped before the change was committed. To check whether it was applied, run: sluice quorum status'
-    for (const resolve of this.#changes.values()) resolve(refuse('UNKNOWN_OUTCOME', message))
+    for (const resolve of this.#changes.values()) resolve(reject('UNKNOWN_OUTCOME', message))
   }
 
   /** Fails all pending and future requests. */
@@ -112,10 +112,10 @@ export class IncomingRequests {
     request: RaftRequest,
     finish: (answer: AnswerTo<A>) => R | Promise<R>,
   ): Promise<Outcome<R>> {
-    const notReady = refuse('NOT_READY', 'This quorum node is stopping.')
+    const notReady = reject('NOT_READY', 'This quorum node is stopping.')
     if (this.#isClosed) return notReady
     if (this.#waiting.size >= waitingCountMax) {
-      return refuse('THROTTLED', 'Too many requests are pending on this quorum node.')
+      return reject('THROTTLED', 'Too many requests are pending on this quorum node.')
     }
     const requestId = this.#nextRequest++
     const answered = new Promise<RaftAnswer | undefined>((resolve) => {
@@ -130,7 +130,7 @@ export class IncomingRequests {
   }
 
   async #change(change: VoterChange): Promise<Outcome<ChangeVotersResponse>> {
-    if (this.#isClosed) return refuse('NOT_READY', 'This quorum node is stopping.')
+    if (this.#isClosed) return reject('NOT_READY', 'This quorum node is stopping.')
     const requestId = this.#nextRequest++
     const answered = new Promise<Outcome<ChangeVotersResponse>>((resolve) => {
       this.#changes.set(requestId, resolve)

@@ -4,7 +4,7 @@
  */
 import { unreachable } from '../../base/assert.ts'
 import { type ClusterId, type NodeId } from '../../base/id.ts'
-import { type ErrorCode, type ItemError, type Refusal } from '../../core/api/error-code.ts'
+import { type ErrorCode, type ItemError, type Rejection } from '../../core/api/error-code.ts'
 import { protocolVersions } from '../../core/api/hello.ts'
 import {
   type FetchSnapshotRequest,
@@ -18,7 +18,7 @@ import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
 import { type Channel, type Transport } from '../ports/transport.ts'
-import { RefusalWatch } from '../runtime/refusal-watch.ts'
+import { RejectionMonitor } from '../runtime/refusal-watch.ts'
 import { describeFetched } from './fetched-run.ts'
 
 /** A response, or the fact that none arrived. */
@@ -28,7 +28,7 @@ export type Reception =
       readonly response: RaftResponse
       readonly pieces: readonly Uint8Array[]
     }
-  | { readonly type: 'none'; readonly isRefused: boolean; readonly refusal?: ItemError }
+  | { readonly type: 'none'; readonly isRejected: boolean; readonly rejection?: ItemError }
 
 /** Why the peer's quorum or its listener rejected a request. */
 type Reason = ItemError | TransportFault
@@ -61,11 +61,11 @@ export interface QuorumChannelsOptions {
   /** Whether this node ID and directory ID are in the voter set. */
   readonly isVoter: () => boolean
   /** Called, possibly repeatedly, when this node cannot join the quorum that it has reached. */
-  readonly onRefused: (refusal: QuorumRefusal) => void
+  readonly onRejected: (rejection: QuorumRejection) => void
 }
 
 /** Why this node cannot join a quorum. */
-export interface QuorumRefusal {
+export interface QuorumRejection {
   readonly code: 'WRONG_CLUSTER_ID' | 'DUPLICATE_NODE_ID'
   /** A message for the operator. */
   readonly message: string
@@ -96,7 +96,7 @@ const reasons: Readonly<Partial<Record<ErrorCode, string>>> = {
     'That node knows another leader for this epoch, or has the same node ID as this node.',
 }
 
-const nobody: Reception = { type: 'none', isRefused: false }
+const nobody: Reception = { type: 'none', isRejected: false }
 
 export class QuorumChannels {
   readonly #options: QuorumChannelsOptions
@@ -104,7 +104,7 @@ export class QuorumChannels {
   readonly #channels = new Map<string, Channel>()
   /** The addresses whose last request got no response, with the cause. */
   readonly #silent = new Map<string, TransportFault>()
-  readonly #refusals = new Map<RaftRequest['api'], RefusalWatch>()
+  readonly #rejections = new Map<RaftRequest['api'], RejectionMonitor>()
   #nextBootstrap = 0
   #namesakeSinceMs: number | undefined
 
@@ -119,7 +119,7 @@ export class QuorumChannels {
     try {
       const reception = await this.#exchange(this.#channelTo(address), send.request, signal)
       this.#silent.delete(nameOf(address))
-      this.#watch(send.request.api, address, refusalIn(reception))
+      this.#watch(send.request.api, address, rejectionIn(reception))
       if (reception.type === 'answer') this.#lookForNamesake(reception.response.leader.leaderId)
       return reception
     } catch (cause) {
@@ -128,8 +128,8 @@ export class QuorumChannels {
       if (cause.code === 'rejected' || cause.code === 'untrusted')
         this.#watch(send.request.api, address, cause)
       if (cause.code === 'rejected')
-        this.#options.onRefused({ code: 'WRONG_CLUSTER_ID', message: cause.message })
-      return { type: 'none', isRefused: cause.code === 'refused' }
+        this.#options.onRejected({ code: 'WRONG_CLUSTER_ID', message: cause.message })
+      return { type: 'none', isRejected: cause.code === 'refused' }
     }
   }
 
@@ -204,7 +204,7 @@ export class QuorumChannels {
    * because it mistakes that leader for itself.
    */
   #lookForNamesake(leaderId: NodeId | undefined): void {
-    const { clock, nodeId, isVoter, onRefused } = this.#options
+    const { clock, nodeId, isVoter, onRejected } = this.#options
     if (leaderId !== nodeId || isVoter()) {
       this.#namesakeSinceMs = undefined
       return
@@ -212,21 +212,21 @@ export class QuorumChannels {
     this.#namesakeSinceMs ??= clock.nowMs()
     if (clock.nowMs() - this.#namesakeSinceMs < namesakeMsMax) return
     const message = `Another node with node.id ${nodeId} leads the quorum: give this node a unique ID.`
-    onRefused({ code: 'DUPLICATE_NODE_ID', message })
+    onRejected({ code: 'DUPLICATE_NODE_ID', message })
   }
 
   /** Records whether a request was rejected, so that persistent rejections are logged. */
-  #watch(api: RaftRequest['api'], address: QuorumAddress, refusal: Reason | undefined): void {
-    const watch = this.#refusals.get(api) ?? new RefusalWatch(this.#options, api)
-    this.#refusals.set(api, watch)
+  #watch(api: RaftRequest['api'], address: QuorumAddress, rejection: Reason | undefined): void {
+    const watch = this.#rejections.get(api) ?? new RejectionMonitor(this.#options, api)
+    this.#rejections.set(api, watch)
     // All fetches are tracked together, because a rejected follower soon tries another node.
     const subject = api === 'quorum-fetch' ? '' : nameOf(address)
-    if (refusal === undefined) watch.passed(subject)
-    else if (!ofElections.includes(refusal.code))
-      watch.refused(
+    if (rejection === undefined) watch.passed(subject)
+    else if (!ofElections.includes(rejection.code))
+      watch.recordRejection(
         {
-          code: refusal.code,
-          message: `${nameOf(address)} rejected the request: ${refusal.message}`,
+          code: rejection.code,
+          message: `${nameOf(address)} rejected the request: ${rejection.message}`,
         },
         subject,
       )
@@ -268,8 +268,8 @@ function nameOf({ host, port }: QuorumAddress): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
-function refusalIn(reception: Reception): Reason | undefined {
-  if (reception.type === 'none') return reception.refusal
+function rejectionIn(reception: Reception): Reason | undefined {
+  if (reception.type === 'none') return reception.rejection
   const code = reception.response.error
   if (code === undefined) return undefined
   return { code, message: reasons[code] ?? 'That node returned only the error code.' }
@@ -279,9 +279,9 @@ function refusalIn(reception: Reception): Reason | undefined {
  * Treats a rejection as no response. Throws on an authorization failure, so that a starting node reports it as its
  * reason for waiting.
  */
-function unanswered({ code, message }: Refusal): Reception {
+function unanswered({ code, message }: Rejection): Reception {
   if (code !== 'CLUSTER_AUTHORIZATION_FAILED')
-    return { type: 'none', isRefused: false, refusal: { code, message } }
+    return { type: 'none', isRejected: false, rejection: { code, message } }
   throw new TransportFault('untrusted', `Add the principal of each node to super.users. ${message}`)
 }
 

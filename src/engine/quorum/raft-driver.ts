@@ -14,7 +14,7 @@ import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type NodeId, type Offset } from '../../base/id.ts'
 import { type Apis } from '../../core/api/apis.ts'
 import { type Endpoint } from '../../core/api/endpoint.ts'
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import {
   type DescribeQuorumResponse,
   type QuorumLeader,
@@ -36,7 +36,7 @@ import { type LogQuery, type LogRead } from '../storage/log-query.ts'
 import { CommittedLog, type CommittedReader } from './committed-log.ts'
 import { IncomingRequests } from './incoming-requests.ts'
 import { ProposalLedger, type Proposed } from './proposal-ledger.ts'
-import { QuorumChannels, type QuorumRefusal, type Reception } from './quorum-channels.ts'
+import { QuorumChannels, type QuorumRejection, type Reception } from './quorum-channels.ts'
 import { ReadyPerformer } from './ready-performer.ts'
 import { checkStart, readStart, type FoundStart, type QuorumMember } from './read-start.ts'
 import { type SnapshotFiles } from './snapshot-files.ts'
@@ -110,7 +110,7 @@ export class Quorum {
   #savedEpoch: Epoch
   #formerLeader: QuorumLeader | undefined
   #shown = ''
-  #refusal: QuorumRefusal | undefined
+  #rejection: QuorumRejection | undefined
   #failure: { readonly cause: unknown } | undefined
 
   private constructor(options: OpenQuorum, start: FoundStart) {
@@ -134,8 +134,8 @@ export class Quorum {
       nodeId: options.identity.nodeId,
       isVoter: () => this.#life.raft.status().isVoter,
       voterEndpoints: () => this.#life.raft.voterEndpoints(),
-      onRefused: (refusal) => {
-        this.#refusal = refusal
+      onRejected: (rejection) => {
+        this.#rejection = rejection
         this.leadershipChanged.notify()
       },
     })
@@ -294,8 +294,8 @@ export class Quorum {
   }
 
   /** The latest reason why this node cannot join the quorum. `leadershipChanged` is notified when it is set. */
-  refusal(): QuorumRefusal | undefined {
-    return this.#refusal
+  refusal(): QuorumRejection | undefined {
+    return this.#rejection
   }
 
   /** Steps down and names the preferred successors. Resolves once the voters have responded or timed out. */
@@ -392,7 +392,7 @@ export class Quorum {
 
   #receive(requestId: number, reception: Reception): void {
     if (reception.type === 'none') {
-      this.#step({ type: 'no-answer', requestId, isRefused: reception.isRefused })
+      this.#step({ type: 'no-answer', requestId, isRejected: reception.isRejected })
     } else {
       this.#step({ type: 'response', requestId, response: reception.response }, reception.pieces)
     }
@@ -505,7 +505,7 @@ export class Quorum {
     if (described === undefined) {
       const known =
         leader.leaderId === undefined ? 'no leader is known' : `node ${leader.leaderId} does`
-      return refuse('NOT_CONTROLLER', `This node does not lead the quorum; ${known}.`)
+      return reject('NOT_CONTROLLER', `This node does not lead the quorum; ${known}.`)
     }
     const leaderId = this.#options.identity.nodeId
     const log = { highWatermark, logStartOffset, ...(snapshot && { snapshot }) }

@@ -5,7 +5,7 @@
 import { type Ports } from '../ports/ports.ts'
 
 /** A run of consecutive rejections for one subject. */
-interface RefusalRow {
+interface RejectionStreak {
   readonly sinceMs: number
   readonly lastAtMs: number
 }
@@ -15,10 +15,10 @@ const tellAgainMs = 30_000
 /** After this long without a rejection, the loop is assumed to have stopped retrying the subject. */
 const forgetMs = 10_000
 
-export class RefusalWatch {
+export class RejectionMonitor {
   readonly #ports: Pick<Ports, 'clock' | 'telemetry'>
   readonly #request: string
-  readonly #rows = new Map<string | number, RefusalRow>()
+  readonly #rows = new Map<string | number, RejectionStreak>()
   readonly #toldAtMs = new Map<string, number>()
   #sweptAtMs = 0
 
@@ -29,7 +29,7 @@ export class RefusalWatch {
   }
 
   /** `subject` distinguishes the things for which one loop sends requests, such as partitions. */
-  refused(
+  recordRejection(
     { code, message }: { readonly code: string; readonly message: string },
     subject: string | number = '',
   ): void {

@@ -11,7 +11,7 @@
  */
 import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
-import { refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import {
   scheduledCountMax,
   type ChangeScheduledRequest,
@@ -112,7 +112,7 @@ export class Dispatcher {
   async change(request: Omit<Change, 'answer'>): Promise<Outcome<ChangeScheduledResponse>> {
     if (this.isEnded()) return this.#notLed()
     if (this.#changes.length >= changeCountMax)
-      return refuse('THROTTLED', 'too many changes are pending on this broker: try again shortly')
+      return reject('THROTTLED', 'too many changes are pending on this broker: try again shortly')
     return new Promise((answer) => {
       this.#changes.push({ ...request, answer })
       this.#options.wake()
@@ -129,9 +129,9 @@ export class Dispatcher {
     // Send nothing until this leader has committed a round. Before that, the previous leader could return with a log in
     // which these batches have already finished.
     if (this.#stamp !== undefined) await this.#send()
-    const refusal = this.#refusal(this.#log())
-    if (refusal !== undefined) {
-      this.#refuseChanges(refusal)
+    const rejection = this.#refusal(this.#log())
+    if (rejection !== undefined) {
+      this.#refuseChanges(rejection)
       return pauseMs
     }
     const now = this.#options.now()
@@ -191,7 +191,7 @@ export class Dispatcher {
       if (change === undefined || isBlocked(change.ids[0])) return
       this.#changes.shift()
       if (clock.nowMs() >= change.deadlineAtMs) {
-        change.answer(refuse('THROTTLED', 'the change timed out in the queue of this broker'))
+        change.answer(reject('THROTTLED', 'the change timed out in the queue of this broker'))
         continue
       }
       const answers: ScheduledChange[] = []
@@ -283,29 +283,29 @@ export class Dispatcher {
     return log?.epoch === this.epoch && !this.isEnded() ? log : undefined
   }
 
-  #refusal(log: LedLog | undefined): Refusal | undefined {
-    return log === undefined ? this.#notLed() : log.refusal()
+  #refusal(log: LedLog | undefined): Rejection | undefined {
+    return log === undefined ? this.#notLed() : log.rejection()
   }
 
-  #refuseChanges(refusal: Refusal): void {
-    for (const { answer } of [...this.#decided.keys(), ...this.#changes]) answer(refusal)
+  #refuseChanges(rejection: Rejection): void {
+    for (const { answer } of [...this.#decided.keys(), ...this.#changes]) answer(rejection)
     this.#decided = new Map()
     this.#changes = []
   }
 
-  #notLed(): Refusal {
+  #notLed(): Rejection {
     return notLed(this.#options.log.partition)
   }
 }
 
 /** The error from a broker that does not lead this `__scheduled` partition. */
-export function notLed(partition: number): Refusal {
-  return refuse('NOT_LEADER_OR_FOLLOWER', `__scheduled-${partition} is not led by this broker`)
+export function notLed(partition: number): Rejection {
+  return reject('NOT_LEADER_OR_FOLLOWER', `__scheduled-${partition} is not led by this broker`)
 }
 
-function unknownOutcome({ partition }: ScheduleLog): Refusal {
+function unknownOutcome({ partition }: ScheduleLog): Rejection {
   const message = `the leader of __scheduled-${partition} changed before the change was committed: it may have happened`
-  return refuse('UNKNOWN_OUTCOME', message)
+  return reject('UNKNOWN_OUTCOME', message)
 }
 
 /** Resolves with false if the broker stops before the outcome of the commit is known. */

@@ -7,7 +7,7 @@
 import { type Moment } from '../../base/ages.ts'
 import { MalformedBytesError } from '../../base/bytes.ts'
 import { offset, type Offset } from '../../base/id.ts'
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { type Stamp } from '../../core/schedule/records.ts'
 import { ScheduleClock } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -70,7 +70,7 @@ export class ScheduleReplica {
     const dispatcher = this.#dispatcher
     if (dispatcher?.isOpen() === true && dispatcher.epoch === led.epoch)
       return { ok: true, value: dispatcher }
-    return led.refusal() ?? refuse('NOT_READY', `__scheduled-${partition} is being loaded`)
+    return led.rejection() ?? reject('NOT_READY', `__scheduled-${partition} is being loaded`)
   }
 
   /** Like `dispatcher`, but first waits until the index has replayed the log up to `end` or the deadline passes. */
@@ -83,7 +83,7 @@ export class ScheduleReplica {
     const timeout = { clock, ms: deadlineAtMs - clock.nowMs() }
     if (await this.#progressed.until(isOver, { timeout, signal: this.#deps.background.signal }))
       return this.dispatcher()
-    return refuse('NOT_READY', `__scheduled-${this.log.partition} is being loaded`)
+    return reject('NOT_READY', `__scheduled-${this.log.partition} is being loaded`)
   }
 
   /** Follows the log until `signal` aborts or the replica is removed from this broker. */

@@ -3,7 +3,7 @@
  * cancel and retry entries. It does nothing in a cluster without that topic.
  */
 import { type PartitionIndex } from '../../base/id.ts'
-import { refuse, type Outcome } from '../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { scheduledTopic } from '../../core/api/internal-topics.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import {
@@ -87,7 +87,7 @@ export class Schedules {
       return { ok: true, value: { topics, entries } }
     } catch (cause) {
       if (!(cause instanceof StorageFault)) throw cause
-      return refuse('NOT_READY', `the index of ${scheduledTopic} cannot be read: ${cause.message}`)
+      return reject('NOT_READY', `the index of ${scheduledTopic} cannot be read: ${cause.message}`)
     }
   }
 

@@ -6,7 +6,7 @@
  * Reads, and registrations of a schema that the subject already has, do not wait for changes.
  */
 import { type Apis } from '../../core/api/apis.ts'
-import { type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
+import { type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type RegistryApi, type SchemaText, type SubjectVersion } from '../../core/api/schemas.ts'
 import { quoted, schemaBytesMax } from '../../core/schema/bounds.ts'
@@ -28,8 +28,8 @@ import {
   type LogLife,
   pinned,
   planCheck,
-  refuseRegistration,
-  refuseSubject,
+  validateRegistration,
+  validateSubject,
   sameness,
 } from '../../core/schema/registry/registration.ts'
 import { type Registry } from '../../core/schema/registry/registry.ts'
@@ -47,7 +47,7 @@ export interface RegistryServiceDeps {
   readonly judge: SchemaJudge
   readonly life: () => string
   /** Returns an error if the registry must reject all changes now, regardless of its modes. */
-  readonly whyReadOnly: () => Refusal | undefined
+  readonly whyReadOnly: () => Rejection | undefined
 }
 
 type Request<A extends RegistryApi> = Apis[A]['request']
@@ -93,7 +93,7 @@ export class RegistryShardService {
   }
 
   async #register(request: Sent, caller: AskDeadline): Promise<Outcome<SubjectVersion>> {
-    const sought = refuseSubject(request.subject) ?? (await this.#seek(request, caller))
+    const sought = validateSubject(request.subject) ?? (await this.#seek(request, caller))
     if (!sought.ok) return sought
     const { candidate, found } = sought.value
     if (found !== undefined) return done(shownVersion(found))
@@ -117,7 +117,7 @@ export class RegistryShardService {
     if (found.value !== undefined) return done(shownVersion(found.value))
     const plan = await this.#read(
       (registry) =>
-        refuseRegistration(registry, candidate, request) ?? planCheck(registry, candidate),
+        validateRegistration(registry, candidate, request) ?? planCheck(registry, candidate),
       caller,
     )
     if (!plan.ok) return plan
@@ -126,7 +126,7 @@ export class RegistryShardService {
     const { problems } = verdict.value
     if (problems.length > 0) {
       const rule = `${quoted(request.subject)}, whose compatibility level is ${plan.value.compatibility}`
-      return refuse(
+      return reject(
         'INCOMPATIBLE_SCHEMA',
         `The schema is incompatible with ${rule}. ${problems.join(' ')}`,
       )
@@ -146,7 +146,7 @@ export class RegistryShardService {
     if (!sought.ok) return sought
     const { found } = sought.value
     if (found !== undefined) return done({ found: shownVersion(found) })
-    return refuse(
+    return reject(
       'SCHEMA_NOT_FOUND',
       `The subject ${quoted(request.subject)} does not have this schema.`,
     )
@@ -286,7 +286,7 @@ export class RegistryShardService {
 
   async #change<T>(caller: AskDeadline, work: () => Promise<Outcome<T>>): Promise<Outcome<T>> {
     const { clock, whyReadOnly } = this.#deps
-    const busy = refuse('THROTTLED', 'Too many schema changes are pending: try again shortly.')
+    const busy = reject('THROTTLED', 'Too many schema changes are pending: try again shortly.')
     try {
       return await this.#changes.run(async () =>
         clock.nowMs() < caller.deadlineAtMs ? (whyReadOnly() ?? work()) : busy,

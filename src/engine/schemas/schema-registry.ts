@@ -9,8 +9,8 @@ import {
   isRetriable,
   type Outcome,
   outcomeOf,
-  refuse,
-  type Refusal,
+  reject,
+  type Rejection,
 } from '../../core/api/error-code.ts'
 import { operationOf } from '../../core/api/operations.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
@@ -29,7 +29,7 @@ import { type LeaderCalls } from '../term/leader-calls.ts'
 import { type MachinePlan } from '../term/seat.ts'
 import { RegistryShardService, type RegistryShard } from './registry-desk.ts'
 import { SchemaValidation } from './schema-validation.ts'
-import { refuseCopy } from '../../core/metadata/image/read-only.ts'
+import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 
 type RegistryOutcome<A extends RegistryApi> = Outcome<Apis[A]['response']>
 type AskBounds = Pick<RequestContext, 'deadlineAtMs' | 'signal'>
@@ -51,7 +51,7 @@ const newsMs = 300
 /** Time reserved before the deadline to send the caller an error. */
 const answerMarginMs = 100
 
-const registryOff = refuse(
+const registryOff = reject(
   'SCHEMA_REGISTRY_OFF',
   `The schema registry of this cluster is off. Stop any other registry that writes ${schemasTopic}, then run: sluice schema takeover`,
 )
@@ -102,7 +102,7 @@ export class SchemaRegistry {
       deadlineAtMs: caller.deadlineAtMs - answerMarginMs,
       signal: caller.signal,
     })
-    let unknown: Refusal | undefined
+    let unknown: Rejection | undefined
     for (;;) {
       const outcome = await this.#tryOnce(api, request, caller)
       if (outcome.ok || !isRetriable(outcome.code) || request.isPassedOn === true) return outcome
@@ -142,7 +142,7 @@ export class SchemaRegistry {
       return service.ok ? service.value.handlers[api](request, caller) : service
     }
     if (leader === undefined || request.isPassedOn === true)
-      return refuse(
+      return reject(
         'COORDINATOR_NOT_AVAILABLE',
         `${schemasTopic} has no leader. For details, run: sluice topic describe ${schemasTopic}`,
       )
@@ -151,7 +151,7 @@ export class SchemaRegistry {
     const timeoutMs = Math.max(1, caller.deadlineAtMs - ports.clock.nowMs() - answerMarginMs)
     return (
       (await leaderCalls.attempt<A>(() => this.#leader(), call, { timeoutMs })) ??
-      refuse('UNKNOWN_OUTCOME', `Broker ${leader}, which leads ${schemasTopic}, did not respond.`)
+      reject('UNKNOWN_OUTCOME', `Broker ${leader}, which leads ${schemasTopic}, did not respond.`)
     )
   }
 
@@ -160,9 +160,9 @@ export class SchemaRegistry {
     const [shard] = this.#machines().seats()
     const judge = ports.schemaJudge
     if (judge === undefined)
-      return refuse('SCHEMA_OPERATION_NOT_PERMITTED', 'This node cannot check schemas.')
+      return reject('SCHEMA_OPERATION_NOT_PERMITTED', 'This node cannot check schemas.')
     if (shard === undefined)
-      return refuse(
+      return reject(
         'COORDINATOR_LOAD_IN_PROGRESS',
         `${schemasTopic} is being loaded: try again shortly.`,
       )
@@ -176,10 +176,10 @@ export class SchemaRegistry {
         topic?.partitions[0]?.uncleanElectionCount,
       ].join('/')
     }
-    const whyReadOnly = (): Refusal | undefined => {
+    const whyReadOnly = (): Rejection | undefined => {
       const image = metadata.current()
       const topic = schemasTopicOf(image)
-      return this.#isOn() && topic !== undefined ? refuseCopy(image, topic.id) : registryOff
+      return this.#isOn() && topic !== undefined ? rejectMirrorWrite(image, topic.id) : registryOff
     }
     const service =
       this.#services.get(shard) ??

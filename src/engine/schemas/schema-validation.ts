@@ -4,12 +4,12 @@
  * cached briefly. An unknown ID always triggers a lookup, so a schema is accepted as soon as it is registered.
  */
 import { RecentMap } from '../../base/recent-map.ts'
-import { isRetriable, type Outcome, refuse, type Refusal } from '../../core/api/error-code.ts'
+import { isRetriable, type Outcome, reject, type Rejection } from '../../core/api/error-code.ts'
 import { type SubjectVersion } from '../../core/api/schemas.ts'
 import { validationKeys } from '../../core/config/schema-settings.ts'
 import { type TopicConfig } from '../../core/config/topic-settings.ts'
 import { RecordCursor } from '../../core/record/batch-reader.ts'
-import { type ClaimRefusal, refuseClaim } from '../../core/record/validate.ts'
+import { type BatchRejection, rejectBatch } from '../../core/record/validate.ts'
 import { schemaIdAt, subjectOf } from '../../core/schema/framing.ts'
 import { type Clock } from '../ports/clock.ts'
 import { sleep } from '../runtime/sleep.ts'
@@ -33,7 +33,7 @@ type VersionsOf = (
 ) => Promise<Outcome<{ readonly versions: readonly SubjectVersion[] }>>
 
 /** The code is NOT_READY while the registry is unavailable, so that producers retry the batch. */
-export type SchemaRefusal = Refusal & Pick<ClaimRefusal, 'wrongRecords'>
+export type SchemaRejection = Rejection & Pick<BatchRejection, 'wrongRecords'>
 
 interface KnownIds {
   readonly ids: ReadonlySet<number | undefined>
@@ -65,17 +65,17 @@ export class SchemaValidation {
   }
 
   /** Returns the error if the topic rejects the batch, otherwise undefined. */
-  async refusal(batch: BatchToValidate): Promise<SchemaRefusal | undefined> {
+  async validate(batch: BatchToValidate): Promise<SchemaRejection | undefined> {
     for (const side of ['key', 'value'] as const) {
-      const refusal = batch.config[validationKeys[side]]
-        ? await this.#refusalOf(batch, side)
+      const rejection = batch.config[validationKeys[side]]
+        ? await this.#validateSide(batch, side)
         : undefined
-      if (refusal !== undefined) return refusal
+      if (rejection !== undefined) return rejection
     }
     return undefined
   }
 
-  async #refusalOf(batch: BatchToValidate, side: Side): Promise<SchemaRefusal | undefined> {
+  async #validateSide(batch: BatchToValidate, side: Side): Promise<SchemaRejection | undefined> {
     const subject = subjectOf(batch.topic, side)
     const before = this.#known.get(subject)
     const strangers = await this.#strangers(batch, side, before?.ids ?? new Set())
@@ -86,7 +86,7 @@ export class SchemaValidation {
     const setting = validationKeys[side]
     if (!asked.ok && isRetriable(asked.code)) {
       if (before === undefined || strangers.size > 0)
-        return refuse(
+        return reject(
           'NOT_READY',
           `cannot be validated until the schemas of ${subject} are available (${setting}): ${asked.message}`,
         )
@@ -102,7 +102,7 @@ export class SchemaValidation {
     const what = id === undefined ? 'without a schema ID' : `with schema ID ${id}`
     const rule = `the topic accepts only schemas of the subject ${subject} (${setting})`
     const message = `has a ${side} ${what} in record ${index}, but ${rule}${asked.ok ? '' : `. ${asked.message}`}`
-    return { ...refuseClaim('INVALID_RECORD', message), wrongRecords: [...wrong.keys()] }
+    return { ...rejectBatch('INVALID_RECORD', message), wrongRecords: [...wrong.keys()] }
   }
 
   /** Finds the first records whose schema IDs are not in `ids`, keyed by their index in the batch. */

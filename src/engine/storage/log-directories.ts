@@ -125,9 +125,9 @@ export class LogDirectories {
     )
     const opened = tries.flatMap((one) => (one instanceof LogDirectory ? [one] : []))
     const unopened = tries.flatMap((one) => (one instanceof LogDirectory ? [] : [one]))
-    const refusal = unopened.find(({ fault }) => mistakes.has(fault.code)) ?? copyAmong(opened)
+    const fatal = unopened.find(({ fault }) => mistakes.has(fault.code)) ?? copyAmong(opened)
     const full = unopened.find(({ state }) => state === 'full')
-    const failure = refusal ?? (opened.length === 0 ? (full ?? unopened[0]) : undefined)
+    const failure = fatal ?? (opened.length === 0 ? (full ?? unopened[0]) : undefined)
     if (failure !== undefined) {
       for (const directory of opened) await directory.close()
       return failure

@@ -2,7 +2,7 @@
 import { idsOverlap, type KnownApplication, ownTopics } from '../../core/client/own-topics.ts'
 import { type ListOptions } from '../client/ask-every-broker.ts'
 import { CoordinatorCalls } from '../client/coordinator-calls.ts'
-import { errorOfRefusal } from '../client/errors.ts'
+import { errorOfRejection } from '../client/errors.ts'
 import { type StreamsClient } from './streams-options.ts'
 
 const describeTimeoutMs = 30_000
@@ -32,6 +32,6 @@ async function describe(client: StreamsClient, id: string): Promise<KnownApplica
   const calls = new CoordinatorCalls(cluster, { type: 'group', key: id })
   const atMs = cluster.ports.clock.nowMs() + describeTimeoutMs
   const outcome = await calls.ask('describe-groups', { groupIds: [id] }, { atMs })
-  if (!outcome.ok) throw errorOfRefusal(outcome)
+  if (!outcome.ok) throw errorOfRejection(outcome)
   return { id, topology: outcome.value.groups[0]?.topology }
 }

@@ -7,7 +7,7 @@ import { offset, partitionIndex } from '../../base/id.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
 import { changelogStages } from '../../core/topology/changelog-order.ts'
 import { type InputOffset } from '../../core/topology/offset-metadata.ts'
-import { RowRefusedError, RowTooLargeError } from '../../core/topology/stores/rows.ts'
+import { RowSerializationError, RowTooLargeError } from '../../core/topology/stores/rows.ts'
 import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { Task } from '../../core/topology/task.ts'
 import { changelogTopic } from '../../core/topology/topology.ts'
@@ -329,7 +329,7 @@ export class RunningTask {
 /** True if the error was caused by a store row that could not be written. */
 function isOfRow(error: unknown): boolean {
   return causesOf(error).some(
-    (cause) => cause instanceof RowTooLargeError || cause instanceof RowRefusedError,
+    (cause) => cause instanceof RowTooLargeError || cause instanceof RowSerializationError,
   )
 }
 

@@ -3,7 +3,7 @@
  * `Membership`, and translates the assignments in the responses to task indexes.
  */
 import { partitionIndex, type PartitionIndex } from '../../base/id.ts'
-import { type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import {
   type StreamsStatus,
   type TaskList,
@@ -35,7 +35,7 @@ export interface TaskHolder {
   /** Returns the active tasks: those that are assigned, and those that are revoked but not yet released. */
   readonly owned: () => ReadonlySet<number>
   readonly share: (tasks: TaskShare, recoveryLagMax: number) => void
-  readonly lost: (why: Refusal) => void
+  readonly lost: (why: Rejection) => void
   /** Receives the statuses in each heartbeat response. */
   readonly heard: (statuses: readonly StreamsStatus[]) => void
 }
@@ -99,7 +99,7 @@ export class StreamsTalk implements MemberTalk {
     return { ok: true, value: { ...answer, take } }
   }
 
-  lost(why: Refusal): void {
+  lost(why: Rejection): void {
     this.#copies = { standby: [], warmup: [] }
     this.#holder.lost(why)
   }

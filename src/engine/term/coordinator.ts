@@ -4,7 +4,7 @@
  * `CoordinatorShard`.
  */
 import { type PartitionIndex } from '../../base/id.ts'
-import { type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { type Machine } from '../../core/term/machine.ts'
 import { type Clock } from '../ports/clock.ts'
 import { type Telemetry } from '../ports/telemetry.ts'
@@ -60,13 +60,13 @@ export class Coordinator<M extends Machine<R>, R> {
   }
 
   /** Resolves once all partitions that this broker leads are loaded, or with a rejection after `ms`. */
-  async loaded(ms: number): Promise<Refusal | undefined> {
+  async loaded(ms: number): Promise<Rejection | undefined> {
     const timeout = { clock: this.#options.clock, ms }
     await this.changed.until(() => this.#loading() === undefined, { timeout })
     return this.#loading()
   }
 
-  #loading(): Refusal | undefined {
+  #loading(): Rejection | undefined {
     for (const replica of this.#replicas.values()) {
       const shard = replica.shard()
       if (!shard.ok && shard.code === 'COORDINATOR_LOAD_IN_PROGRESS') return shard

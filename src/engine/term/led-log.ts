@@ -3,7 +3,7 @@
  * implement it, and a `LeaderTerm` appends to it.
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
-import { type Refusal } from '../../core/api/error-code.ts'
+import { type Rejection } from '../../core/api/error-code.ts'
 import { type KeyedRecord } from '../../core/term/machine.ts'
 
 /** An appended batch. */
@@ -29,7 +29,7 @@ export interface LedLog {
    * Confirms with the followers that this node still leads. Resolves to undefined if no other leader had committed
    * anything at the time of the call, or otherwise to a rejection. The metadata log does not implement this.
    */
-  readonly confirm?: (deadlineAtMs: number) => Promise<Refusal | undefined>
+  readonly confirm?: (deadlineAtMs: number) => Promise<Rejection | undefined>
   /**
    * The log end offset. Only the metadata log implements this, because the quorum also appends voter changes, which the
    * term must skip. If absent, the term is the only writer.
@@ -39,10 +39,10 @@ export interface LedLog {
    * Returns why an append would be rejected now. If it returns undefined, a `propose` in the same synchronous run
    * succeeds.
    */
-  readonly refusal: () => Refusal | undefined
+  readonly rejection: () => Rejection | undefined
   /**
    * Appends one atomic batch. Appends nothing and returns a rejection if this node does not lead or too few replicas
    * are in sync.
    */
-  readonly propose: (batch: { readonly records: readonly KeyedRecord[] }) => Proposed | Refusal
+  readonly propose: (batch: { readonly records: readonly KeyedRecord[] }) => Proposed | Rejection
 }

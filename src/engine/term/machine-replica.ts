@@ -9,7 +9,7 @@
  * - While a term is active, only the term changes the state.
  */
 import { offset, type Epoch, type Offset, type PartitionIndex } from '../../base/id.ts'
-import { refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { forEachBatch, isControl, leaderEpoch, nextOffset } from '../../core/record/batch-header.ts'
 import { RecordCursor, type RecordView } from '../../core/record/batch-reader.ts'
 import { type KeyedRecord, type Machine } from '../../core/term/machine.ts'
@@ -65,7 +65,7 @@ export class MachineReplica<M extends Machine<R>, R> {
     if (this.#taken !== undefined) this.#look()
     if (log.leadership() === undefined) return notCoordinator(plan.topic, log.partition)
     const message = `${plan.topic}-${log.partition} is being loaded: try again shortly.`
-    return refuse('COORDINATOR_LOAD_IN_PROGRESS', message)
+    return reject('COORDINATOR_LOAD_IN_PROGRESS', message)
   }
 
   /** Replays the log until `signal` aborts or the replica is removed from this broker. */
@@ -192,7 +192,7 @@ function keyedRecordOf(view: RecordView): KeyedRecord {
 }
 
 /** The error of a broker that is not the coordinator for a partition. */
-export function notCoordinator(topic: string, partition: PartitionIndex): Refusal {
+export function notCoordinator(topic: string, partition: PartitionIndex): Rejection {
   const message = `This broker does not lead ${topic}-${partition}: find the coordinator again.`
-  return refuse('NOT_COORDINATOR', message)
+  return reject('NOT_COORDINATOR', message)
 }

@@ -9,7 +9,7 @@
  */
 import { assert } from '../../base/assert.ts'
 import { offset, type Epoch, type Offset } from '../../base/id.ts'
-import { refuse, type Outcome, type Refusal } from '../../core/api/error-code.ts'
+import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { type Decision, type KeyedRecord } from '../../core/term/machine.ts'
 import { type Clock, type Timer } from '../ports/clock.ts'
 import { TimerWheel, type WheelEntry } from '../runtime/timer-wheel.ts'
@@ -36,13 +36,13 @@ export interface TermOptions<R> {
    */
   readonly gatherMs: number
   /** Creates the error for requests that arrive after the term has ended. */
-  readonly ended: () => Refusal
+  readonly ended: () => Rejection
 }
 
 /** A request whose `decide` has not been called yet. */
 interface PendingDecision<R> {
   readonly decide: () => DecidedRecords<R>
-  readonly refuse: (refusal: Refusal) => void
+  readonly reject: (rejection: Rejection) => void
   readonly fail: (cause: unknown) => void
   readonly deadlineAtMs: number
 }
@@ -55,7 +55,7 @@ interface DecidedRecords<R> {
 /** A request that waits for the commit of a batch. */
 interface WaitingRequest {
   readonly answer: () => void
-  readonly refuse: (refusal: Refusal) => void
+  readonly reject: (rejection: Rejection) => void
   readonly isRead: boolean
   readonly timer: WheelEntry | undefined
 }
@@ -118,7 +118,7 @@ export class Term<R> {
   ): Promise<Outcome<T>> {
     if (!this.isOn()) return this.#options.ended()
     if (this.#waitingCount >= waitingCountMax)
-      return refuse('THROTTLED', 'Too many changes are waiting to be committed: try again shortly.')
+      return reject('THROTTLED', 'Too many changes are waiting to be committed: try again shortly.')
     this.#waitingCount += 1
     const { confirm } = this.#options.log
     const made = { isRead: false }
@@ -143,7 +143,7 @@ export class Term<R> {
               },
             }
           },
-          refuse: resolve,
+          reject: resolve,
           fail: reject,
           deadlineAtMs,
         })
@@ -176,7 +176,7 @@ export class Term<R> {
     const requests = this.#requests
     this.#requests = []
     if (!this.isOn() || !this.#options.log.isCertain()) {
-      for (const request of requests) request.refuse(this.#options.ended())
+      for (const request of requests) request.reject(this.#options.ended())
       return
     }
     try {
@@ -190,7 +190,7 @@ export class Term<R> {
 
   #decideAll(requests: readonly PendingDecision<R>[]): void {
     const { log } = this.#options
-    let refusal = log.refusal()
+    let rejection = log.rejection()
     let batch: Batch | undefined
     for (const request of requests) {
       const { records, answer } = request.decide()
@@ -198,8 +198,8 @@ export class Term<R> {
         this.#answerRead(request, answer)
         continue
       }
-      if (refusal !== undefined) {
-        request.refuse(refusal)
+      if (rejection !== undefined) {
+        request.reject(rejection)
         continue
       }
       batch ??= this.#newBatch()
@@ -207,7 +207,7 @@ export class Term<R> {
       if (batch.bytes < batchBytesMin) continue
       this.#append(batch)
       batch = undefined
-      refusal = log.refusal()
+      rejection = log.rejection()
     }
     if (batch !== undefined) this.#append(batch)
   }
@@ -260,14 +260,14 @@ export class Term<R> {
   }
 
   #waitingOf(request: PendingDecision<R>, answer: () => void, isRead: boolean): WaitingRequest {
-    const { deadlineAtMs, refuse: refuseRequest } = request
+    const { deadlineAtMs, reject: rejectRequest } = request
     const late = (): void => {
-      refuseRequest(
-        refuse('REQUEST_TIMED_OUT', 'The commit timed out: the change may still be applied.'),
+      rejectRequest(
+        reject('REQUEST_TIMED_OUT', 'The commit timed out: the change may still be applied.'),
       )
     }
     const timer = deadlineAtMs === Infinity ? undefined : this.#wheel.at(deadlineAtMs, late)
-    return { answer, refuse: refuseRequest, isRead, timer }
+    return { answer, reject: rejectRequest, isRead, timer }
   }
 
   #append(batch: Batch): void {
@@ -290,18 +290,18 @@ export class Term<R> {
 
   #settle(batch: Batch, isCommitted: boolean): void {
     batch.isSettled = true
-    for (const { answer, refuse: refuseRequest, isRead, timer } of batch.waiting) {
+    for (const { answer, reject: rejectRequest, isRead, timer } of batch.waiting) {
       timer?.cancel()
       if (isCommitted) answer()
-      else refuseRequest(isRead ? this.#options.ended() : unknownOutcome())
+      else rejectRequest(isRead ? this.#options.ended() : unknownOutcome())
     }
     if (!isCommitted) this.end()
     else if (this.#gathering !== undefined && this.#newest?.isSettled === true) this.#run()
   }
 }
 
-function unknownOutcome(): Refusal {
-  return refuse(
+function unknownOutcome(): Rejection {
+  return reject(
     'UNKNOWN_OUTCOME',
     'This node lost its role before the change was committed: it may have happened.',
   )

@@ -172,7 +172,7 @@ export class ManifestKeeper {
     // disabled.
     if (written?.leader === leader && endOf(written.manifest) >= log.startOffset()) return written
     const found = await this.#deps.errands.run(async () => this.#stored.load())
-    await this.#refuseIfLost(leader, found && this.#inGeneration(found.manifest))
+    await this.#rejectIfDataLost(leader, found && this.#inGeneration(found.manifest))
     this.assertLeads(leader)
     const { leaderEpoch } = leader.registration()
     const foundEpoch = found?.manifest.leaderEpoch ?? leaderEpoch
@@ -206,7 +206,7 @@ export class ManifestKeeper {
    * is the wrong bucket or has lost data. Taking ownership would restart the manifest at the local start offset:
    * consumers would skip the older records, and the sweeper would delete them.
    */
-  async #refuseIfLost(leader: Leader, found: Manifest | undefined): Promise<void> {
+  async #rejectIfDataLost(leader: Leader, found: Manifest | undefined): Promise<void> {
     const { bucket, errands, image, ports } = this.#deps
     const { prefix } = this.#stored
     const { log, topicName, partition } = this.#hosted

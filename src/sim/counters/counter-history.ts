@@ -16,7 +16,7 @@ interface CounterRequest {
   answer?: CounterAnswer
   answeredAt?: number
   /** Set if the request was rejected, in which case it must not have taken effect. */
-  isRefused?: boolean
+  isRejected?: boolean
 }
 
 /** A completed request and its position in the chain, counted in changes. */
@@ -55,7 +55,7 @@ export class CounterHistory {
 
   /** Records that a request was rejected, so it must not take effect. */
   refused(id: string): void {
-    this.#of(id).isRefused = true
+    this.#of(id).isRejected = true
   }
 
   /** Checks all responses. `newest` is the ID of the very last change, which must have been acknowledged. */
@@ -66,8 +66,8 @@ export class CounterHistory {
     const found: string[] = []
     const placed: PlacedRequest[] = []
     for (const [id, asked] of this.#asked) {
-      const { answer, isRefused, wish } = asked
-      if (isRefused === true && places.has(id)) found.push(`${id} was rejected, but took effect`)
+      const { answer, isRejected, wish } = asked
+      if (isRejected === true && places.has(id)) found.push(`${id} was rejected, but took effect`)
       if (answer === undefined) continue
       const place = places.get(wish.type === 'read' ? answer.after : id)
       if (place === undefined) found.push(`${id} (${wish.type}) is not in the true history`)

@@ -128,7 +128,7 @@ export class LaterWork implements Guests {
         },
         (cause: unknown) => {
           expected(cause)
-          if (isRefused(cause)) Object.assign(facts, { fate: 'gone', why: 'it was rejected' })
+          if (isRejected(cause)) Object.assign(facts, { fate: 'gone', why: 'it was rejected' })
         },
       )
       this.#spawn(noted)
@@ -205,7 +205,7 @@ export class LaterWork implements Guests {
       Object.assign(facts, { fate: isCancelled ? 'gone' : 'kept', why: 'it was cancelled' })
       this.#place.count(isCancelled ? 'cancelled' : 'cancelled too late')
     } catch (cause) {
-      if (isRefused(cause)) facts.fate = 'kept'
+      if (isRejected(cause)) facts.fate = 'kept'
       throw cause
     }
   }
@@ -292,7 +292,7 @@ export class LaterWork implements Guests {
   }
 }
 
-function isRefused(cause: unknown): boolean {
+function isRejected(cause: unknown): boolean {
   return cause instanceof SluiceError && cause.outcome === 'refused'
 }
 

@@ -260,18 +260,18 @@ class RaftWorld {
     const to = this.#find(send)
     const name = `${from.key.nodeId}/${from.life()}/${send.requestId}`
     this.#outstanding.add(name)
-    const loss = (isRefused: boolean): Work => ({
+    const loss = (isRejected: boolean): Work => ({
       node: from,
       work: () => {
         if (!this.#outstanding.delete(name)) return
-        from.step({ type: 'no-answer', requestId: send.requestId, isRefused })
+        from.step({ type: 'no-answer', requestId: send.requestId, isRejected })
       },
     })
     this.#at(this.#nowMs + requestTimeoutMs, loss(false))
     if (to === undefined || this.#cuts.isCut(from, to, this.#nowMs)) return
     if (!to.isUp()) {
-      const isRefused = this.#network.chance(0.8)
-      this.#at(this.#nowMs + this.#delayMs(), loss(isRefused))
+      const isRejected = this.#network.chance(0.8)
+      this.#at(this.#nowMs + this.#delayMs(), loss(isRejected))
       return
     }
     const { requestId, request } = send
@@ -415,7 +415,7 @@ class RaftWorld {
         node: from,
         work: () => {
           if (this.#outstanding.delete(name)) {
-            from.step({ type: 'no-answer', requestId, isRefused: false })
+            from.step({ type: 'no-answer', requestId, isRejected: false })
           }
         },
       })

@@ -154,9 +154,9 @@ test('a directory of another node, or in a newer or older format, is rejected wi
   const ours = Number(/^format=(\d+)\n/.exec(text)?.[1])
   for (const format of [ours + 1, ours - 1]) {
     writeFileSync(marker, text.replace(`format=${ours}`, `format=${format}`))
-    const refusal = `${marker} has format ${format}, this version reads format ${ours}`
-    await expect(open()).rejects.toThrow(refusal)
-    await expect(verify()).rejects.toThrow(refusal)
+    const rejection = `${marker} has format ${format}, this version reads format ${ours}`
+    await expect(open()).rejects.toThrow(rejection)
+    await expect(verify()).rejects.toThrow(rejection)
   }
 })
 
@@ -194,11 +194,11 @@ test('a read-only directory is rejected with its path, and opens once it is writ
 
 test('a directory with a missing table is rejected with recovery advice', async () => {
   rmSync(join(path, 'table', 'CURRENT'))
-  const refusal = /CURRENT is missing. Restore it, or move the whole/
-  await expect(verify()).rejects.toThrow(refusal)
+  const rejection = /CURRENT is missing. Restore it, or move the whole/
+  await expect(verify()).rejects.toThrow(rejection)
   // This is corruption, not an operator error: if other directories open, the node starts without this one.
   await expect(open()).rejects.toMatchObject({
     code: 'corrupt',
-    message: expect.stringMatching(refusal) as unknown,
+    message: expect.stringMatching(rejection) as unknown,
   })
 })

@@ -131,10 +131,10 @@ function opened(
   name: string,
 ): { readonly bytes: Uint8Array; readonly decoder: Decoder | undefined } {
   const encoding = encodingOf(start)
-  if ('refused' in encoding)
+  if ('rejected' in encoding)
     throw new CommandError(
       'USAGE',
-      `The input ${name} is ${encoding.refused}: convert it to UTF-8, or send its raw bytes with --format file.`,
+      `The input ${name} is ${encoding.rejected}: convert it to UTF-8, or send its raw bytes with --format file.`,
     )
   const bytes = start.subarray(encoding.markBytes)
   if (encoding.name === 'utf-8') return { bytes, decoder: undefined }

@@ -5,7 +5,7 @@
 import { type Endpoint, type EndpointName, endpoints } from '../../../core/web/endpoints.ts'
 import { flag, object, queryObject, type Schema, wrongWith } from '../../../core/web/json-schema.ts'
 import {
-  HttpRefusal,
+  HttpError,
   type Method,
   type RouteFamily,
   type WebAnswer,
@@ -58,13 +58,13 @@ async function answer(
   const { takes, kind }: Endpoint = endpoints[endpoint]
   const { settings } = reach.shared.started
   if (kind === 'records' && !settings['http.records.enable'])
-    throw HttpRefusal.denial({
+    throw HttpError.denial({
       status: 403,
       code: 'RECORDS_HIDDEN',
       message: 'Reading records over HTTP is disabled on this node: http.records.enable is false.',
     })
   if (kind === 'change' && !reach.allowsChanges)
-    throw HttpRefusal.denial({
+    throw HttpError.denial({
       status: 403,
       code: 'CHANGES_FORBIDDEN',
       message: 'Changes over HTTP are disabled on this node: http.changes.enable is false.',
@@ -97,7 +97,7 @@ async function answer(
 function checked(schema: Schema, value: unknown, what: string): Readonly<Record<string, unknown>> {
   const wrong = wrongWith(schema, value, what)
   if (wrong === undefined) return value as Readonly<Record<string, unknown>>
-  throw new HttpRefusal(
+  throw new HttpError(
     400,
     'INVALID_ARGUMENT',
     `The ${wrong}. /api/v1/openapi.json describes this API.`,

@@ -6,7 +6,7 @@ import { clusterName } from '../../../core/security/acl.ts'
 import { seriesCountMax } from '../../../core/web/day-history.ts'
 import { openApiDocument } from '../../../core/web/openapi.ts'
 import { type EventView } from '../../../core/web/views.ts'
-import { HttpRefusal } from '../../../edge/http/routes.ts'
+import { HttpError } from '../../../edge/http/routes.ts'
 import { mapBounded } from '../../../engine/runtime/gate.ts'
 import { describeFailure } from '../../operations/failure.ts'
 import { readLiveTree } from '../../operations/live-metadata-tree.ts'
@@ -147,8 +147,8 @@ export const clusterHandlers = {
     if (node !== undefined && !silent.some((id) => path.endsWith(`/broker/${id}`)))
       return { value: node.value ?? null, children: listNames(node) }
     if (node === undefined)
-      throw new HttpRefusal(404, 'NOT_FOUND', `Metadata path ${path} does not exist.`)
-    throw new HttpRefusal(
+      throw new HttpError(404, 'NOT_FOUND', `Metadata path ${path} does not exist.`)
+    throw new HttpError(
       503,
       'BROKER_UNREACHABLE',
       'The broker is not responding, so its configuration is unavailable.',

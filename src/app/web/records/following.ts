@@ -6,7 +6,7 @@
 import { type Takes } from '../../../core/web/endpoints.ts'
 import { cursorOf, offsetCountOf, type OffsetRange } from '../../../core/web/offset-ranges.ts'
 import { type RecordView, type StepView } from '../../../core/web/views.ts'
-import { HttpRefusal, type WebAnswer, type WebRequest } from '../../../edge/http/routes.ts'
+import { HttpError, type WebAnswer, type WebRequest } from '../../../edge/http/routes.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
 import { type SeenTopic, topicOf } from '../known-topics.ts'
 import { type Reach } from '../reach.ts'
@@ -95,7 +95,7 @@ class Follower {
     const { search, partitions, isSample } = this.#followed
     const topic = await topicOf(search.reach, search.topic)
     if (topic.id !== this.#followed.topic.id)
-      throw new HttpRefusal(
+      throw new HttpError(
         404,
         'UNKNOWN_TOPIC_ID',
         `The topic ${topic.name} was deleted and recreated.`,

@@ -5,10 +5,10 @@
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import { offset } from '../../../base/id.ts'
-import { isRetriable, outcomeOf, refuse, type Refusal } from '../../../core/api/error-code.ts'
+import { isRetriable, outcomeOf, reject, type Rejection } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type OffsetRange } from '../../../core/web/offset-ranges.ts'
-import { errorOfRefusal } from '../../../engine/client/errors.ts'
+import { errorOfRejection } from '../../../engine/client/errors.ts'
 import { brokerMsMax, type LedPartition, noLeader } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
 import { Scanner } from '../scanner.ts'
@@ -26,7 +26,7 @@ const firstFetchBytes = 64 * 1024
 const fetchBytes = 1024 * 1024
 /** A window that needs more fetches than this is restarted with a smaller size. */
 const windowFetchCountMax = 4
-const nothingCame = refuse(
+const nothingCame = reject(
   'REQUEST_TIMED_OUT',
   'The leader has not returned any records yet: resume from the cursor.',
 )
@@ -150,9 +150,9 @@ export class PartitionSearch {
 }
 
 /** Returns the message of a transient error on one partition. Throws any other error, such as a missing ACL. */
-export function passingProblem(refusal: Refusal): string {
-  const { code, message } = refusal
+export function passingProblem(rejection: Rejection): string {
+  const { code, message } = rejection
   if (isRetriable(code) || outcomeOf(code) === 'unknown' || code === 'OFFSET_OUT_OF_RANGE')
     return message
-  throw errorOfRefusal(refusal)
+  throw errorOfRejection(rejection)
 }

@@ -12,7 +12,7 @@ import {
 } from '../../../core/web/offset-ranges.ts'
 import { parseFilter } from '../../../core/web/record-filter.ts'
 import { type StepView } from '../../../core/web/views.ts'
-import { HttpRefusal } from '../../../edge/http/routes.ts'
+import { HttpError } from '../../../edge/http/routes.ts'
 import { placesOf, type SeenTopic, topicOf, valueOf } from '../known-topics.ts'
 import { type LedPartition, offsetsAt } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
@@ -116,7 +116,7 @@ export async function rangesOf(
   const problems: StepView['problems'][number][] = []
   for (const [index, { partition }] of places.entries()) {
     const own = answers.map((outcomes) => outcomes[index])
-    const refusal = own.find((outcome) => outcome?.ok === false)
+    const rejection = own.find((outcome) => outcome?.ok === false)
     const [start = 0, end = 0, fromTime, untilTime] = own.map((outcome) =>
       outcome?.ok === true ? outcome.value : undefined,
     )
@@ -135,9 +135,9 @@ export async function rangesOf(
       return Math.max(least, Math.min(wanted, end))
     }
     const first = offsetOf(from, fromTime, start)
-    if (refusal === undefined)
+    if (rejection === undefined)
       ranges.push({ partition, from: first, to: offsetOf(until, untilTime, first) })
-    else problems.push({ partition, message: passingProblem(refusal) })
+    else problems.push({ partition, message: passingProblem(rejection) })
   }
   return { ranges, problems }
 }
@@ -166,6 +166,6 @@ export function cursorIn(cursor: string, topic: SeenTopic): readonly OffsetRange
   )
 }
 
-export function invalid(message: string): HttpRefusal {
-  return new HttpRefusal(400, 'INVALID_ARGUMENT', message)
+export function invalid(message: string): HttpError {
+  return new HttpError(400, 'INVALID_ARGUMENT', message)
 }

@@ -9,17 +9,17 @@ import {
   type SchemaText,
   schemaTypes,
 } from '../../../core/api/schemas.ts'
-import { HttpRefusal, type WebRequest } from '../../../edge/http/routes.ts'
+import { HttpError, type WebRequest } from '../../../edge/http/routes.ts'
 
 type RequestBody = Readonly<Record<string, unknown>>
 
 /** The first three digits of a registry error code are its HTTP status. */
-export function refusal(code: number, message: string): HttpRefusal {
-  return new HttpRefusal(Number(String(code).slice(0, 3)), String(code), message)
+export function registryError(code: number, message: string): HttpError {
+  return new HttpError(Number(String(code).slice(0, 3)), String(code), message)
 }
 
-export function unsupported(what: string): HttpRefusal {
-  return refusal(42205, `This registry does not support ${what}.`)
+export function unsupported(what: string): HttpError {
+  return registryError(42205, `This registry does not support ${what}.`)
 }
 
 /** Body fields that request an unsupported feature, each with the feature's name. */
@@ -44,7 +44,7 @@ function isEmpty(value: unknown): boolean {
 function bodyOf(request: WebRequest): RequestBody {
   const body = request.json()
   if (typeof body !== 'object' || body === null || Array.isArray(body))
-    throw refusal(422, 'The body must be a JSON object.')
+    throw registryError(422, 'The body must be a JSON object.')
   const fields = body as RequestBody // fields are validated as they are read
   for (const [name, what] of Object.entries(unsupportedFields))
     if (!isEmpty(fields[name])) throw unsupported(`${what} (${name})`)
@@ -76,7 +76,7 @@ export function versionIn({ params }: WebRequest): number {
   const text = params['version'] ?? ''
   if (text === 'latest' || text === '-1') return latestVersion
   if (isNumber(Number(text), 1) && /^\d+$/.test(text)) return Number(text)
-  throw refusal(
+  throw registryError(
     42202,
     `Invalid version ${JSON.stringify(text)}: use 1 to ${schemaNumberMax}, or "latest".`,
   )
@@ -85,7 +85,7 @@ export function versionIn({ params }: WebRequest): number {
 export function idIn({ params }: WebRequest): number {
   const text = params['id'] ?? ''
   if (isNumber(Number(text), 0) && /^\d+$/.test(text)) return Number(text)
-  throw refusal(40403, `There is no schema with ID ${JSON.stringify(text)}.`)
+  throw registryError(40403, `There is no schema with ID ${JSON.stringify(text)}.`)
 }
 
 function isNumber(value: unknown, min: number): value is number {
@@ -103,14 +103,14 @@ export function schemaIn(request: WebRequest): {
   const { schema: text, schemaType, references, id, version } = bodyOf(request)
   const type = schemaTypes.find((one) => one === (isEmpty(schemaType) ? 'AVRO' : schemaType))
   if (type === undefined)
-    throw refusal(42201, `schemaType must be one of ${schemaTypes.join(', ')}.`)
+    throw registryError(42201, `schemaType must be one of ${schemaTypes.join(', ')}.`)
   if (typeof text !== 'string')
-    throw refusal(
+    throw registryError(
       42201,
       'The field "schema" must be a string: {"schema":"{\\"type\\":\\"string\\"}"}.',
     )
   const given: unknown = references ?? []
-  if (!Array.isArray(given)) throw refusal(42201, 'The field "references" must be an array.')
+  if (!Array.isArray(given)) throw registryError(42201, 'The field "references" must be an array.')
   return {
     schema: { type, text, references: given.map(referenceOf) },
     ...(isNumber(id, 1) && { id }),
@@ -122,7 +122,10 @@ function referenceOf(given: unknown): SchemaReference {
   const { name, subject, version } = (given ?? {}) as RequestBody // validated below
   if (typeof name === 'string' && typeof subject === 'string' && isNumber(version, latestVersion))
     return { name, subject: plainSubject(subject), version }
-  throw refusal(42201, 'A reference must have the form {"name":"…","subject":"…","version":1}.')
+  throw registryError(
+    42201,
+    'A reference must have the form {"name":"…","subject":"…","version":1}.',
+  )
 }
 
 export function configIn(request: WebRequest): SchemaSettings {
@@ -133,7 +136,7 @@ export function configIn(request: WebRequest): SchemaSettings {
     (one) => typeof given === 'string' && one === given.toUpperCase(),
   )
   if (compatibility === undefined && !(isEmpty(given) && typeof normalize === 'boolean'))
-    throw refusal(
+    throw registryError(
       42203,
       `The compatibility level must be one of ${compatibilityLevels.join(', ')}.`,
     )
@@ -146,7 +149,8 @@ export function configIn(request: WebRequest): SchemaSettings {
 export function modeIn(request: WebRequest): SchemaSettings {
   const given = bodyOf(request)['mode']
   const mode = schemaModes.find((one) => typeof given === 'string' && one === given.toUpperCase())
-  if (mode === undefined) throw refusal(42204, `The mode must be one of ${schemaModes.join(', ')}.`)
+  if (mode === undefined)
+    throw registryError(42204, `The mode must be one of ${schemaModes.join(', ')}.`)
   return { mode }
 }
 

@@ -3,7 +3,7 @@
  * run with the caller's permissions.
  */
 import { type Apis } from '../../../core/api/apis.ts'
-import { isRetriable, type Refusal } from '../../../core/api/error-code.ts'
+import { isRetriable, type Rejection } from '../../../core/api/error-code.ts'
 import { operationOf } from '../../../core/api/operations.ts'
 import { schemaErrorNumbers } from '../../../core/api/schema-errors.ts'
 import {
@@ -14,7 +14,7 @@ import {
 } from '../../../core/api/schemas.ts'
 import { schemaBytesMax } from '../../../core/schema/bounds.ts'
 import {
-  HttpRefusal,
+  HttpError,
   type Method,
   type Route,
   type RouteFamily,
@@ -28,7 +28,7 @@ import {
   modeIn,
   pageOf,
   plainSubject,
-  refusal,
+  registryError,
   schemaIn,
   subjectIn,
   subjectInQuery,
@@ -68,7 +68,7 @@ function route(method: Method, path: string, answer: RouteHandler): Route<Regist
         if (!reach.allowsChanges && operationOf(api).isRead !== true) throw changeForbidden()
         const outcome = await reach.ask(api, asked)
         if (outcome.ok) return outcome.value
-        throw refusalOf(outcome)
+        throw registryErrorOf(outcome)
       }
       const json = await answer(request, ask, reach)
       return json instanceof PlainText ? { bytes: json.text } : { json }
@@ -77,10 +77,10 @@ function route(method: Method, path: string, answer: RouteHandler): Route<Regist
 }
 
 /** Uses the error code of the registry's `READONLY` mode. */
-function changeForbidden(): HttpRefusal {
+function changeForbidden(): HttpError {
   const message =
     'Changes over HTTP are disabled on this node: http.changes.enable is false. Use another node, or see: sluice schema add --help'
-  return HttpRefusal.denial(refusal(42205, message))
+  return HttpError.denial(registryError(42205, message))
 }
 
 /**
@@ -93,22 +93,23 @@ async function knownId(
 ): Promise<number> {
   const asked = { subject, schema, normalize, withDeleted: false }
   const outcome = await reach.ask('look-up-schema', asked)
-  if (!outcome.ok) throw outcome.code.endsWith('NOT_FOUND') ? changeForbidden() : refusalOf(outcome)
+  if (!outcome.ok)
+    throw outcome.code.endsWith('NOT_FOUND') ? changeForbidden() : registryErrorOf(outcome)
   const { found } = outcome.value
   if ((id ?? found.id) === found.id && (version ?? found.version) === found.version) return found.id
   throw changeForbidden()
 }
 
-function refusalOf({ code, message }: Refusal): HttpRefusal {
-  if (code === 'INCOMPATIBLE_SCHEMA') return refusal(409, message)
+function registryErrorOf({ code, message }: Rejection): HttpError {
+  if (code === 'INCOMPATIBLE_SCHEMA') return registryError(409, message)
   const own = Object.entries(schemaErrorNumbers).find(([name]) => name === code)?.[1]
-  if (own !== undefined) return refusal(own, message)
-  if (code.endsWith('AUTHORIZATION_FAILED')) return refusal(40301, message)
+  if (own !== undefined) return registryError(own, message)
+  if (code.endsWith('AUTHORIZATION_FAILED')) return registryError(40301, message)
   if (code === 'INVALID_REQUEST' && message.endsWith('is not served here'))
-    return refusal(421, 'This node is only a controller: use the HTTP port of a broker.')
-  if (code === 'POLICY_VIOLATION') return refusal(42205, message)
-  if (code === 'THROTTLED') return refusal(42901, message)
-  return refusal(isRetriable(code) ? 50301 : 400, message)
+    return registryError(421, 'This node is only a controller: use the HTTP port of a broker.')
+  if (code === 'POLICY_VIOLATION') return registryError(42205, message)
+  if (code === 'THROTTLED') return registryError(42901, message)
+  return registryError(isRetriable(code) ? 50301 : 400, message)
 }
 
 function schemaJson({ type, text, references }: SchemaText): object {
@@ -143,7 +144,7 @@ async function oneVersion(request: WebRequest, ask: Ask): Promise<SubjectVersion
     version: versionIn(request),
     withTexts: true,
   })
-  if (found === undefined) throw refusal(40402, 'The subject has no such version.')
+  if (found === undefined) throw registryError(40402, 'The subject has no such version.')
   return found
 }
 
@@ -267,7 +268,7 @@ function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryReach>[]
     const hasOwn = (name === 'mode' ? own.mode : (own.compatibility ?? own.normalize)) !== undefined
     if (hasOwn || subjectIn(request) === '' || isSet(request, 'defaultToGlobal'))
       return json(inForce)
-    throw refusal(
+    throw registryError(
       name === 'mode' ? 40409 : 40408,
       `The subject ${JSON.stringify(subjectIn(request))} has no subject-level ${name} setting.`,
     )
@@ -290,7 +291,7 @@ function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryReach>[]
 }
 
 /** The paths of unsupported features, including everything below them. */
-const refusedPaths = {
+const unsupportedPaths = {
   '/contexts': 'contexts',
   '/exporters': 'exporters',
   '/dek-registry': 'encryption',
@@ -299,7 +300,7 @@ const refusedPaths = {
   '/subjects/{subject}/versions/{version}/tags': 'tags (part of rules)',
 }
 
-const refusedRoutes = Object.entries(refusedPaths).flatMap(([root, what]) =>
+const unsupportedRoutes = Object.entries(unsupportedPaths).flatMap(([root, what]) =>
   Array.from({ length: 6 }, (_, depth) => `${root}${'/{part}'.repeat(depth)}`).flatMap((path) =>
     (['GET', 'POST', 'PUT', 'DELETE'] as const).map((method) =>
       route(method, path, async () => Promise.reject(unsupported(what))),
@@ -321,6 +322,6 @@ export const registry: RouteFamily<RegistryReach> = {
     route('POST', '/compatibility/subjects/{subject}/versions/{version}', check),
     ...settingRoutes('config'),
     ...settingRoutes('mode'),
-    ...refusedRoutes,
+    ...unsupportedRoutes,
   ],
 }

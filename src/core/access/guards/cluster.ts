@@ -1,6 +1,6 @@
 /** Authorization guards for the topic, config and cluster APIs. */
 import { type ConfigResource } from '../../api/cluster-admin.ts'
-import { type ItemError, type Refusal, refuse } from '../../api/error-code.ts'
+import { type ItemError, type Rejection, reject } from '../../api/error-code.ts'
 import { present } from '../../../base/assert.ts'
 import { type AskedOperation, clusterName } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
@@ -20,21 +20,21 @@ export const metadata: Guard<'metadata'> = (access, request) => {
       complete: (response) => ({
         ...answered(response),
         topics: answered(response).topics.filter(
-          ({ id }) => id !== undefined && access.refusalAt('describe', id) === undefined,
+          ({ id }) => id !== undefined && access.denialByTopicId('describe', id) === undefined,
         ),
       }),
     }
   }
-  const hidden = (name: string): Refusal | undefined =>
-    access.refusal('describe', { type: 'topic', name })
+  const hidden = (name: string): Rejection | undefined =>
+    access.denial('describe', { type: 'topic', name })
   // A request auto-creates either all of its missing topics or none. If the caller may create some of them, the others
   // are removed from the request and get their error here.
   const makesSome =
     request.createsNothing !== true &&
     topics.some((name) => access.mayCreate(name) && hidden(name) === undefined)
-  const unmade = (name: string): Refusal | undefined =>
-    makesSome && access.refusalToCreate(name) !== undefined
-      ? refuse('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
+  const unmade = (name: string): Rejection | undefined =>
+    makesSome && access.denialToCreate(name) !== undefined
+      ? reject('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${name}`)
       : undefined
   const sorted = sortOut(
     topics,
@@ -42,7 +42,7 @@ export const metadata: Guard<'metadata'> = (access, request) => {
     (name, error) => ({ name, error, partitions: [] }),
   )
   const allowed = sorted?.allowed ?? topics
-  const createsNothing = allowed.some((name) => access.refusalToCreate(name) !== undefined)
+  const createsNothing = allowed.some((name) => access.denialToCreate(name) !== undefined)
   return {
     request: { ...request, topics: allowed, ...(createsNothing && { createsNothing }) },
     complete: (response) => {
@@ -61,7 +61,7 @@ interface NamedItem {
   readonly name: string
 }
 
-function refusedByName(
+function deniedByName(
   { name }: NamedItem,
   error: ItemError,
 ): NamedItem & { readonly error: ItemError } {
@@ -70,7 +70,7 @@ function refusedByName(
 
 export const createTopics: Guard<'create-topics'> = (access, request) => {
   if (createOnCluster(access) === undefined) return undefined
-  const sorted = sortOut(request.topics, topicsNeed(access, 'create'), refusedByName)
+  const sorted = sortOut(request.topics, topicsNeed(access, 'create'), deniedByName)
   if (sorted === undefined) return undefined
   const { allowed, weave } = sorted
   return {
@@ -80,7 +80,7 @@ export const createTopics: Guard<'create-topics'> = (access, request) => {
 }
 
 export const createPartitions: Guard<'create-partitions'> = (access, request) => {
-  const sorted = sortOut(request.topics, topicsNeed(access, 'alter'), refusedByName)
+  const sorted = sortOut(request.topics, topicsNeed(access, 'alter'), deniedByName)
   if (sorted === undefined) return undefined
   const { allowed, weave } = sorted
   return {
@@ -94,7 +94,7 @@ export const deleteTopics: Guard<'delete-topics'> = (access, { names }) => {
   const sorted = sortOut(
     names,
     (name) => needed({ name }),
-    (name, error) => refusedByName({ name }, error),
+    (name, error) => deniedByName({ name }, error),
   )
   if (sorted === undefined) return undefined
   const { allowed, weave } = sorted
@@ -107,19 +107,19 @@ export const deleteTopics: Guard<'delete-topics'> = (access, { names }) => {
 function topicsNeed(
   access: Access,
   operation: AskedOperation,
-): (topic: NamedItem) => Refusal | undefined {
-  return ({ name }) => access.refusal(operation, { type: 'topic', name })
+): (topic: NamedItem) => Rejection | undefined {
+  return ({ name }) => access.denial(operation, { type: 'topic', name })
 }
 
 /** Broker, client and cluster configs are authorized against the cluster resource. */
 function configsNeed(
   access: Access,
   operation: AskedOperation,
-): (resource: ConfigResource) => Refusal | undefined {
+): (resource: ConfigResource) => Rejection | undefined {
   return ({ type, name }) =>
     type === 'topic' || type === 'group'
-      ? access.refusal(operation, { type, name })
-      : access.refusal(operation, { type: 'cluster', name: clusterName })
+      ? access.denial(operation, { type, name })
+      : access.denial(operation, { type: 'cluster', name: clusterName })
 }
 
 export const alterConfigs: Guard<'alter-configs'> = (access, request) => {
@@ -158,12 +158,12 @@ export const describeConfigs: Guard<'describe-configs'> = (access, request) => {
 
 /** Reading the history of a resource requires Describe on that resource. */
 export const explain: Guard<'explain'> = (access, { type, name }) => {
-  if (type === 'topic' || type === 'group') return access.refusal('describe', { type, name })
+  if (type === 'topic' || type === 'group') return access.denial('describe', { type, name })
   const resource =
     type === 'transaction'
       ? ({ type: 'transactional-id', name } as const)
       : ({ type: 'cluster', name: clusterName } as const)
-  return access.refusal('describe', resource)
+  return access.denial('describe', resource)
 }
 
 /**
@@ -173,9 +173,9 @@ export const explain: Guard<'explain'> = (access, { type, name }) => {
 export const checkRights: Guard<'check-rights'> = (access, { rights }) => ({
   complete: () => ({
     results: rights.map(({ operation, resourceType: type, name }) => {
-      const refusal = access.refusal(operation, { type, name })
-      if (refusal === undefined) return {}
-      const { code, message } = refusal
+      const denial = access.denial(operation, { type, name })
+      if (denial === undefined) return {}
+      const { code, message } = denial
       return { error: { code, message } }
     }),
   }),

@@ -2,7 +2,7 @@
 import { type TopicId } from '../../../base/id.ts'
 import { type DescribedGroup } from '../../api/consumer-groups.ts'
 import { type FetchedOffset } from '../../api/group-offsets.ts'
-import { type ItemError, type Refusal } from '../../api/error-code.ts'
+import { type ItemError, type Rejection } from '../../api/error-code.ts'
 import { type TopologySpec } from '../../api/streams-groups.ts'
 import { clusterName } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
@@ -38,7 +38,7 @@ export const findCoordinator: Guard<'find-coordinator'> = (access, request) => {
   const type = request.type === 'group' ? 'group' : 'transactional-id'
   const sorted = sortOut(
     request.keys,
-    (name) => access.refusal('describe', { type, name }),
+    (name) => access.denial('describe', { type, name }),
     (key, error) => ({ key, error }),
   )
   if (sorted === undefined) return undefined
@@ -56,28 +56,28 @@ export const findCoordinator: Guard<'find-coordinator'> = (access, request) => {
 export function subscribes(
   access: Access,
   request: { readonly groupId: string; readonly topicNames?: readonly string[] },
-): Refusal | undefined {
-  return readGroup(access, request) ?? firstRefusal(access, request.topicNames ?? [])
+): Rejection | undefined {
+  return readGroup(access, request) ?? readDenial(access, request.topicNames ?? [])
 }
 
 /** The coordinator creates the application's internal topics, so the caller must be allowed to create them. */
 export const streamsGroupHeartbeat: Guard<'streams-group-heartbeat'> = (access, request) => {
-  const refusal = readGroup(access, request)
-  if (refusal !== undefined) return refusal
+  const denial = readGroup(access, request)
+  if (denial !== undefined) return denial
   const subtopologies = request.topology?.subtopologies ?? []
   const own = subtopologies.flatMap(({ repartitionSourceTopics, changelogTopics }) =>
     [...repartitionSourceTopics, ...changelogTopics].map(({ name }) => name),
   )
   const sources = subtopologies.flatMap(({ sourceTopics }) => sourceTopics)
   return (
-    firstRefusal(access, sources) ??
-    own.map((name) => access.refusalToCreate(name)).find((each) => each !== undefined) ??
-    refusalToSee(access, request.topology)
+    readDenial(access, sources) ??
+    own.map((name) => access.denialToCreate(name)).find((each) => each !== undefined) ??
+    topologyDenial(access, request.topology)
   )
 }
 
 /** Joining with a topology, or describing it, requires Describe on all of its topics (KIP-1071). */
-function refusalToSee(access: Access, topology: TopologySpec | undefined): Refusal | undefined {
+function topologyDenial(access: Access, topology: TopologySpec | undefined): Rejection | undefined {
   return (topology?.subtopologies ?? [])
     .flatMap((part) => [
       ...part.sourceTopics,
@@ -85,30 +85,30 @@ function refusalToSee(access: Access, topology: TopologySpec | undefined): Refus
       ...[...part.repartitionSourceTopics, ...part.changelogTopics].map(({ name }) => name),
       ...part.copartitionGroups.flatMap(({ topics }) => topics),
     ])
-    .map((name) => access.refusal('describe', { type: 'topic', name }))
-    .find((refusal) => refusal !== undefined)
+    .map((name) => access.denial('describe', { type: 'topic', name }))
+    .find((denial) => denial !== undefined)
 }
 
 /**
  * Requires Read on every topic. A member that was assigned partitions it may not read would withhold them from the
  * other members.
  */
-function firstRefusal(access: Access, topics: readonly string[]): Refusal | undefined {
+function readDenial(access: Access, topics: readonly string[]): Rejection | undefined {
   return topics
-    .map((name) => access.refusal('read', { type: 'topic', name }))
-    .find((refusal) => refusal !== undefined)
+    .map((name) => access.denial('read', { type: 'topic', name }))
+    .find((denial) => denial !== undefined)
 }
 
 export const commitOffsets: Guard<'commit-offsets'> = (access, request) => {
   const { transaction } = request
-  const refusal =
+  const denial =
     readGroup(access, request) ?? (transaction && needsTransaction(access, transaction))
-  return refusal ?? readTopics(access, request)
+  return denial ?? readTopics(access, request)
 }
 
 export const fetchOffsets: Guard<'fetch-offsets'> = (access, request) => {
-  const refusal = describeGroup(access, request)
-  if (refusal !== undefined) return refusal
+  const denial = describeGroup(access, request)
+  if (denial !== undefined) return denial
   const { partitions } = request
   if (partitions !== 'all') return describeTopics(access, { ...request, partitions })
   return {
@@ -180,16 +180,18 @@ function withoutHidden(access: Access, group: DescribedGroup): DescribedGroup {
   const { topology, ...withoutTopology } = group
   const hidden = group.members
     .flatMap(({ topicNames, assignment, target }) => [
-      ...topicNames.map((name) => access.refusal('describe', { type: 'topic', name })),
-      ...[...assignment, ...target].map(({ topicId }) => access.refusalAt('describe', topicId)),
+      ...topicNames.map((name) => access.denial('describe', { type: 'topic', name })),
+      ...[...assignment, ...target].map(({ topicId }) =>
+        access.denialByTopicId('describe', topicId),
+      ),
     ])
-    .concat(refusalToSee(access, topology))
-    .find((refusal) => refusal?.code === 'TOPIC_AUTHORIZATION_FAILED')
+    .concat(topologyDenial(access, topology))
+    .find((denial) => denial?.code === 'TOPIC_AUTHORIZATION_FAILED')
   if (hidden === undefined) return group
   const { code, message } = hidden
   return { ...withoutTopology, error: { code, message }, members: [] }
 }
 
 function maySeeId(access: Access, id: TopicId): boolean {
-  return access.refusalAt('describe', id) === undefined
+  return access.denialByTopicId('describe', id) === undefined
 }

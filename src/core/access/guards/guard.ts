@@ -5,7 +5,7 @@
  */
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type ApiName, type Apis } from '../../api/apis.ts'
-import { type ItemError, type Refusal } from '../../api/error-code.ts'
+import { type ItemError, type Rejection } from '../../api/error-code.ts'
 import { type AskedOperation, clusterName, type ResourceType } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
 
@@ -16,14 +16,14 @@ export interface AllowedPart<Request, Response> {
   /** Adds errors for the denied items to the response, or removes what the caller may not see. */
   readonly complete: (response: Response | undefined) => Response
   /** Removes information that the caller may not see from an error response. */
-  readonly redact?: (refusal: Refusal) => Refusal
+  readonly redact?: (rejection: Rejection) => Rejection
 }
 
 /** Returns undefined if the entire request is allowed. */
 export type Guard<A extends ApiName> = (
   access: Access,
   request: Apis[A]['request'],
-) => Refusal | AllowedPart<Apis[A]['request'], Apis[A]['response']> | undefined
+) => Rejection | AllowedPart<Apis[A]['request'], Apis[A]['response']> | undefined
 
 /** The guard of an API that requires no permission. */
 export function open(): undefined {
@@ -31,23 +31,23 @@ export function open(): undefined {
 }
 
 /** Requires a permission on the cluster. */
-export function needsCluster(operation: AskedOperation): (access: Access) => Refusal | undefined {
-  return (access) => access.refusal(operation, { type: 'cluster', name: clusterName })
+export function needsCluster(operation: AskedOperation): (access: Access) => Rejection | undefined {
+  return (access) => access.denial(operation, { type: 'cluster', name: clusterName })
 }
 
 /** Requires a permission on the request's group. */
 export function needsGroup(
   operation: AskedOperation,
-): (access: Access, request: { readonly groupId: string }) => Refusal | undefined {
-  return (access, { groupId }) => access.refusal(operation, { type: 'group', name: groupId })
+): (access: Access, request: { readonly groupId: string }) => Rejection | undefined {
+  return (access, { groupId }) => access.denial(operation, { type: 'group', name: groupId })
 }
 
 /** Requires Write on the request's transactional ID. */
 export function needsTransaction(
   access: Access,
   { transactionalId }: { readonly transactionalId: string },
-): Refusal | undefined {
-  return access.refusal('write', { type: 'transactional-id', name: transactionalId })
+): Rejection | undefined {
+  return access.denial('write', { type: 'transactional-id', name: transactionalId })
 }
 
 /** The items of a request, some of which were denied. */
@@ -60,21 +60,21 @@ interface Sorted<Item, Answer> {
 /** Separates the allowed items from the denied ones. Returns undefined if no item is denied. */
 export function sortOut<Item, Answer>(
   items: readonly Item[],
-  refusalOf: (item: Item) => Refusal | undefined,
-  refused: (item: Item, error: ItemError) => Answer,
+  denialOf: (item: Item) => Rejection | undefined,
+  toDenied: (item: Item, error: ItemError) => Answer,
 ): Sorted<Item, Answer> | undefined {
   // Most requests are fully allowed, so check that first without allocating an array.
-  if (items.every((item) => refusalOf(item) === undefined)) return undefined
-  const refusals = items.map(refusalOf)
+  if (items.every((item) => denialOf(item) === undefined)) return undefined
+  const denials = items.map(denialOf)
   return {
-    allowed: items.filter((_, index) => refusals[index] === undefined),
+    allowed: items.filter((_, index) => denials[index] === undefined),
     weave: <Full>(answers: readonly Full[]) => {
       let next = 0
       const woven = items.flatMap((item, index): readonly (Full | Answer)[] => {
-        const refusal = refusals[index]
-        if (refusal === undefined) return answers.slice(next, ++next)
-        const { code, message } = refusal
-        return [refused(item, { code, message })]
+        const rejection = denials[index]
+        if (rejection === undefined) return answers.slice(next, ++next)
+        const { code, message } = rejection
+        return [toDenied(item, { code, message })]
       })
       return [...woven, ...answers.slice(next)]
     },
@@ -91,16 +91,16 @@ export function sortPartitions<Item extends TopicIdPartition, Answer>(
   access: Access,
   operation: AskedOperation,
   partitions: readonly Item[],
-  refused: (place: TopicIdPartition, error: ItemError) => Answer,
+  toDenied: (place: TopicIdPartition, error: ItemError) => Answer,
 ): Sorted<Item, Answer> | undefined {
   return sortOut(
     partitions,
-    ({ topicId }) => access.refusalAt(operation, topicId),
-    ({ topicId, partition }, error) => refused({ topicId, partition }, error),
+    ({ topicId }) => access.denialByTopicId(operation, topicId),
+    ({ topicId, partition }, error) => toDenied({ topicId, partition }, error),
   )
 }
 
 /** Whether the caller has Describe on the resource, and so may learn that it exists. */
 export function maySee(access: Access, type: ResourceType, name: string): boolean {
-  return access.refusal('describe', { type, name }) === undefined
+  return access.denial('describe', { type, name }) === undefined
 }

@@ -27,13 +27,13 @@ interface OfPartitions<Item> {
 /** Requires a permission on the topic of each partition. */
 export function needsTopics<Answer>(
   operation: AskedOperation,
-  refused: (place: TopicIdPartition, error: ItemError) => Answer,
+  toDenied: (place: TopicIdPartition, error: ItemError) => Answer,
 ): <Request extends OfPartitions<TopicIdPartition>>(
   access: Access,
   request: Request,
 ) => AllowedPart<Request, OfPartitions<Answer>> | undefined {
   return (access, request) => {
-    const sorted = sortPartitions(access, operation, request.partitions, refused)
+    const sorted = sortPartitions(access, operation, request.partitions, toDenied)
     if (sorted === undefined) return undefined
     const { allowed, weave } = sorted
     return {
@@ -55,9 +55,9 @@ const produceTopics = needsTopics<PartitionProduced>('write', (place, error) => 
 
 export const produce: Guard<'produce'> = (access, request) => {
   const { transactionalId } = request
-  const refusal =
+  const denial =
     transactionalId === undefined ? undefined : needsTransaction(access, { transactionalId })
-  return refusal ?? produceTopics(access, request)
+  return denial ?? produceTopics(access, request)
 }
 
 export const fetch: Guard<'fetch'> = needsTopics<PartitionFetched>('read', (place, error) => ({
@@ -87,7 +87,7 @@ export const deleteRecords: Guard<'delete-records'> = needsTopics<DeletedRecords
  * restore ends.
  */
 export const restoreRecords: Guard<'restore-records'> = (access, { topicId }) =>
-  access.refusalAt('write', topicId) ?? access.refusalAt('alter-configs', topicId)
+  access.denialByTopicId('write', topicId) ?? access.denialByTopicId('alter-configs', topicId)
 
 export const describeProducers: Guard<'describe-producers'> = needsTopics<DescribedProducers>(
   'read',
@@ -98,5 +98,5 @@ export const describeProducers: Guard<'describe-producers'> = needsTopics<Descri
 export const initProducerId: Guard<'init-producer-id'> = (access, { transactionalId }) => {
   if (transactionalId !== undefined) return needsTransaction(access, { transactionalId })
   if (access.maySome('write', 'topic')) return undefined
-  return access.refusal('idempotent-write', { type: 'cluster', name: clusterName })
+  return access.denial('idempotent-write', { type: 'cluster', name: clusterName })
 }

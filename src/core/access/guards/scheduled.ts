@@ -2,17 +2,17 @@
  * Authorization guards for the scheduled record APIs. Only the leader of a `__scheduled` partition knows the target
  * topic of each record, so that leader authorizes changes to them (`core/schedule/judge.ts`).
  */
-import { type Refusal } from '../../api/error-code.ts'
+import { type Rejection } from '../../api/error-code.ts'
 import { scheduledTopic } from '../../api/internal-topics.ts'
 import { type Access } from '../authorizer.ts'
 import { type Guard, maySee } from './guard.ts'
 
 export const list: Guard<'list-scheduled'> = (access, request) => {
   const { topic: name } = request
-  const refusal =
-    name === undefined ? seesSome(access) : access.refusal('read', { type: 'topic', name })
+  const denial =
+    name === undefined ? seesSome(access) : access.denial('read', { type: 'topic', name })
   return (
-    refusal ?? {
+    denial ?? {
       request,
       complete: ({ topics, entries } = { topics: [], entries: [] }) => ({
         topics: topics.filter(({ topic }) => maySee(access, 'topic', topic)),
@@ -24,6 +24,6 @@ export const list: Guard<'list-scheduled'> = (access, request) => {
 
 export const change: Guard<'change-scheduled'> = seesSome
 
-function seesSome(access: Access): Refusal | undefined {
-  return access.refusal('describe', { type: 'topic', name: scheduledTopic })
+function seesSome(access: Access): Rejection | undefined {
+  return access.denial('describe', { type: 'topic', name: scheduledTopic })
 }

@@ -5,7 +5,7 @@
  * register their schemas. Every other subject is shared, such as a file that many schemas import. A caller with Write
  * on any topic may add versions to a shared subject, but deleting or configuring it requires Alter on the cluster.
  */
-import { type Refusal } from '../../api/error-code.ts'
+import { type Rejection } from '../../api/error-code.ts'
 import { type schemaApis, type SchemaText } from '../../api/schemas.ts'
 import { type AskedOperation } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
@@ -24,13 +24,11 @@ export function topicOfSubject(subject: string): string | undefined {
  */
 function needs(
   operation: AskedOperation,
-  ofShared: (access: Access) => Refusal | undefined,
-): (access: Access, request: { readonly subject?: string }) => Refusal | undefined {
+  ofShared: (access: Access) => Rejection | undefined,
+): (access: Access, request: { readonly subject?: string }) => Rejection | undefined {
   return (access, { subject = '' }) => {
     const name = topicOfSubject(subject)
-    return name === undefined
-      ? ofShared(access)
-      : access.refusal(operation, { type: 'topic', name })
+    return name === undefined ? ofShared(access) : access.denial(operation, { type: 'topic', name })
   }
 }
 
@@ -38,7 +36,7 @@ function needs(
  * Records keep their schema IDs when they are copied to other topics, such as dead-letter topics. So a caller that may
  * describe any topic may read any schema by ID.
  */
-function usesTopics(access: Access): Refusal | undefined {
+function usesTopics(access: Access): Rejection | undefined {
   return access.maySome('describe', 'topic') ? undefined : needsCluster('describe')(access)
 }
 
@@ -54,10 +52,10 @@ const adds = needs('write', (access) =>
 function seesReferences(
   access: Access,
   { schema }: { readonly schema: SchemaText },
-): Refusal | undefined {
+): Rejection | undefined {
   return schema.references
     .map((reference) => sees(access, reference))
-    .find((refusal) => refusal !== undefined)
+    .find((rejection) => rejection !== undefined)
 }
 
 /** A `SCHEMA_IS_REFERENCED` error names another subject, which only a caller with Alter on the cluster may see. */

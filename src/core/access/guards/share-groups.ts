@@ -13,8 +13,8 @@ const readTopics = needsTopics<TopicIdPartition & { readonly error?: ItemError }
 )
 
 export const shareFetch: Guard<'share-fetch'> = (access, request) => {
-  const refusal = readGroup(access, request)
-  if (refusal !== undefined) return refusal
+  const denial = readGroup(access, request)
+  if (denial !== undefined) return denial
   const sorted = sortPartitions(
     access,
     'read',
@@ -39,7 +39,7 @@ export const describeShareOffsets: Guard<'describe-share-offsets'> = (access, re
     complete: (response) => ({
       ...response,
       partitions: (response?.partitions ?? []).filter(
-        ({ topicId }) => access.refusalAt('describe', topicId) === undefined,
+        ({ topicId }) => access.denialByTopicId('describe', topicId) === undefined,
       ),
     }),
   }
@@ -50,6 +50,6 @@ export const alterShareOffsets: Guard<'alter-share-offsets'> = (access, request)
     request.partitions.map(({ startOffset }) => (startOffset === undefined ? 'delete' : 'read')),
   )
   if (operations.size === 0) operations.add('read')
-  const refusals = Array.from(operations, (operation) => needsGroup(operation)(access, request))
-  return refusals.find((refusal) => refusal !== undefined) ?? readTopics(access, request)
+  const denials = Array.from(operations, (operation) => needsGroup(operation)(access, request))
+  return denials.find((denial) => denial !== undefined) ?? readTopics(access, request)
 }

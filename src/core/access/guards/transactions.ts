@@ -1,5 +1,5 @@
 /** Authorization guards for the transaction APIs. */
-import { type Refusal } from '../../api/error-code.ts'
+import { type Rejection } from '../../api/error-code.ts'
 import { type Access } from '../authorizer.ts'
 import { type Guard, maySee, needsCluster, needsGroup, needsTransaction, sortOut } from './guard.ts'
 
@@ -8,8 +8,8 @@ const readGroup = needsGroup('read')
 export const addPartitions: Guard<'add-partitions-to-transaction'> = (access, request) =>
   needsTransaction(access, request) ??
   request.topics
-    .map(({ topic }) => access.refusal('write', { type: 'topic', name: topic }))
-    .find((refusal) => refusal !== undefined)
+    .map(({ topic }) => access.denial('write', { type: 'topic', name: topic }))
+    .find((denial) => denial !== undefined)
 
 export const addOffsets: Guard<'add-offsets-to-transaction'> = (access, request) =>
   needsTransaction(access, request) ?? readGroup(access, request)
@@ -19,8 +19,8 @@ const altersCluster = needsCluster('alter')
 
 /** As in Kafka, an operator with Alter on the cluster may abort a transaction. Only nodes may commit one. */
 export const writeMarkers: Guard<'write-transaction-markers'> = (access, { markers }) => {
-  const refusal = isNode(access)
-  if (refusal === undefined || markers.some(({ isCommit }) => isCommit)) return refusal
+  const denial = isNode(access)
+  if (denial === undefined || markers.some(({ isCommit }) => isCommit)) return denial
   return altersCluster(access)
 }
 
@@ -30,7 +30,7 @@ export const describeTransactions: Guard<'describe-transactions'> = (
 ) => {
   const sorted = sortOut(
     transactionalIds,
-    (transactionalId) => refusalToSee(access, transactionalId),
+    (transactionalId) => describeDenial(access, transactionalId),
     (transactionalId, error) => ({ transactionalId, error }),
   )
   const allowed = sorted?.allowed ?? transactionalIds
@@ -56,11 +56,11 @@ export const listTransactions: Guard<'list-transactions'> = (access, request) =>
   complete: (response) => ({
     ...response,
     transactions: (response?.transactions ?? []).filter(
-      ({ transactionalId }) => refusalToSee(access, transactionalId) === undefined,
+      ({ transactionalId }) => describeDenial(access, transactionalId) === undefined,
     ),
   }),
 })
 
-function refusalToSee(access: Access, transactionalId: string): Refusal | undefined {
-  return access.refusal('describe', { type: 'transactional-id', name: transactionalId })
+function describeDenial(access: Access, transactionalId: string): Rejection | undefined {
+  return access.denial('describe', { type: 'transactional-id', name: transactionalId })
 }

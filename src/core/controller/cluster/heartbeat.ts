@@ -8,7 +8,7 @@ import {
   type BrokerHeartbeatRequest,
   type BrokerHeartbeatResponse,
 } from '../../api/broker-heartbeat.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   type BrokerRegistration,
   type MetadataImage,
@@ -29,9 +29,9 @@ export function decideHeartbeat(
   facts: Pick<SoftFacts, 'appliedOffsetOf'>,
 ): Decision<BrokerHeartbeatResponse> {
   const broker = view.image.brokers.get(request.brokerId)
-  const refusal = staleBroker(broker, request)
-  if (broker === undefined || refusal !== undefined) {
-    return refusal ?? refuse('BROKER_ID_NOT_REGISTERED', 'No such broker.')
+  const rejection = staleBroker(broker, request)
+  if (broker === undefined || rejection !== undefined) {
+    return rejection ?? reject('BROKER_ID_NOT_REGISTERED', 'No such broker.')
   }
   const draft = new Draft(view)
   const isCaughtUp = request.metadataOffset > broker.changeOffset
@@ -48,12 +48,12 @@ export function decideHeartbeat(
 export function staleBroker(
   broker: BrokerRegistration | undefined,
   request: Pick<BrokerHeartbeatRequest, 'brokerId' | 'brokerEpoch'>,
-): Refusal | undefined {
+): Rejection | undefined {
   if (broker === undefined) {
-    return refuse('BROKER_ID_NOT_REGISTERED', `Broker ${request.brokerId} is not registered.`)
+    return reject('BROKER_ID_NOT_REGISTERED', `Broker ${request.brokerId} is not registered.`)
   }
   if (broker.epoch === request.brokerEpoch) return undefined
-  return refuse(
+  return reject(
     'STALE_BROKER_EPOCH',
     `Broker ${request.brokerId} is registered with epoch ${broker.epoch}, not ${request.brokerEpoch}.`,
   )

@@ -9,8 +9,8 @@ import {
   type RegisterBrokerResponse,
   type UncleanLog,
 } from '../../api/register-broker.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
-import { firstLevel, refuseExtension } from '../../metadata/features.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
+import { firstLevel, requireExtensions } from '../../metadata/features.ts'
 import {
   type BrokerRegistration,
   type MetadataImage,
@@ -35,8 +35,8 @@ export function decideRegister(
   if (before?.incarnationId === request.incarnationId) {
     return { ok: true, records: [], reply: () => ({ brokerEpoch: before.epoch }) }
   }
-  const refusal = refusalOf(view, request, facts)
-  if (refusal !== undefined) return refusal
+  const rejection = validateRegistration(view, request, facts)
+  if (rejection !== undefined) return rejection
   const draft = new Draft(view)
   const directoryIds = request.directories.map(({ directoryId }) => directoryId)
   const uncleanLogs = uncleanLogsOf(view, request)
@@ -62,20 +62,20 @@ export function decideRegister(
   return { ok: true, records: draft.records(), reply }
 }
 
-function refusalOf(
+function validateRegistration(
   view: ClusterView,
   request: RegisterBrokerRequest,
   facts: Pick<SoftFacts, 'isAlive' | 'wasRegistered'> & { readonly clusterId: ClusterId },
-): Refusal | undefined {
+): Rejection | undefined {
   const who = `Broker ${request.brokerId}`
   if (request.clusterId !== facts.clusterId) {
-    return refuse(
+    return reject(
       'INCONSISTENT_CLUSTER_ID',
       `${who} belongs to cluster ${request.clusterId}, but this is cluster ${facts.clusterId}. Check its controller addresses, or reformat it.`,
     )
   }
   if (request.directories.length === 0 || request.endpoints.length === 0) {
-    return refuse(
+    return reject(
       'INVALID_REQUEST',
       `${who} cannot register without a log directory and a listener address.`,
     )
@@ -83,14 +83,14 @@ function refusalOf(
   for (const [name, level] of view.image.features.entries()) {
     const range = request.features.find((feature) => feature.name === name) ?? firstLevel
     if (range.min <= level && level <= range.max) continue
-    return refuse(
+    return reject(
       'UNSUPPORTED_VERSION',
       `${who} does not support ${name} at level ${level}: install a version of Sluice that does.`,
     )
   }
   const before = view.image.brokers.get(request.brokerId)
   if (before !== undefined && facts.isAlive(before.id) && !isSameDisk(before, request)) {
-    return refuse(
+    return reject(
       'DUPLICATE_BROKER_REGISTRATION',
       `Another process with node.id ${request.brokerId} is running with a different log directory. Give this node a unique node.id.`,
     )
@@ -99,27 +99,24 @@ function refusalOf(
   // skipped while the current registration is fenced: that registration may itself be the delayed one, and the process
   // that it replaced must be able to register again.
   if (before?.isFenced === false && facts.wasRegistered(before.id, request.incarnationId))
-    return refuse('STALE_BROKER_EPOCH', `${who} is already registered by a newer process.`)
-  return refusalOfMachine(view.image, request)
+    return reject('STALE_BROKER_EPOCH', `${who} is already registered by a newer process.`)
+  return validateHost(view.image, request)
 }
 
 // The IDs of a host's additional brokers are computed, so one may collide with the ID of a node that is currently down.
-function refusalOfMachine(
-  image: MetadataImage,
-  request: RegisterBrokerRequest,
-): Refusal | undefined {
+function validateHost(image: MetadataImage, request: RegisterBrokerRequest): Rejection | undefined {
   const { brokerId, machine } = request
   const before = image.brokers.get(brokerId)
   if (before !== undefined && before.machine !== machine && !isSameDisk(before, request)) {
     const id = machine === undefined ? 'this node' : `node ${machine}, which runs this broker,`
-    return refuse(
+    return reject(
       'DUPLICATE_BROKER_REGISTRATION',
       `Broker ${brokerId} belongs to the host of node ${machineOf(before)}. Give ${id} a different node.id.`,
     )
   }
   return machine === undefined
     ? undefined
-    : refuseExtension(image, 'An additional broker on a host')
+    : requireExtensions(image, 'An additional broker on a host')
 }
 
 // Whether the broker still has one of its previous directories. True if none was online, since there is nothing to

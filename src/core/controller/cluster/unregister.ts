@@ -3,7 +3,7 @@ import {
   type UnregisterBrokerRequest,
   type UnregisterBrokerResponse,
 } from '../../api/register-broker.ts'
-import { refuse } from '../../api/error-code.ts'
+import { reject } from '../../api/error-code.ts'
 import { brokerResource } from '../../config/effective-config.ts'
 import { knowsMoves } from '../../metadata/features.ts'
 import { type MetadataRecord } from '../../metadata/records/record.ts'
@@ -21,10 +21,10 @@ export function decideUnregister(
 ): Decision<UnregisterBrokerResponse> {
   const broker = image.brokers.get(brokerId)
   if (broker === undefined)
-    return refuse('BROKER_ID_NOT_REGISTERED', `Broker ${brokerId} is not registered.`)
+    return reject('BROKER_ID_NOT_REGISTERED', `Broker ${brokerId} is not registered.`)
   if (!knowsMoves(image)) {
     const next = 'Upgrade every node, then run: sluice features upgrade'
-    return refuse(
+    return reject(
       'UNSUPPORTED_VERSION',
       `The current metadata.version does not support unregistering a broker. ${next}`,
     )
@@ -32,13 +32,13 @@ export function decideUnregister(
   const count = partitionsWhere(image, ({ replicas }) => replicas.includes(brokerId)).length
   if (count > 0) {
     const has = count === 1 ? 'a replica of 1 partition' : `replicas of ${count} partitions`
-    return refuse(
+    return reject(
       'INVALID_REQUEST',
       `Broker ${brokerId} still has ${has}. To drain it, run: sluice broker drain ${brokerId}`,
     )
   }
   if (!broker.isFenced)
-    return refuse('INVALID_REQUEST', `Broker ${brokerId} is still running. Stop its process first.`)
+    return reject('INVALID_REQUEST', `Broker ${brokerId} is still running. Stop its process first.`)
   const resource = brokerResource(brokerId)
   const records: readonly MetadataRecord[] = [
     { type: 'unregister-broker', brokerId, brokerEpoch: broker.epoch },

@@ -8,7 +8,7 @@ import {
   type AlterConfigsResponse,
   type ConfigResource,
 } from '../../api/cluster-admin.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   isLaterQuota,
   isQuotaEntity,
@@ -16,7 +16,7 @@ import {
   type QuotaEntity,
 } from '../../config/client-quotas.ts'
 import { brokerResource, clusterResource, topicResource } from '../../config/effective-config.ts'
-import { refuseExtension } from '../../metadata/features.ts'
+import { requireExtensions } from '../../metadata/features.ts'
 import { groupResource } from '../../config/group-settings.ts'
 import { topicConfigOf } from '../../config/kafka-names.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
@@ -26,10 +26,10 @@ import { nodeId } from '../../../base/id.ts'
 import { replan } from '../cluster/departure.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
-import { checkConfig, refuseLosing, refuseTogether, settingOf } from './check.ts'
-import { refuseGroup, refuseGroupChanges } from './group.ts'
-import { leftStoreRecords, refuseRemoteDefault, refuseRemote } from './remote.ts'
-import { refuseSchemaConfigs } from '../topics/schema-rules.ts'
+import { checkConfig, validateScheduledTopic, validateCompactionLags, settingOf } from './check.ts'
+import { rejectGroup, rejectGroupChanges } from './group.ts'
+import { leftStoreRecords, rejectRemoteDefault, rejectRemote } from './remote.ts'
+import { rejectSchemaConfigs } from '../topics/schema-rules.ts'
 
 type ResourceChange = AlterConfigsRequest['resources'][number]
 type Change = ResourceChange['changes'][number]
@@ -47,17 +47,17 @@ export function decideAlterConfigs(
 ): Decision<AlterConfigsResponse> {
   const draft = new Draft(view)
   const resources = request.resources.map((change): Altered => {
-    const refusal = alter(draft, change)
-    if (refusal === undefined) return { resource: change.resource }
-    const { code, message } = refusal
+    const rejection = alter(draft, change)
+    if (rejection === undefined) return { resource: change.resource }
+    const { code, message } = rejection
     return { resource: change.resource, error: { code, message } }
   })
   return decided(request.validateOnly ? [] : draft.records(), { resources })
 }
 
-function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | undefined {
+function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection | undefined {
   const { image } = draft.view()
-  const unknown = refuseResource(image, resource)
+  const unknown = rejectResource(image, resource)
   if (unknown !== undefined) return unknown
   const key = resourceKey(resource)
   const present = (isQuotaEntity(resource) ? image.quotas : image.configs).get(key) ?? {}
@@ -71,7 +71,7 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
     if (!checked.ok) return checked
     const value = 'value' in checked ? checked.value : undefined
     const isLater = value !== undefined && isQuotaEntity(resource) && isLaterQuota(key, change.key)
-    const early = isLater ? refuseExtension(image, `This quota (${change.key})`) : undefined
+    const early = isLater ? requireExtensions(image, `This quota (${change.key})`) : undefined
     if (early !== undefined) return early
     after[change.key] = value
     if (value === present[change.key]) continue
@@ -82,16 +82,16 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Refusal | u
       ...(value !== undefined && { value }),
     })
   }
-  const refusal =
+  const rejection =
     resource.type === 'topic'
-      ? (refuseTogether(after) ??
-        refuseLosing(resource.name, after) ??
-        refuseRemote(draft.view(), { before: present, after }))
-      : refuseRemoteDefault(draft.view(), records)
-  if (refusal !== undefined) return refusal
-  const ofGroup = resource.type === 'group' ? refuseGroupChanges(image, records) : undefined
+      ? (validateCompactionLags(after) ??
+        validateScheduledTopic(resource.name, after) ??
+        rejectRemote(draft.view(), { before: present, after }))
+      : rejectRemoteDefault(draft.view(), records)
+  if (rejection !== undefined) return rejection
+  const ofGroup = resource.type === 'group' ? rejectGroupChanges(image, records) : undefined
   if (ofGroup !== undefined) return ofGroup
-  const ofSchemas = refuseSchemaConfigs(
+  const ofSchemas = rejectSchemaConfigs(
     image,
     resource.type === 'topic' ? resource.name : '',
     after,
@@ -109,35 +109,35 @@ function topicChangeOf(change: Change): Change {
   return { key, ...(value !== undefined && { value }) }
 }
 
-function refuseResource(image: MetadataImage, resource: ConfigResource): Refusal | undefined {
+function rejectResource(image: MetadataImage, resource: ConfigResource): Rejection | undefined {
   const { type, name, clientId } = resource
   if (clientId !== undefined && type !== 'user')
-    return refuse(
+    return reject(
       'INVALID_REQUEST',
       `A client ID can be combined only with a user, not with the resource type ${type}.`,
     )
-  if (isQuotaEntity(resource)) return refuseEntity(resource)
+  if (isQuotaEntity(resource)) return rejectEntity(resource)
   if (type === 'topic') {
     if (image.topicIds.has(name)) return undefined
-    return refuse('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist.`)
+    return reject('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist.`)
   }
-  if (type === 'group') return refuseGroup(image, name)
+  if (type === 'group') return rejectGroup(image, name)
   if (type === 'cluster') {
     return name === ''
       ? undefined
-      : refuse('INVALID_REQUEST', 'The resource name must be empty for cluster configs.')
+      : reject('INVALID_REQUEST', 'The resource name must be empty for cluster configs.')
   }
   const isId = /^\d{1,10}$/.test(name) && Number(name) <= 0x7fffffff
   if (isId && image.brokers.has(nodeId(Number(name)))) return undefined
-  return refuse('BROKER_ID_NOT_REGISTERED', `Broker ${name} is not registered.`)
+  return reject('BROKER_ID_NOT_REGISTERED', `Broker ${name} is not registered.`)
 }
 
-function refuseEntity({ type, name, clientId = '' }: QuotaEntity): Refusal | undefined {
+function rejectEntity({ type, name, clientId = '' }: QuotaEntity): Rejection | undefined {
   if (type === 'ip' && name !== '' && plainAddress(name) !== name)
-    return refuse('INVALID_REQUEST', notAnAddress(name))
+    return reject('INVALID_REQUEST', notAnAddress(name))
   if (Math.max(name.length, clientId.length) <= nameLengthMax) return undefined
   const what = type === 'user' && name.length > nameLengthMax ? 'user' : 'client ID'
-  return refuse('INVALID_REQUEST', `A ${what} can have at most ${nameLengthMax} characters.`)
+  return reject('INVALID_REQUEST', `A ${what} can have at most ${nameLengthMax} characters.`)
 }
 
 /** IP quotas are looked up by the canonical form of the address, so any other spelling is rejected. */

@@ -4,7 +4,7 @@
  */
 import { ownEntry } from '../../../base/own-entry.ts'
 import { type ConfigResource } from '../../api/cluster-admin.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { scheduledTopic } from '../../api/internal-topics.ts'
 import { isQuotaEntity, quotasOf } from '../../config/client-quotas.ts'
 import { type Setting } from '../../config/define.ts'
@@ -23,7 +23,7 @@ import {
 import { parseSettingValue, printSettingValue } from '../../config/value.ts'
 
 /** The canonical string to store, or a rejection. */
-export type CheckedConfig = { readonly ok: true; readonly value: string } | Refusal
+export type CheckedConfig = { readonly ok: true; readonly value: string } | Rejection
 
 // Settings that must be the same on all brokers, because the controller uses them on whichever node it runs.
 const clusterWideKeys: readonly string[] = [
@@ -45,32 +45,32 @@ const owners = { client: 'a client', user: 'a user', ip: 'an address' }
 export function settingOf(
   resource: ConfigResource,
   key: string,
-): { readonly ok: true; readonly setting: Setting } | Refusal {
+): { readonly ok: true; readonly setting: Setting } | Rejection {
   if (resource.type === 'topic') {
     const setting = isTopicSettingKey(key)
       ? settings[topicSettings[key]]
       : ownEntry(idleTopicSettings, key)
     return setting === undefined
-      ? refuseUnknown(`topic ${resource.name}`, key, topicSettingKeys)
+      ? rejectUnknown(`topic ${resource.name}`, key, topicSettingKeys)
       : { ok: true, setting }
   }
   if (resource.type === 'group') return settingIn(groupSettings, key, `group ${resource.name}`)
   if (isQuotaEntity(resource)) return settingIn(quotasOf(resource), key, owners[resource.type])
   if (isIdleAtRunTime(key)) return { ok: true, setting: idleNodeSetting }
   if (idleKafkaKey(key) !== undefined)
-    return refuse(
+    return reject(
       'INVALID_CONFIG',
       `${key.slice(0, 100)} is a security setting and cannot be changed dynamically. Set it in the node's configuration file.`,
     )
-  if (!isSettingKey(key)) return refuseUnknown(`a ${resource.type}`, key, dynamicKeys)
+  if (!isSettingKey(key)) return rejectUnknown(`a ${resource.type}`, key, dynamicKeys)
   if (settings[key].scope === 'static') {
-    return refuse(
+    return reject(
       'INVALID_CONFIG',
       `${key} is a static setting. Set it in the node's configuration file and restart the node.`,
     )
   }
   if (resource.type === 'broker' && clusterWideKeys.includes(key)) {
-    return refuse(
+    return reject(
       'INVALID_CONFIG',
       `${key} is a cluster-wide setting. Set it for the cluster, not for one broker.`,
     )
@@ -84,7 +84,7 @@ function settingIn(
   of: string,
 ): ReturnType<typeof settingOf> {
   const setting = ownEntry(table, key)
-  return setting === undefined ? refuseUnknown(of, key, Object.keys(table)) : { ok: true, setting }
+  return setting === undefined ? rejectUnknown(of, key, Object.keys(table)) : { ok: true, setting }
 }
 
 /** Validates a value for one key of a resource. */
@@ -93,42 +93,42 @@ export function checkConfig(resource: ConfigResource, key: string, text: string)
   if (!found.ok) return found
   const parsed = parseSettingValue(found.setting, text)
   if (parsed.ok) return { ok: true, value: printSettingValue(parsed.value) }
-  return refuse(
+  return reject(
     'INVALID_CONFIG',
     `${key} must be ${parsed.expected}, not ${JSON.stringify(text.slice(0, 100))}.`,
   )
 }
 
 /** Rejects a minimum compaction lag above the maximum, as Kafka does. */
-export function refuseTogether(
+export function validateCompactionLags(
   configs: Readonly<Record<string, string | undefined>>,
-): Refusal | undefined {
+): Rejection | undefined {
   const { 'min.compaction.lag.ms': min = '0', 'max.compaction.lag.ms': max = '-1' } = configs
   if (Number(max) < 0 || Number(min) <= Number(max)) return undefined
-  return refuse(
+  return reject(
     'INVALID_CONFIG',
     `min.compaction.lag.ms (${min}) must not exceed max.compaction.lag.ms (${max}).`,
   )
 }
 
 /** Rejects configs that would expose `__scheduled` to retention, which would delete records before they are due. */
-export function refuseLosing(
+export function validateScheduledTopic(
   topic: string,
   configs: Readonly<Record<string, string | undefined>>,
-): Refusal | undefined {
+): Rejection | undefined {
   if (topic !== scheduledTopic || configs['cleanup.policy'] === 'compact') return undefined
-  return refuse(
+  return reject(
     'INVALID_CONFIG',
     `${topic} must have cleanup.policy=compact, so that scheduled records are kept until they are due.`,
   )
 }
 
-function refuseUnknown(of: string, key: string, known: readonly string[]): Refusal {
+function rejectUnknown(of: string, key: string, known: readonly string[]): Rejection {
   const nearest = namesake(key, known) ?? nearestWord(key, known)
   const hint =
     nearest === undefined ? `valid configs are ${known.join(', ')}.` : `did you mean ${nearest}?`
   const message = `${JSON.stringify(key.slice(0, 100))} is not a config of ${of}: ${hint}`
-  return refuse('INVALID_CONFIG', message)
+  return reject('INVALID_CONFIG', message)
 }
 
 /** Maps a broker config to its topic-level synonym or back, such as `message.max.bytes` and `max.message.bytes`. */

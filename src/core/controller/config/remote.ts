@@ -4,7 +4,7 @@
  * configs.
  */
 import { type TopicId } from '../../../base/id.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   clusterResource,
   dynamicSetting,
@@ -12,7 +12,7 @@ import {
   isStoreRequired,
 } from '../../config/effective-config.ts'
 import { deletedTopicPrefix, generationPrefix, restoreKey } from '../../config/remote-settings.ts'
-import { knowsExtensions, refuseExtension } from '../../metadata/features.ts'
+import { knowsExtensions, requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { type ClusterView } from '../decision.ts'
@@ -23,18 +23,18 @@ const enable = 'remote.storage.enable'
 const deleteOnDisable = 'remote.log.delete.on.disable'
 
 /** Validates a change of a topic's config overrides from `before` to `after`. A new topic has no `before`. */
-export function refuseRemote(
+export function rejectRemote(
   view: ClusterView,
   { before, after }: { readonly before?: Configs; readonly after: Configs },
-): Refusal | undefined {
+): Rejection | undefined {
   const isBegun = after[restoreKey] !== undefined && before?.[restoreKey] === undefined
   if (isBegun && before !== undefined)
-    return refuse(
+    return reject(
       'INVALID_CONFIG',
       `${restoreKey} cannot be set on an existing topic: only a new topic can be restored.`,
     )
-  const tooEarly = isBegun ? refuseExtension(view.image, 'A restore') : undefined
-  return tooEarly ?? refuseStorage(view, { before: before ?? {}, after })
+  const tooEarly = isBegun ? requireExtensions(view.image, 'A restore') : undefined
+  return tooEarly ?? rejectStorage(view, { before: before ?? {}, after })
 }
 
 /** The controller's configuration file may lack the URL that the brokers have. */
@@ -42,16 +42,16 @@ function hasObjectStore({ image, viewer }: Pick<ClusterView, 'image' | 'viewer'>
   return viewer.settings['remote.log.storage.url'] !== '' || isStoreRequired(image)
 }
 
-function refuseStorage(
+function rejectStorage(
   { image, viewer }: ClusterView,
   { before, after }: { readonly before: Configs; readonly after: Configs },
-): Refusal | undefined {
+): Rejection | undefined {
   const hasStore = hasObjectStore({ image, viewer })
   const wasOn = before[enable] === 'true'
   if (after[enable] !== 'true') {
     const isUsed = wasOn && hasStore && knowsExtensions(image)
     if (!isUsed || after[deleteOnDisable] === 'true') return undefined
-    return refuse(
+    return reject(
       'INVALID_CONFIG',
       `Turning off ${enable} deletes the records that exist only in the object store. To delete them, also set ${deleteOnDisable}=true. To keep them and stop uploads, set remote.log.copy.disable=true instead.`,
     )
@@ -61,7 +61,7 @@ function refuseStorage(
     !wasOn || keys.some((key) => before[key] !== after[key])
   const policy = after['cleanup.policy'] ?? dynamicSetting(image, viewer, 'log.cleanup.policy')
   if (isNew('cleanup.policy') && policy.includes('compact'))
-    return refuse(
+    return reject(
       'INVALID_CONFIG',
       `Tiered storage does not support compacted topics: ${enable} requires cleanup.policy=delete, not ${policy}.`,
     )
@@ -70,24 +70,24 @@ function refuseStorage(
     const local = Number(after[localKey] ?? -2)
     const total = Number(after[totalKey] ?? dynamicSetting(image, viewer, `log.retention.${unit}`))
     if (isNew(localKey, totalKey) && total >= 0 && (local === -1 || local > total))
-      return refuse(
+      return reject(
         'INVALID_CONFIG',
         `${localKey} (${local}) must not exceed ${totalKey} (${total}). ${totalKey} covers both local and remote data.`,
       )
   }
-  return hasStore && !wasOn ? refuseExtension(image, 'Tiered storage') : undefined
+  return hasStore && !wasOn ? requireExtensions(image, 'Tiered storage') : undefined
 }
 
 /** Rejects a change to the configs of the cluster or of a broker that would lose remote records. */
-export function refuseRemoteDefault(
+export function rejectRemoteDefault(
   view: ClusterView,
   records: readonly ConfigRecord[],
-): Refusal | undefined {
+): Rejection | undefined {
   const raised = records.find(
     ({ key, value }) => key.startsWith(generationPrefix) && value !== undefined,
   )
-  if (raised === undefined) return refuseCompactingDefault(view, records)
-  return refuse(
+  if (raised === undefined) return rejectCompactingDefault(view, records)
+  return reject(
     'INVALID_CONFIG',
     `${raised.key.slice(0, 100)} is managed by the controller and cannot be set. Omit it.`,
   )
@@ -96,10 +96,10 @@ export function refuseRemoteDefault(
 /**
  * Rejects a cluster or broker default that would compact a tiered topic, which would make its remote data unreadable.
  */
-function refuseCompactingDefault(
+function rejectCompactingDefault(
   { image, viewer }: ClusterView,
   records: readonly ConfigRecord[],
-): Refusal | undefined {
+): Rejection | undefined {
   const policy = records.find(({ key }) => key === 'log.cleanup.policy')?.value ?? ''
   if (!policy.includes('compact') || !hasObjectStore({ image, viewer })) return undefined
   const topic = [...image.topics.values()].find(({ name }) => {
@@ -107,7 +107,7 @@ function refuseCompactingDefault(
     return own[enable] === 'true' && own['cleanup.policy'] === undefined
   })
   if (topic === undefined) return undefined
-  return refuse(
+  return reject(
     'INVALID_CONFIG',
     `Topics with ${enable} cannot be compacted. Set cleanup.policy=delete on topic ${topic.name} first, so that log.cleanup.policy does not apply to it.`,
   )

@@ -4,7 +4,7 @@
  * highest supported `metadata.version` in their fetch requests.
  */
 import { type NodeId } from '../../../base/id.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   firstLevel,
   knowsMoves,
@@ -35,7 +35,7 @@ export function findHindrance(
   { image, viewer }: ClusterView,
   wish: WantedLevel,
   facts: Pick<SoftFacts, 'controllers'>,
-): Refusal | undefined {
+): Rejection | undefined {
   const brokers = brokersInTheWay(image, wish)
   // Only `metadata.version` affects controllers.
   const others =
@@ -50,7 +50,7 @@ export function findHindrance(
   const isNew = others.some((one) => isSilent(one) && one.lastFetchMs < firstFetchMsMax)
   const commands = all.flatMap(({ command = [] }) => command)
   const otherwise = ', or remove the nodes that will not return:'
-  return refuse(
+  return reject(
     isNew ? 'NOT_READY' : 'INVALID_REQUEST',
     [
       `Not every node supports ${wish.name} at level ${wish.level}: ${all.map(({ why }) => why).join(', ')}.`,

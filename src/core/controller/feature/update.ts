@@ -1,6 +1,6 @@
 /** Handles UpdateFeatures (KIP-584). All updates are applied or none, and only to levels that every node supports. */
 import { type Offset } from '../../../base/id.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { type UpdateFeaturesRequest, type UpdateFeaturesResponse } from '../../api/features.ts'
 import {
   describeFeatures,
@@ -28,21 +28,23 @@ export function decideUpdateFeatures(
     const feature = supportedFeatures.find((each) => each.name === name)
     if (feature === undefined) {
       const names = known.map((each) => each.name).join(', ')
-      return refused(
+      return invalidRequest(
         `There is no feature ${JSON.stringify(name.slice(0, 100))}. Known features: ${names}.`,
       )
     }
     const { min, max } = feature
     if (level < min || level > max)
-      return refused(`This version has ${name} at levels ${min} to ${max}, not at ${level}.`)
+      return invalidRequest(`This version has ${name} at levels ${min} to ${max}, not at ${level}.`)
     const present = image.features.get(name) ?? firstLevel.min
     const hindrance = level === present ? undefined : findHindrance(view, { name, level }, facts)
     if (hindrance !== undefined) return hindrance
     if (level < present && !mayLower)
-      return refused(`${name} is at level ${present}: only a downgrade can lower it to ${level}.`)
+      return invalidRequest(
+        `${name} is at level ${present}: only a downgrade can lower it to ${level}.`,
+      )
     const isLowered = name === metadataVersionFeature && level < present
     const use = isLowered ? findUseAbove(image, level) : undefined
-    if (use !== undefined) return refused(use)
+    if (use !== undefined) return invalidRequest(use)
     if (level !== present) records.push({ type: 'feature-level', name, level })
   }
   return decided(validateOnly ? [] : records, { changedCount: records.length })
@@ -52,19 +54,19 @@ export function decideUpdateFeatures(
  * Rejects lowering `metadata.version` below the level of snapshots once the log's prefix has been deleted. The log
  * start offset is not part of the image, so the engine calls this separately.
  */
-export function refusalOfCutLog(
+export function validateDowngradeAgainstLog(
   { updates }: UpdateFeaturesRequest,
   logStartOffset: Offset,
-): Refusal | undefined {
+): Rejection | undefined {
   const isLowered = updates.some(
     ({ name, level }) => name === metadataVersionFeature && level < snapshotsLevel,
   )
   if (!isLowered || logStartOffset === 0) return undefined
-  return refused(
+  return invalidRequest(
     'metadata.version cannot be lowered: the start of the metadata log has been deleted, and older nodes need the whole log.',
   )
 }
 
-function refused(message: string): Refusal {
-  return refuse('INVALID_REQUEST', message)
+function invalidRequest(message: string): Rejection {
+  return reject('INVALID_REQUEST', message)
 }

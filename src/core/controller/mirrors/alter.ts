@@ -6,7 +6,7 @@
  */
 import { present } from '../../../base/assert.ts'
 import { partitionIndex } from '../../../base/id.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   type AlterMirrorRequest,
   type AlterMirrorResponse,
@@ -25,9 +25,9 @@ import { type MetadataRecord } from '../../metadata/records/record.ts'
 import { decided } from '../../term/machine.ts'
 import { deletedTopicRecords } from '../config/remote.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
-import { refuseSchemasTopic } from '../topics/schema-rules.ts'
+import { rejectSchemasTopic } from '../topics/schema-rules.ts'
 import { applyFinalSurvey } from './final-survey.ts'
-import { mirroredNamed, refuseUnknownMirror } from './sync.ts'
+import { mirroredNamed, rejectUnknownMirror } from './sync.ts'
 
 export function decideAlterMirror(
   view: ClusterView,
@@ -36,10 +36,10 @@ export function decideAlterMirror(
   const { image } = view
   const { sourceId, action, topics: names } = request
   const mirror = image.mirrors.sources.get(sourceId)
-  if (mirror === undefined) return refuseUnknownMirror(sourceId)
+  if (mirror === undefined) return rejectUnknownMirror(sourceId)
   const stranger = names.find((name) => mirroredNamed(image, name)?.sourceId !== sourceId)
   if (stranger !== undefined)
-    return refuse('INVALID_REQUEST', `${stranger} is not mirrored from ${mirror.settings.from}.`)
+    return reject('INVALID_REQUEST', `${stranger} is not mirrored from ${mirror.settings.from}.`)
   const chosen = topicsOfMirror(image.mirrors, sourceId).filter(
     (topic) => names.length === 0 || names.includes(nameOf(image, topic)),
   )
@@ -113,11 +113,11 @@ interface Choice {
   readonly chosen: readonly MirroredTopicRecord[]
 }
 
-type Plan = readonly MetadataRecord[] | Refusal
+type Plan = readonly MetadataRecord[] | Rejection
 
 function planStop(image: MetadataImage, mirror: MirrorRecord, { names, chosen }: Choice): Plan {
   if (names.length > 0)
-    return refuse(
+    return reject(
       'INVALID_REQUEST',
       'A mirror can only be stopped as a whole. Do not specify topics.',
     )
@@ -132,17 +132,17 @@ function planStop(image: MetadataImage, mirror: MirrorRecord, { names, chosen }:
 
 function planRestart(image: MetadataImage, mirror: MirrorRecord, { names, chosen }: Choice): Plan {
   if (names.length === 0)
-    return refuse('INVALID_REQUEST', 'Specify the topics to mirror again from the beginning.')
+    return reject('INVALID_REQUEST', 'Specify the topics to mirror again from the beginning.')
   const own = chosen.find(({ phase }) => phase !== 'copying')
   if (own !== undefined)
-    return refuse(
+    return reject(
       'INVALID_REQUEST',
       `${nameOf(image, own)} is ${own.phase} and is no longer a mirror topic.`,
     )
-  if (mirror.phase !== 'running') return refuseStopped(mirror, 'start it again first')
+  if (mirror.phase !== 'running') return rejectStopped(mirror, 'start it again first')
   // The takeover mark would be deleted with the topic, which would silently turn the schema registry off.
   const what = 'be mirrored again until you run: sluice schema takeover --undo'
-  const [ofSchemas] = names.flatMap((name) => refuseSchemasTopic(image, name, what) ?? [])
+  const [ofSchemas] = names.flatMap((name) => rejectSchemasTopic(image, name, what) ?? [])
   if (ofSchemas !== undefined) return ofSchemas
   return chosen.flatMap((topic) => [
     ...deletedTopicRecords(image, { id: topic.topicId, name: nameOf(image, topic) }),
@@ -153,7 +153,7 @@ function planRestart(image: MetadataImage, mirror: MirrorRecord, { names, chosen
 function planPromotion(mirror: MirrorRecord, { names, chosen }: Choice, isNow: boolean): Plan {
   const left = chosen.filter(({ phase }) => phase !== 'promoted')
   if (mirror.phase === 'stopped' && !isNow && left.length > 0)
-    return refuseStopped(
+    return rejectStopped(
       mirror,
       'start it again, or use --now to promote the records mirrored so far',
     )
@@ -169,8 +169,8 @@ function stopped(mirror: MirrorRecord): MirrorRecord {
   return { ...mirror, phase: 'stopped', settings }
 }
 
-function refuseStopped({ settings }: MirrorRecord, advice: string): Refusal {
-  return refuse('INVALID_REQUEST', `The mirror of ${settings.from} is not running: ${advice}.`)
+function rejectStopped({ settings }: MirrorRecord, advice: string): Rejection {
+  return reject('INVALID_REQUEST', `The mirror of ${settings.from} is not running: ${advice}.`)
 }
 
 function nameOf(image: MetadataImage, { topicId }: MirroredTopicRecord): string {

@@ -1,12 +1,12 @@
 /** Starts a mirror, and keeps its topics, partition counts, configs and ACLs in sync with the source cluster. */
 import { present } from '../../../base/assert.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   type SurveyedTopic,
   type SyncMirrorRequest,
   type SyncMirrorResponse,
 } from '../../api/mirrors.ts'
-import { refuseExtension } from '../../metadata/features.ts'
+import { requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type MissingTopic, missingTopicRecords } from '../../metadata/image/mirror-reports.ts'
 import { topicsOfMirror } from '../../metadata/image/mirrors.ts'
@@ -15,12 +15,12 @@ import { type Acl, aclKey, covers, everybody } from '../../security/acl.ts'
 import { decided } from '../../term/machine.ts'
 import { decideAlterConfigs } from '../config/alter.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
-import { refuseEntry } from '../security/check-entry.ts'
+import { validateAcl } from '../security/check-entry.ts'
 import { type SoftFacts } from '../soft-facts.ts'
 import { growTopic } from '../topics/change.ts'
 import { decideCreateTopics } from '../topics/create.ts'
-import { refuseRequestSize } from '../topics/limits.ts'
-import { refuseSchemasTopic } from '../topics/schema-rules.ts'
+import { validateRequestSize } from '../topics/limits.ts'
+import { rejectSchemasTopic } from '../topics/schema-rules.ts'
 
 /** Syncs each topic independently. Starting a mirror fails as a whole if one of its topic names is already in use. */
 export function decideSyncMirror(
@@ -37,7 +37,7 @@ export function decideSyncMirror(
   const taken = wanted.filter(({ name }) => isOthers(view.image, name, mirror.sourceId))
   const problems = taken.length === 0 ? [] : [takenSentence(taken.map(({ name }) => name))]
   if (request.settings !== undefined && taken.length > 0)
-    return refuse('TOPIC_ALREADY_EXISTS', problems.join())
+    return reject('TOPIC_ALREADY_EXISTS', problems.join())
   const reasons = new Map<string, string>()
   let addedCount = 0
   for (const topic of wanted.filter((each) => !taken.includes(each))) {
@@ -47,7 +47,7 @@ export function decideSyncMirror(
       continue
     }
     // One decision can create a limited number of partitions. The next sync creates the remaining topics.
-    if (addedCount > 0 && refuseRequestSize(addedCount + topic.partitionCount)) continue
+    if (addedCount > 0 && validateRequestSize(addedCount + topic.partitionCount)) continue
     addedCount += topic.partitionCount
     const [problem] = create(draft, topic, { ...facts, sourceId: mirror.sourceId })
     if (problem === undefined) continue
@@ -99,20 +99,20 @@ export function mirroredNamed(image: MetadataImage, name: string): MirroredTopic
   return id === undefined ? undefined : image.mirrors.topics.get(id)
 }
 
-export function refuseUnknownMirror(sourceId: string): Refusal {
+export function rejectUnknownMirror(sourceId: string): Rejection {
   const message = `There is no mirror of the cluster ${sourceId}. To list the mirrors, run: sluice mirror status`
-  return refuse('RESOURCE_NOT_FOUND', message)
+  return reject('RESOURCE_NOT_FOUND', message)
 }
 
 function mirrorOf(
   image: MetadataImage,
   { sourceId, settings }: SyncMirrorRequest,
-): MirrorRecord | Refusal {
+): MirrorRecord | Rejection {
   const before = image.mirrors.sources.get(sourceId)
-  if (settings === undefined) return before ?? refuseUnknownMirror(sourceId)
+  if (settings === undefined) return before ?? rejectUnknownMirror(sourceId)
   const { aclKeys = [], users = [], promotedNames = [] } = before ?? {}
   return (
-    refuseExtension(image, 'A mirror') ?? {
+    requireExtensions(image, 'A mirror') ?? {
       type: 'mirror',
       sourceId,
       phase: 'running',
@@ -179,7 +179,7 @@ function update(
   const topic = present(draft.view().image.topics.get(mirrored.topicId), `topic ${name}`)
   if (partitionCount > topic.partitions.length) {
     const grown =
-      refuseSchemasTopic(draft.view().image, name, 'have more than one partition') ??
+      rejectSchemasTopic(draft.view().image, name, 'have more than one partition') ??
       growTopic(draft, topic, { growth: { name, partitionCount }, addedCount: 0 })
     if (typeof grown !== 'number') return [`Cannot add partitions to ${name}: ${grown.message}`]
   }
@@ -248,7 +248,7 @@ function syncRights(
   const wanted = new Map<string, Acl>()
   for (const acl of acls) {
     if (acl.resourceType === 'topic' ? !isAbout(acl, followed) : hasMovedIn(acl)) continue
-    const wrong = refuseEntry(acl)
+    const wrong = validateAcl(acl)
     if (wrong === undefined) wanted.set(aclKey(acl), acl)
     else problems.push(`An ACL for ${acl.name} is not copied: ${wrong.message}`)
   }

@@ -5,7 +5,7 @@
  */
 import { present } from '../../../base/assert.ts'
 import { partitionIndex, type NodeId } from '../../../base/id.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   type AlterReassignmentsRequest,
   type AlterReassignmentsResponse,
@@ -37,8 +37,8 @@ export function decideAlterReassignments(
   view: ClusterView,
   { partitions: wishes, keepsReplicaCount = false }: AlterReassignmentsRequest,
 ): Decision<AlterReassignmentsResponse> {
-  const refusal = refuseAll(view.image, wishes.length)
-  if (refusal !== undefined) return refusal
+  const rejection = validateRequest(view.image, wishes.length)
+  if (rejection !== undefined) return rejection
   const directories = new DirectoryPlacement(view.image)
   const seen = new Set<string>()
   const records: PartitionChangeRecord[] = []
@@ -46,7 +46,7 @@ export function decideAlterReassignments(
     const { topic, partition } = wish
     const name = `${topic}-${partition}`
     const outcome = seen.has(name)
-      ? refuse('INVALID_REQUEST', `${name} is listed twice. Specify one target per partition.`)
+      ? reject('INVALID_REQUEST', `${name} is listed twice. Specify one target per partition.`)
       : assignmentFor(view.image, wish, { directories, keepsReplicaCount })
     seen.add(name)
     if ('code' in outcome)
@@ -77,15 +77,15 @@ export function decideListReassignments(
   return decided([], { partitions })
 }
 
-function refuseAll(image: MetadataImage, count: number): Refusal | undefined {
+function validateRequest(image: MetadataImage, count: number): Rejection | undefined {
   if (!knowsMoves(image))
-    return refuse(
+    return reject(
       'UNSUPPORTED_VERSION',
       'The current metadata.version does not support partition reassignment. Upgrade every node, then run: sluice features upgrade',
     )
   if (count <= requestPartitionCountMax) return undefined
   const most = `reassign at most ${requestPartitionCountMax} at a time`
-  return refuse('INVALID_REQUEST', `${count} partitions are too many for one request: ${most}.`)
+  return reject('INVALID_REQUEST', `${count} partitions are too many for one request: ${most}.`)
 }
 
 function findPartition(
@@ -107,39 +107,39 @@ function assignmentFor(
   image: MetadataImage,
   wish: AskedMove,
   by: { readonly directories: DirectoryPlacement; readonly keepsReplicaCount: boolean },
-): Planned | Refusal {
+): Planned | Rejection {
   const name = `${wish.topic}-${wish.partition}`
   const place = findPartition(image, wish)
   if (place === undefined)
-    return refuse('UNKNOWN_TOPIC_OR_PARTITION', `There is no partition ${name}.`)
+    return reject('UNKNOWN_TOPIC_OR_PARTITION', `There is no partition ${name}.`)
   const partition = registrationAt(place)
   if (wish.replicas === undefined && !isMoving(partition))
-    return refuse(
+    return reject(
       'NO_REASSIGNMENT_IN_PROGRESS',
       `${name} has no reassignment in progress to cancel.`,
     )
   const settled = settledReplicas(partition)
   const target = wish.replicas ?? settled
   if (by.keepsReplicaCount && target.length !== settled.length)
-    return refuse(
+    return reject(
       'INVALID_REPLICATION_FACTOR',
       `${name} has ${settled.length} replicas, not ${target.length}, and the request does not allow changing the replication factor.`,
     )
-  const refusal = refuseTarget(image, { name, partition, target })
-  return refusal ?? { place, assignment: assignmentTo(target, partition, by.directories) }
+  const rejection = rejectTarget(image, { name, partition, target })
+  return rejection ?? { place, assignment: assignmentTo(target, partition, by.directories) }
 }
 
-function refuseTarget(
+function rejectTarget(
   image: MetadataImage,
   wish: {
     readonly name: string
     readonly partition: PartitionRegistration
     readonly target: readonly NodeId[]
   },
-): Refusal | undefined {
+): Rejection | undefined {
   const { name, partition, target } = wish
-  const wrong = (why: string): Refusal =>
-    refuse(
+  const wrong = (why: string): Rejection =>
+    reject(
       'INVALID_REPLICA_ASSIGNMENT',
       `${name} cannot be reassigned to [${target.join(', ')}]: ${why}.`,
     )

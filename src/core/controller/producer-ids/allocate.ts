@@ -1,5 +1,5 @@
 /** Allocates a block of producer IDs to a broker (KIP-730). No ID is ever allocated twice. */
-import { refuse } from '../../api/error-code.ts'
+import { reject } from '../../api/error-code.ts'
 import {
   type AllocateProducerIdsRequest,
   type AllocateProducerIdsResponse,
@@ -17,9 +17,9 @@ export function decideAllocateProducerIds(
 ): Decision<AllocateProducerIdsResponse> {
   const broker = image.brokers.get(brokerId)
   if (broker === undefined)
-    return refuse('BROKER_ID_NOT_REGISTERED', `Broker ${brokerId} is not registered.`)
+    return reject('BROKER_ID_NOT_REGISTERED', `Broker ${brokerId} is not registered.`)
   if (broker.epoch !== brokerEpoch)
-    return refuse(
+    return reject(
       'STALE_BROKER_EPOCH',
       `Broker ${brokerId} is at epoch ${broker.epoch}, not ${brokerEpoch}.`,
     )

@@ -9,7 +9,7 @@ import {
   type AlterPartitionResponse,
   type PartitionAlteration,
 } from '../../api/alter-partition.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { changedPartition } from '../../metadata/delta/apply.ts'
 import { type PartitionRegistration } from '../../metadata/image/image.ts'
 import { staleBroker } from '../cluster/heartbeat.ts'
@@ -25,8 +25,8 @@ export function decideAlterPartition(
   view: ClusterView,
   request: AlterPartitionRequest,
 ): Decision<AlterPartitionResponse> {
-  const refusal = staleBroker(view.image.brokers.get(request.brokerId), request)
-  if (refusal !== undefined) return refusal
+  const rejection = staleBroker(view.image.brokers.get(request.brokerId), request)
+  if (rejection !== undefined) return rejection
   const draft = new Draft(view)
   const seen = new Set<string>()
   const partitions = request.partitions.map((alteration) => {
@@ -59,9 +59,9 @@ function alter(
     }
   }
   const place = { topic, partition: alteration.partition }
-  const refusal = refusalOf(view, { place, before, alteration, from })
-  if (refusal !== undefined) {
-    const { code, message } = refusal
+  const rejection = validateAlteration(view, { place, before, alteration, from })
+  if (rejection !== undefined) {
+    const { code, message } = rejection
     return answerOf(place, before, { error: { code, message } })
   }
   const change = planChange(
@@ -102,14 +102,14 @@ interface AskedAlteration {
   readonly from: NodeId
 }
 
-function refusalOf(view: ClusterView, asked: AskedAlteration): Refusal | undefined {
+function validateAlteration(view: ClusterView, asked: AskedAlteration): Rejection | undefined {
   return staleLeader(asked) ?? unfitIsr(view, asked)
 }
 
-function staleLeader({ place, before, alteration, from }: AskedAlteration): Refusal | undefined {
+function staleLeader({ place, before, alteration, from }: AskedAlteration): Rejection | undefined {
   const what = `${place.topic.name}-${place.partition}`
   if (alteration.leaderEpoch < before.leaderEpoch) {
-    return refuse(
+    return reject(
       'FENCED_LEADER_EPOCH',
       `${what} is at leader epoch ${before.leaderEpoch}, but the request has ${alteration.leaderEpoch}.`,
     )
@@ -119,13 +119,13 @@ function staleLeader({ place, before, alteration, from }: AskedAlteration): Refu
     alteration.leaderEpoch > before.leaderEpoch ||
     alteration.partitionEpoch > before.partitionEpoch
   ) {
-    return refuse('NOT_CONTROLLER', `The controller does not know ${what} at that epoch yet.`)
+    return reject('NOT_CONTROLLER', `The controller does not know ${what} at that epoch yet.`)
   }
   if (before.leader !== from) {
-    return refuse('INVALID_REQUEST', `Broker ${from} is not the leader of ${what}.`)
+    return reject('INVALID_REQUEST', `Broker ${from} is not the leader of ${what}.`)
   }
   if (alteration.partitionEpoch < before.partitionEpoch) {
-    return refuse(
+    return reject(
       'INVALID_UPDATE_VERSION',
       `${what} is at partition epoch ${before.partitionEpoch}, but the request has ${alteration.partitionEpoch}.`,
     )
@@ -136,7 +136,7 @@ function staleLeader({ place, before, alteration, from }: AskedAlteration): Refu
 function unfitIsr(
   { image }: ClusterView,
   { place, before, alteration, from }: AskedAlteration,
-): Refusal | undefined {
+): Rejection | undefined {
   if (alteration.resigns) return undefined
   const what = `${place.topic.name}-${place.partition}`
   const ids = alteration.newIsr.map(({ brokerId }) => brokerId)
@@ -145,7 +145,7 @@ function unfitIsr(
     new Set(ids).size < ids.length ||
     !ids.every((id) => before.replicas.includes(id))
   ) {
-    return refuse(
+    return reject(
       'INVALID_REQUEST',
       `[${ids.join(', ')}] is not a valid ISR for ${what}: it must contain the leader, only replicas, and no duplicates.`,
     )
@@ -155,7 +155,7 @@ function unfitIsr(
       !isEligible(image, before, brokerId) || image.brokers.get(brokerId)?.epoch !== brokerEpoch,
   )
   if (unfit === undefined) return undefined
-  return refuse(
+  return reject(
     'INELIGIBLE_REPLICA',
     `Broker ${unfit.brokerId} at epoch ${unfit.brokerEpoch} cannot join the ISR of ${what}: it is fenced, is shutting down, or has registered again.`,
   )

@@ -2,7 +2,7 @@
  * Rejects ACLs that no request could match, and reports such entries in `super.users`. An operator would assume that
  * the ACL is enforced, which is dangerous for a deny rule. Each message suggests what was probably meant.
  */
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   type Acl,
   type AclOperation,
@@ -13,7 +13,7 @@ import {
 } from '../../security/acl.ts'
 import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
 import { plainAddress } from '../../security/address.ts'
-import { refuseName } from '../topics/limits.ts'
+import { validateTopicName } from '../topics/limits.ts'
 
 /** The operations that apply to each resource type, as in Kafka's `AclEntry`. */
 const operations: Readonly<Record<ResourceType, readonly AclOperation[]>> = {
@@ -30,11 +30,11 @@ const operations: Readonly<Record<ResourceType, readonly AclOperation[]>> = {
 }
 
 /** Returns a rejection, or undefined if the ACL is valid. */
-export function refuseEntry(acl: Acl): Refusal | undefined {
+export function validateAcl(acl: Acl): Rejection | undefined {
   const wrong = [acl.name, acl.principal, acl.host].some((text) => !fitsKafkaString(text))
     ? `Names in an ACL have at most ${stringBytesMax} bytes.`
     : (wrongPrincipal(acl.principal) ?? wrongHost(acl) ?? wrongName(acl) ?? wrongOperation(acl))
-  return wrong === undefined ? undefined : refuse('INVALID_REQUEST', wrong)
+  return wrong === undefined ? undefined : reject('INVALID_REQUEST', wrong)
 }
 
 /** Explains why no client can have this principal, or returns undefined if one can. */
@@ -107,7 +107,7 @@ function wrongName({ resourceType, patternType, name }: Acl): string | undefined
   if (resourceType !== 'topic') return undefined
   // "." and ".." are not valid topic names, but they are valid prefixes.
   const possible = patternType === 'prefixed' ? name.padEnd(3, 'a') : name
-  return refuseName(possible) && `'${shown}' is not a valid topic name.`
+  return validateTopicName(possible) && `'${shown}' is not a valid topic name.`
 }
 
 function wrongOperation({ resourceType, operation }: Acl): string | undefined {

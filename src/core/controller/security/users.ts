@@ -12,7 +12,7 @@ import { iterationsMax, iterationsMin, scramMechanisms } from '../../security/sc
 import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
 import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
-import { refuseOld } from './acls.ts'
+import { requireSecurityLevel } from './acls.ts'
 
 type AskedUserChange = AlterUsersRequest['changes'][number]
 
@@ -42,7 +42,7 @@ export function decideAlterUsers(
   view: ClusterView,
   { changes }: AlterUsersRequest,
 ): Decision<AlterUsersResponse> {
-  const old = refuseOld(view)
+  const old = requireSecurityLevel(view)
   if (old !== undefined) return old
   const records: MetadataRecord[] = []
   const byName = new Map<string, AskedUserChange[]>()

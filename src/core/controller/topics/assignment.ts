@@ -4,7 +4,7 @@
  */
 import { partitionIndex, type NodeId, type TopicId } from '../../../base/id.ts'
 import { present } from '../../../base/assert.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { isCordoned, minInsyncReplicas } from '../../config/effective-config.ts'
 import { type BrokerRegistration, type MetadataImage } from '../../metadata/image/image.ts'
 import { countMachines } from '../../metadata/machines.ts'
@@ -26,7 +26,7 @@ export interface AssignmentWish {
 /** The replicas of each new partition, or a rejection. */
 export type AssignmentPlan =
   | { readonly ok: true; readonly replicas: readonly (readonly NodeId[])[] }
-  | Refusal
+  | Rejection
 
 /** Places the replicas, or validates a manual assignment. */
 export function planAssignment(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
@@ -44,13 +44,13 @@ function placed(image: MetadataImage, wish: AssignmentWish): AssignmentPlan {
     replicationFactor < 1 ||
     replicationFactor > countMachines(brokers)
   ) {
-    return refuse(
+    return reject(
       'INVALID_REPLICATION_FACTOR',
       `Replication factor ${replicationFactor} of topic ${wish.topicName} is not possible: ${counted(brokers.length)} registered${isDraining ? ' and not being drained' : ''}${onMachines(brokers)}.`,
     )
   }
   if (!brokers.some(isActive)) {
-    return refuse(
+    return reject(
       'INVALID_REPLICATION_FACTOR',
       `No unfenced broker is available for topic ${wish.topicName}. Wait for a broker to be unfenced.`,
     )
@@ -92,8 +92,8 @@ function checked(
   wish: AssignmentWish,
   assignments: readonly (readonly NodeId[])[],
 ): AssignmentPlan {
-  const wrong = (why: string): Refusal =>
-    refuse('INVALID_REPLICA_ASSIGNMENT', `The assignment of topic ${wish.topicName} ${why}.`)
+  const wrong = (why: string): Rejection =>
+    reject('INVALID_REPLICA_ASSIGNMENT', `The assignment of topic ${wish.topicName} ${why}.`)
   if (assignments.length !== wish.partitionCount) {
     return wrong(
       `lists ${assignments.length} partitions, but ${wish.partitionCount} are being created`,

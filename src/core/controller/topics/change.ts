@@ -5,18 +5,18 @@ import {
   type DeleteTopicsRequest,
   type DeleteTopicsResponse,
 } from '../../api/cluster-admin.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { isInternalTopic } from '../../api/internal-topics.ts'
 import { type TopicImage } from '../../metadata/image/image.ts'
 import { targetReplicas } from '../../metadata/image/move.ts'
 import { deletedTopicRecords } from '../config/remote.ts'
-import { refuseCopy } from '../../metadata/image/read-only.ts'
+import { rejectMirrorWrite } from '../../metadata/image/read-only.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { newPartition, planAssignment } from './assignment.ts'
-import { refusePartitionCount, refuseRequestSize } from './limits.ts'
-import { refuseSchemasTopic } from './schema-rules.ts'
+import { validatePartitionCount, validateRequestSize } from './limits.ts'
+import { rejectSchemasTopic } from './schema-rules.ts'
 
 type Growth = CreatePartitionsRequest['topics'][number]
 type Grown = CreatePartitionsResponse['topics'][number]
@@ -36,8 +36,8 @@ export function decideDeleteTopics(
   const topics = request.names.map((name) => {
     if (!mayDelete) return { name, error: deletionDisabled }
     const topic = isInternalTopic(name)
-      ? refuseInternal(name, 'it cannot be deleted')
-      : (refuseSchemasTopic(view.image, name, 'be deleted') ?? topicNamed(draft, name))
+      ? rejectInternal(name, 'it cannot be deleted')
+      : (rejectSchemasTopic(view.image, name, 'be deleted') ?? topicNamed(draft, name))
     if ('code' in topic) return { name, error: { code: topic.code, message: topic.message } }
     draft.add(deletedTopicRecords(view.image, topic))
     draft.add([{ type: 'remove-topic', topicId: topic.id }])
@@ -58,13 +58,14 @@ export function decideCreatePartitions(
   let addedCount = 0
   const topics = request.topics.map((growth): Grown => {
     const topic = isInternalTopic(growth.name)
-      ? refuseInternal(growth.name, 'adding partitions would make its existing state unreachable')
-      : (refuseSchemasTopic(view.image, growth.name, 'have more than one partition') ??
+      ? rejectInternal(growth.name, 'adding partitions would make its existing state unreachable')
+      : (rejectSchemasTopic(view.image, growth.name, 'have more than one partition') ??
         topicNamed(draft, growth.name))
     const outcome =
       'code' in topic
         ? topic
-        : (refuseCopy(view.image, topic.id) ?? growTopic(draft, topic, { growth, addedCount }))
+        : (rejectMirrorWrite(view.image, topic.id) ??
+          growTopic(draft, topic, { growth, addedCount }))
     if (typeof outcome === 'number') {
       addedCount += outcome
       return { name: growth.name }
@@ -74,15 +75,15 @@ export function decideCreatePartitions(
   return decided(request.validateOnly ? [] : draft.records(), { topics })
 }
 
-function refuseInternal(name: string, why: string): Refusal {
-  return refuse('INVALID_TOPIC_EXCEPTION', `Topic ${name} is an internal topic: ${why}.`)
+function rejectInternal(name: string, why: string): Rejection {
+  return reject('INVALID_TOPIC_EXCEPTION', `Topic ${name} is an internal topic: ${why}.`)
 }
 
-function topicNamed(draft: Draft, name: string): TopicImage | Refusal {
+function topicNamed(draft: Draft, name: string): TopicImage | Rejection {
   const { image } = draft.view()
   const id = image.topicIds.get(name)
   const topic = id === undefined ? undefined : image.topics.get(id)
-  return topic ?? refuse('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist.`)
+  return topic ?? reject('UNKNOWN_TOPIC_OR_PARTITION', `Topic ${name} does not exist.`)
 }
 
 /** Returns how many partitions were added. */
@@ -90,18 +91,18 @@ export function growTopic(
   draft: Draft,
   topic: TopicImage,
   { growth, addedCount }: { readonly growth: Growth; readonly addedCount: number },
-): number | Refusal {
+): number | Rejection {
   const presentCount = topic.partitions.length
   const newCount = growth.partitionCount - presentCount
-  const refusal = refusePartitionCount(growth.partitionCount)
-  if (refusal !== undefined) return refusal
+  const rejection = validatePartitionCount(growth.partitionCount)
+  if (rejection !== undefined) return rejection
   if (newCount < 1) {
-    return refuse(
+    return reject(
       'INVALID_PARTITIONS',
       `Topic ${topic.name} has ${presentCount} partition${presentCount === 1 ? '' : 's'}. The new partition count must be higher, not ${growth.partitionCount}.`,
     )
   }
-  const tooMany = refuseRequestSize(addedCount + newCount)
+  const tooMany = validateRequestSize(addedCount + newCount)
   if (tooMany !== undefined) return tooMany
   const { image } = draft.view()
   const existing = topic.partitions.map(targetReplicas)

@@ -4,20 +4,20 @@ import {
   type CreateTopicsResponse,
   type NewTopic,
 } from '../../api/cluster-admin.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { dynamicSetting, isCordoned, topicResource } from '../../config/effective-config.ts'
 import { topicConfigOf } from '../../config/kafka-names.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { countMachines } from '../../metadata/machines.ts'
-import { checkConfig, refuseLosing, refuseTogether } from '../config/check.ts'
-import { refuseRemote } from '../config/remote.ts'
+import { checkConfig, validateScheduledTopic, validateCompactionLags } from '../config/check.ts'
+import { rejectRemote } from '../config/remote.ts'
 import { type ClusterView, type Decision, Draft } from '../decision.ts'
 import { decided } from '../../term/machine.ts'
 import { type SoftFacts } from '../soft-facts.ts'
 import { DirectoryPlacement } from '../placement/directories.ts'
 import { newPartition, planAssignment } from './assignment.ts'
-import { refuseName, refusePartitionCount, refuseRequestSize } from './limits.ts'
-import { refuseSchemaConfigs } from './schema-rules.ts'
+import { validateTopicName, validatePartitionCount, validateRequestSize } from './limits.ts'
+import { rejectSchemaConfigs } from './schema-rules.ts'
 
 type Created = CreateTopicsResponse['topics'][number]
 
@@ -45,18 +45,18 @@ interface CreateFacts extends Pick<SoftFacts, 'newTopicId'> {
   readonly addedCount: number
 }
 
-function create(draft: Draft, topic: NewTopic, facts: CreateFacts): Created | Refusal {
+function create(draft: Draft, topic: NewTopic, facts: CreateFacts): Created | Rejection {
   const view = draft.view()
   const { partitionCount, replicationFactor } = sizeOf(view, topic)
-  const refusal =
-    refuseName(topic.name) ??
-    refuseExisting(view, topic.name) ??
-    refuseMixture(topic) ??
-    refuseLosing(topic.name, topic.configs) ??
-    refuseSchemaConfigs(view.image, topic.name, topic.configs) ??
-    refusePartitionCount(partitionCount) ??
-    refuseRequestSize(facts.addedCount + partitionCount)
-  if (refusal !== undefined) return refusal
+  const rejection =
+    validateTopicName(topic.name) ??
+    rejectExisting(view, topic.name) ??
+    rejectAssignmentWithCounts(topic) ??
+    validateScheduledTopic(topic.name, topic.configs) ??
+    rejectSchemaConfigs(view.image, topic.name, topic.configs) ??
+    validatePartitionCount(partitionCount) ??
+    validateRequestSize(facts.addedCount + partitionCount)
+  if (rejection !== undefined) return rejection
   const configs: ConfigRecord[] = []
   const given = Object.entries(topic.configs).map(([key, text]) => topicConfigOf(key, text))
   for (const [key, text] of new Map(given)) {
@@ -70,7 +70,7 @@ function create(draft: Draft, topic: NewTopic, facts: CreateFacts): Created | Re
     })
   }
   const after = Object.fromEntries(configs.map(({ key, value }) => [key, value]))
-  const conflict = refuseTogether(topic.configs) ?? refuseRemote(view, { after })
+  const conflict = validateCompactionLags(topic.configs) ?? rejectRemote(view, { after })
   if (conflict !== undefined) return conflict
   const topicId = facts.newTopicId()
   const plan = planAssignment(view.image, {
@@ -116,15 +116,15 @@ function sizeOf(
   }
 }
 
-function refuseExisting(view: ClusterView, name: string): Refusal | undefined {
+function rejectExisting(view: ClusterView, name: string): Rejection | undefined {
   if (!view.image.topicIds.has(name)) return undefined
-  return refuse('TOPIC_ALREADY_EXISTS', `Topic ${name} already exists.`)
+  return reject('TOPIC_ALREADY_EXISTS', `Topic ${name} already exists.`)
 }
 
-function refuseMixture(topic: NewTopic): Refusal | undefined {
+function rejectAssignmentWithCounts(topic: NewTopic): Rejection | undefined {
   if (topic.assignments === undefined) return undefined
   if (topic.partitionCount === undefined && topic.replicationFactor === undefined) return undefined
-  return refuse(
+  return reject(
     'INVALID_REQUEST',
     `Topic ${topic.name} has both a replica assignment and a partition count or replication factor. Specify only one of the two.`,
   )

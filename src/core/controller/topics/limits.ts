@@ -1,5 +1,5 @@
 /** Validates topic names and partition counts. */
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 
 const topicPartitionCountMax = 100_000
 
@@ -12,27 +12,27 @@ const namePattern = /^[A-Za-z0-9._-]{1,249}$/
 const reservedNames: readonly string[] = ['.', '..', '__cluster_metadata']
 
 /** Returns a rejection, or undefined if the name is valid. */
-export function refuseName(name: string): Refusal | undefined {
+export function validateTopicName(name: string): Rejection | undefined {
   if (namePattern.test(name) && !reservedNames.includes(name)) return undefined
-  return refuse(
+  return reject(
     'INVALID_TOPIC_EXCEPTION',
     `${JSON.stringify(name.slice(0, 300))} is not a valid topic name. Use 1 to 249 of the characters A-Z, a-z, 0-9, ".", "_" and "-", other than ${reservedNames.map((word) => `"${word}"`).join(', ')}.`,
   )
 }
 
 /** Checks the total partition count of one topic. */
-export function refusePartitionCount(count: number): Refusal | undefined {
+export function validatePartitionCount(count: number): Rejection | undefined {
   if (Number.isSafeInteger(count) && count >= 1 && count <= topicPartitionCountMax) return undefined
-  return refuse(
+  return reject(
     'INVALID_PARTITIONS',
     `${count} is not a valid partition count: a topic has 1 to ${topicPartitionCountMax} partitions.`,
   )
 }
 
 /** Checks the number of partitions that one request creates. */
-export function refuseRequestSize(addedCount: number): Refusal | undefined {
+export function validateRequestSize(addedCount: number): Rejection | undefined {
   if (addedCount <= requestPartitionCountMax) return undefined
-  return refuse(
+  return reject(
     'INVALID_PARTITIONS',
     `${addedCount} new partitions are too many for one request: add at most ${requestPartitionCountMax} at a time.`,
   )

@@ -2,9 +2,9 @@
  * Protects the `_schemas` topic while the schema registry is enabled, and rejects schema validation configs while older
  * nodes may be running.
  */
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { validationKeys } from '../../config/schema-settings.ts'
-import { refuseExtension } from '../../metadata/features.ts'
+import { requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { keepsSchemas, takeoverOf } from '../../metadata/schemas-topic.ts'
 
@@ -15,13 +15,13 @@ export const compacted = { key: 'cleanup.policy', value: 'compact' }
  * Rejects an operation on the registry's topic, such as deleting it or adding partitions. `what` describes the
  * operation.
  */
-export function refuseSchemasTopic(
+export function rejectSchemasTopic(
   image: MetadataImage,
   name: string,
   what: string,
-): Refusal | undefined {
+): Rejection | undefined {
   if (!keepsSchemas(image, name)) return undefined
-  return refuse(
+  return reject(
     'INVALID_TOPIC_EXCEPTION',
     `Topic ${name} stores the schemas of the registry: it cannot ${what}.`,
   )
@@ -31,15 +31,15 @@ export function refuseSchemasTopic(
  * Rejects configs that would lose schemas, or enable validation that older brokers would skip. `topic` is '' for other
  * resources.
  */
-export function refuseSchemaConfigs(
+export function rejectSchemaConfigs(
   image: MetadataImage,
   topic: string,
   configs: Readonly<Record<string, string | undefined>>,
-): Refusal | undefined {
+): Rejection | undefined {
   if (keepsSchemas(image, topic) && configs[compacted.key] !== compacted.value)
-    return refuseSchemasTopic(image, topic, 'have a cleanup.policy other than compact')
+    return rejectSchemasTopic(image, topic, 'have a cleanup.policy other than compact')
   const key = Object.values(validationKeys).find((one) => /true/i.test(configs[one] ?? ''))
-  return key === undefined ? undefined : refuseExtension(image, `The setting ${key}`)
+  return key === undefined ? undefined : requireExtensions(image, `The setting ${key}`)
 }
 
 /** Whether the cluster uses the schema registry or schema validation, which older nodes do not support. */

@@ -1,9 +1,9 @@
 /** Enables and disables the schema registry by taking over the `_schemas` topic. */
 import { type Apis } from '../../api/apis.ts'
-import { refuse } from '../../api/error-code.ts'
+import { reject } from '../../api/error-code.ts'
 import { schemasTopic } from '../../api/schemas.ts'
 import { topicResource } from '../../config/effective-config.ts'
-import { refuseExtension } from '../../metadata/features.ts'
+import { requireExtensions } from '../../metadata/features.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
 import { schemasTopicOf, takeoverKey, takeoverOf } from '../../metadata/schemas-topic.ts'
 import { decided } from '../../term/machine.ts'
@@ -25,8 +25,8 @@ export function decideTakeOverSchemas(
   const reply = { isOn: !isUndone }
   if ((takeoverOf(image) === undefined) === isUndone) return decided([], reply)
   if (isUndone) return decided([{ type: 'config', resource, key: takeoverKey }], reply)
-  const refusal = refuseExtension(image, 'The schema registry')
-  if (refusal !== undefined) return refusal
+  const rejection = requireExtensions(image, 'The schema registry')
+  if (rejection !== undefined) return rejection
   const marks: readonly ConfigRecord[] = [
     { type: 'config', resource, ...compacted },
     { type: 'config', resource, key: takeoverKey, value: String(image.offset) },
@@ -35,7 +35,7 @@ export function decideTakeOverSchemas(
   if (partitionCount === 1) return decided(marks, reply)
   if (partitionCount !== undefined) {
     const message = `Topic ${schemasTopic} has ${partitionCount} partitions, but the schema registry requires exactly one. Copy its records to a topic with one partition.`
-    return refuse('INVALID_PARTITIONS', message)
+    return reject('INVALID_PARTITIONS', message)
   }
   const wanted = view.viewer.settings['offsets.topic.replication.factor']
   const replicationFactor = Math.min(wanted, countMachines(image.brokers.values()))
@@ -44,5 +44,5 @@ export function decideTakeOverSchemas(
   if (!made.ok) return made
   const error = made.reply(image.offset).topics[0]?.error
   if (error === undefined) return decided([...made.records, ...marks], reply)
-  return refuse(error.code, `The topic ${schemasTopic} cannot be created: ${error.message}`)
+  return reject(error.code, `The topic ${schemasTopic} cannot be created: ${error.message}`)
 }

@@ -15,7 +15,7 @@ import {
   type SyncGroupRequest,
   type SyncGroupResponse,
 } from '../../api/classic-groups.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { decided } from '../../term/machine.ts'
 import { chooseProtocol, memberIdRequired, metadataUnder } from './classic-members.ts'
 import { ConsumerDraft } from './consumer-draft.ts'
@@ -26,7 +26,7 @@ import {
   newConsumerGroup,
   staticMember,
 } from './consumer-group.ts'
-import { type Caller, refuseStranger, takePlace, unknownMember } from './consumer-heartbeat.ts'
+import { type Caller, validateMember, takePlace, unknownMember } from './consumer-heartbeat.ts'
 import {
   consumerProtocolType,
   readAssignment,
@@ -47,11 +47,13 @@ export function decideJoinConsumerGroup(
   const { protocols, instanceId, sessionTimeoutMs, rebalanceTimeoutMs } = request
   const [protocol] = protocols
   const subscription = readSubscription(protocol, view.topics)
-  const refusal = refuseProtocols(group, request)
-  if (protocol === undefined || subscription === undefined || refusal !== undefined) {
-    return refusal ?? inconsistent(group.id, 'the member’s subscription metadata cannot be decoded')
+  const rejection = validateProtocols(group, request)
+  if (protocol === undefined || subscription === undefined || rejection !== undefined) {
+    return (
+      rejection ?? inconsistent(group.id, 'the member’s subscription metadata cannot be decoded')
+    )
   }
-  const lack = view.topics.refuseNames(caller, subscription.topicNames)
+  const lack = view.topics.authorizeNames(caller, subscription.topicNames)
   if (lack !== undefined) return lack
   if (request.memberId === '' && instanceId === undefined && request.isMemberIdRequired) {
     return decided([], memberIdRequired(caller.newMemberId))
@@ -129,9 +131,9 @@ export function decideLeaveConsumerGroup(
     const named = { memberId, ...(instanceId !== undefined && { instanceId }) }
     const holder = instanceId === undefined ? undefined : staticMember(draft.group, instanceId)
     const id = memberId === '' ? (holder?.id ?? '') : memberId
-    const refusal = refuseStranger(draft.group, { memberId: id, instanceId })
-    if (refusal !== undefined) {
-      return { ...named, error: { code: refusal.code, message: refusal.message } }
+    const rejection = validateMember(draft.group, { memberId: id, instanceId })
+    if (rejection !== undefined) {
+      return { ...named, error: { code: rejection.code, message: rejection.message } }
     }
     draft.removeMember(id)
     return named
@@ -140,7 +142,7 @@ export function decideLeaveConsumerGroup(
   return decided([...draft.records, ...recordsOfDowngrade(draft.group, view.timeMs)], { members })
 }
 
-function refuseProtocols(group: ConsumerGroup, request: JoinGroupRequest): Refusal | undefined {
+function validateProtocols(group: ConsumerGroup, request: JoinGroupRequest): Rejection | undefined {
   if (request.protocolType !== consumerProtocolType) {
     return inconsistent(group.id, `the protocol type ${request.protocolType} is not consumer`)
   }
@@ -151,12 +153,12 @@ function refuseProtocols(group: ConsumerGroup, request: JoinGroupRequest): Refus
   return inconsistent(group.id, 'the members have no assignor in common')
 }
 
-function inconsistent(groupId: string, why: string): Refusal {
-  return refuse('INCONSISTENT_GROUP_PROTOCOL', `Group ${groupId} is a consumer group: ${why}.`)
+function inconsistent(groupId: string, why: string): Rejection {
+  return reject('INCONSISTENT_GROUP_PROTOCOL', `Group ${groupId} is a consumer group: ${why}.`)
 }
 
-function joinAgain(group: ConsumerGroup): Refusal {
-  return refuse(
+function joinAgain(group: ConsumerGroup): Rejection {
+  return reject(
     'REBALANCE_IN_PROGRESS',
     `Group ${group.id} has a new assignment for the member. Rejoin the group.`,
   )
@@ -165,15 +167,15 @@ function joinAgain(group: ConsumerGroup): Refusal {
 function classicMember(
   group: ConsumerGroup,
   request: { readonly memberId: string; readonly instanceId?: string; readonly generation: number },
-): (ConsumerMember & { readonly classic: ClassicMetadata }) | Refusal {
+): (ConsumerMember & { readonly classic: ClassicMetadata }) | Rejection {
   const { memberId, generation } = request
-  const refusal = refuseStranger(group, request)
+  const rejection = validateMember(group, request)
   const member = group.members.get(memberId)
-  if (refusal !== undefined) return refusal
+  if (rejection !== undefined) return rejection
   if (member?.classic === undefined) return unknownMember(group.id, memberId)
   if (member.epoch === generation) return { ...member, classic: member.classic }
   const message = `Member ${memberId} is at epoch ${member.epoch}, not ${generation}. Rejoin the group.`
-  return refuse('ILLEGAL_GENERATION', message)
+  return reject('ILLEGAL_GENERATION', message)
 }
 
 /**

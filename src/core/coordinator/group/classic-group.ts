@@ -21,7 +21,7 @@ import {
   type SyncGroupResponse,
 } from '../../api/classic-groups.ts'
 import { type GroupState } from '../../api/consumer-groups.ts'
-import { type Outcome, refuse, type Refusal } from '../../api/error-code.ts'
+import { type Outcome, reject, type Rejection } from '../../api/error-code.ts'
 import { type GroupMemberClaim } from '../../api/group-offsets.ts'
 import {
   chooseProtocol,
@@ -74,7 +74,10 @@ export class ClassicGroup {
   #gathersUntilMs: number | undefined
   #hasNewcomer = false
   #storeCount = 0
-  readonly #whenStored = new Map<number, (refusal: Refusal | undefined, nowMs: number) => void>()
+  readonly #whenStored = new Map<
+    number,
+    (rejection: Rejection | undefined, nowMs: number) => void
+  >()
   #joins: [Ticket, Outcome<JoinGroupResponse>][] = []
   #syncs: [Ticket, Outcome<SyncGroupResponse>][] = []
   #stores: ClassicStore[] = []
@@ -141,11 +144,11 @@ export class ClassicGroup {
   join(joining: Joining, newMemberId: string, nowMs: number): void {
     const { request, ticket } = joining
     const { memberId, instanceId } = request
-    const refusal = this.#refuseJoin(joining)
+    const rejection = this.#validateJoin(joining)
     const holder = this.#members.holderOf(instanceId)
     const member = this.#members.get(memberId)
-    const lack = this.#members.refuseLack(joining)
-    if (refusal !== undefined) this.#joins.push([ticket, refusal])
+    const lack = this.#members.rejectUnauthorized(joining)
+    if (rejection !== undefined) this.#joins.push([ticket, rejection])
     else if (lack !== undefined) {
       this.#joins.push([ticket, lack])
       // Remove the denied member, so that the rebalance does not wait for it.
@@ -167,9 +170,9 @@ export class ClassicGroup {
   /** Handles SyncGroup. The leader's request carries the assignments of all members. */
   sync(request: SyncGroupRequest, ticket: Ticket, nowMs: number): void {
     const member = this.#members.get(request.memberId)
-    const refusal = this.#refuseSync(request)
-    if (member === undefined || refusal !== undefined) {
-      this.#syncs.push([ticket, refusal ?? this.#rejoin()])
+    const rejection = this.#validateSync(request)
+    if (member === undefined || rejection !== undefined) {
+      this.#syncs.push([ticket, rejection ?? this.#rejoin()])
       return
     }
     this.#answerSync(member, this.#rejoin(), nowMs)
@@ -180,36 +183,36 @@ export class ClassicGroup {
   }
 
   /** Handles Heartbeat, which extends the member's session. */
-  heartbeat(claim: GroupMemberClaim, nowMs: number): Refusal | undefined {
-    const stranger = this.#members.refuseStranger(claim)
+  heartbeat(claim: GroupMemberClaim, nowMs: number): Rejection | undefined {
+    const stranger = this.#members.validateMember(claim)
     const member = this.#members.get(claim.memberId)
     if (stranger !== undefined || member === undefined) return stranger
     member.aliveUntilMs = nowMs + member.sessionTimeoutMs
     // During a rebalance, tell the member to rejoin regardless of its generation.
-    return this.#phase === 'joining' ? this.#rejoin() : this.#refuseClaim(claim)
+    return this.#phase === 'joining' ? this.#rejoin() : this.#validateGeneration(claim)
   }
 
   /**
    * Validates an offset commit. It must come from a member of the current generation, unless the group is empty and the
    * request names no member.
    */
-  refuseCommit(
+  validateCommit(
     claim: GroupMemberClaim | undefined,
     isTransactional: boolean,
     nowMs: number,
-  ): Refusal | undefined {
+  ): Rejection | undefined {
     if (claim === undefined) {
       if (this.#members.size === 0) return undefined
-      return refuse(
+      return reject(
         'UNKNOWN_MEMBER_ID',
         `Group ${this.id} is active, so only its members can commit offsets. Stop them first.`,
       )
     }
     // During the join phase, a member may still commit what it processed in the generation that is ending.
     this.heartbeat(claim, nowMs)
-    const refusal = this.#refuseClaim(claim)
+    const rejection = this.#validateGeneration(claim)
     // Never return REBALANCE_IN_PROGRESS to a transactional producer, which would treat it as fatal.
-    if (refusal !== undefined || isTransactional) return refusal
+    if (rejection !== undefined || isTransactional) return rejection
     return this.#phase === 'syncing' ? this.#rejoin() : undefined
   }
 
@@ -219,9 +222,9 @@ export class ClassicGroup {
       if (this.#members.unpromise(memberId)) return named
       // An administrator identifies a static member by its instance ID alone.
       const id = memberId === '' ? (this.#members.holderOf(instanceId)?.id ?? '') : memberId
-      const refusal = this.#members.refuseStranger({ memberId: id, instanceId })
-      if (refusal !== undefined) {
-        return { ...named, error: { code: refusal.code, message: refusal.message } }
+      const rejection = this.#members.validateMember({ memberId: id, instanceId })
+      if (rejection !== undefined) {
+        return { ...named, error: { code: rejection.code, message: rejection.message } }
       }
       this.#remove(id)
       return named
@@ -242,10 +245,10 @@ export class ClassicGroup {
   }
 
   /** Reports the result of a write that `drain` returned. */
-  stored(id: number, refusal: Refusal | undefined, nowMs: number): void {
+  stored(id: number, rejection: Rejection | undefined, nowMs: number): void {
     const whenStored = this.#whenStored.get(id)
     this.#whenStored.delete(id)
-    whenStored?.(refusal, nowMs)
+    whenStored?.(rejection, nowMs)
   }
 
   /** Removes members whose sessions have expired, and ends the current phase if its deadline has passed. */
@@ -275,40 +278,40 @@ export class ClassicGroup {
     } else this.#completeWhenAllJoined(nowMs)
   }
 
-  #refuseJoin({ request }: Joining): Refusal | undefined {
+  #validateJoin({ request }: Joining): Rejection | undefined {
     const { sessionTimeoutMs, memberId } = request
     const { classicSessionTimeoutMinMs: minMs, classicSessionTimeoutMaxMs: maxMs } = this.#settings
     if (sessionTimeoutMs < minMs || sessionTimeoutMs > maxMs) {
       const message = `The session timeout must be from ${minMs} to ${maxMs} ms, not ${sessionTimeoutMs}.`
-      return refuse('INVALID_SESSION_TIMEOUT', message)
+      return reject('INVALID_SESSION_TIMEOUT', message)
     }
-    const refusal = this.#members.refuseJoin(request, this.#protocolType)
-    if (refusal !== undefined || this.#members.get(memberId) !== undefined) return refusal
+    const rejection = this.#members.validateJoin(request, this.#protocolType)
+    if (rejection !== undefined || this.#members.get(memberId) !== undefined) return rejection
     if (this.#members.size < this.#settings.memberCountMax) return undefined
-    return refuse('GROUP_MAX_SIZE_REACHED', `Group ${this.id} has reached its maximum size.`)
+    return reject('GROUP_MAX_SIZE_REACHED', `Group ${this.id} has reached its maximum size.`)
   }
 
-  #refuseClaim(claim: GroupMemberClaim): Refusal | undefined {
-    const stranger = this.#members.refuseStranger(claim)
+  #validateGeneration(claim: GroupMemberClaim): Rejection | undefined {
+    const stranger = this.#members.validateMember(claim)
     if (stranger !== undefined || claim.memberEpoch === this.#generation) return stranger
     const message = `Group ${this.id} is in generation ${this.#generation}, not ${claim.memberEpoch}. Rejoin the group.`
-    return refuse('ILLEGAL_GENERATION', message)
+    return reject('ILLEGAL_GENERATION', message)
   }
 
-  #refuseSync(request: SyncGroupRequest): Refusal | undefined {
-    const refusal = this.#refuseClaim({ ...request, memberEpoch: request.generation })
-    if (refusal !== undefined) return refusal
+  #validateSync(request: SyncGroupRequest): Rejection | undefined {
+    const rejection = this.#validateGeneration({ ...request, memberEpoch: request.generation })
+    if (rejection !== undefined) return rejection
     const { protocolType = this.#protocolType, protocol = this.#protocol } = request
     if (protocolType !== this.#protocolType || protocol !== this.#protocol) {
       const chosen = `${this.#protocolType} ${this.#protocol ?? ''}`
       const message = `Group ${this.id} uses the protocol ${chosen}, not ${protocolType} ${protocol ?? ''}.`
-      return refuse('INCONSISTENT_GROUP_PROTOCOL', message)
+      return reject('INCONSISTENT_GROUP_PROTOCOL', message)
     }
     return this.#phase === 'joining' ? this.#rejoin() : undefined
   }
 
-  #rejoin(): Refusal {
-    return refuse('REBALANCE_IN_PROGRESS', `Group ${this.id} is rebalancing. Rejoin the group.`)
+  #rejoin(): Rejection {
+    return reject('REBALANCE_IN_PROGRESS', `Group ${this.id} is rebalancing. Rejoin the group.`)
   }
 
   #joinAgain(member: ClassicMember, joining: Joining, nowMs: number): void {
@@ -336,9 +339,9 @@ export class ClassicGroup {
    * changes (KIP-345).
    */
   #replace(holder: ClassicMember, member: ClassicMember, nowMs: number): void {
-    const refusal = fenced(holder.id, member)
-    if (holder.join !== undefined) this.#joins.push([holder.join, refusal])
-    this.#answerSync(holder, refusal, nowMs)
+    const rejection = fenced(holder.id, member)
+    if (holder.join !== undefined) this.#joins.push([holder.join, rejection])
+    this.#answerSync(holder, rejection, nowMs)
     this.#members.replace(holder, member)
     if (this.#phase !== 'stable' || chooseProtocol(this.#members.all()) !== this.#protocol) {
       this.#membersChanged(nowMs)
@@ -357,7 +360,7 @@ export class ClassicGroup {
   #remove(memberId: string): void {
     const member = this.#members.get(memberId)
     this.#members.remove(memberId)
-    const gone = this.#members.refuseStranger({ memberId })
+    const gone = this.#members.validateMember({ memberId })
     if (member === undefined || gone === undefined) return
     if (member.join !== undefined) this.#joins.push([member.join, gone])
     if (member.sync !== undefined) this.#syncs.push([member.sync, gone])
@@ -439,9 +442,9 @@ export class ClassicGroup {
     const members = group.members.map((member) => {
       return { ...member, assignment: assignmentOf(member.memberId) }
     })
-    this.#storeThen({ ...group, members }, (refusal, nowMs) => {
+    this.#storeThen({ ...group, members }, (rejection, nowMs) => {
       if (this.#phase !== 'syncing' || this.#generation !== generation) return
-      if (refusal !== undefined) {
+      if (rejection !== undefined) {
         this.rebalance(nowMs)
         return
       }
@@ -453,18 +456,18 @@ export class ClassicGroup {
     })
   }
 
-  #answerSync(member: ClassicMember, refusal: Refusal | undefined, nowMs: number): void {
+  #answerSync(member: ClassicMember, rejection: Rejection | undefined, nowMs: number): void {
     if (member.sync === undefined) return
     const { assignment } = member
     const value = { protocolType: this.#protocolType, protocol: this.#protocol ?? '', assignment }
-    this.#syncs.push([member.sync, refusal ?? { ok: true, value }])
+    this.#syncs.push([member.sync, rejection ?? { ok: true, value }])
     member.sync = undefined
     member.aliveUntilMs = nowMs + member.sessionTimeoutMs
   }
 
   #storeThen(
     group: ClassicStore['group'],
-    whenStored: (refusal: Refusal | undefined, nowMs: number) => void,
+    whenStored: (rejection: Rejection | undefined, nowMs: number) => void,
   ): void {
     const id = this.#storeCount++
     this.#whenStored.set(id, whenStored)

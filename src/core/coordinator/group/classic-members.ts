@@ -7,7 +7,7 @@ import {
   type JoinGroupRequest,
   type JoinGroupResponse,
 } from '../../api/classic-groups.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { type StoredClassicMember } from './records.ts'
 
 /** Identifies a delayed request. The coordinator maps the ticket back to the request. */
@@ -41,7 +41,7 @@ export interface Joining {
   readonly host: string
   readonly principal?: string
   /** Set if the client is not authorized to read some of the topics in its subscription. */
-  readonly lack?: Refusal | undefined
+  readonly lack?: Rejection | undefined
   readonly ticket: Ticket
 }
 
@@ -186,24 +186,24 @@ export class ClassicMembers {
   }
 
   /** Rejects a caller that is not a member, or whose instance ID now belongs to another member. */
-  refuseStranger(claim: {
+  validateMember(claim: {
     readonly memberId: string
     readonly instanceId?: string | undefined
-  }): Refusal | undefined {
+  }): Rejection | undefined {
     const { memberId, instanceId } = claim
     const holder = this.holderOf(instanceId)
     if (holder !== undefined && holder.id !== memberId) return fenced(memberId, holder)
     const isKnown = this.#byId.has(memberId) && (instanceId === undefined || holder !== undefined)
     if (isKnown) return undefined
     const message = `Group ${this.#groupId} has no member ${memberId}. Rejoin the group.`
-    return refuse('UNKNOWN_MEMBER_ID', message)
+    return reject('UNKNOWN_MEMBER_ID', message)
   }
 
   /** Rejects a JoinGroup request with an unknown member ID, or without a protocol that all other members support. */
-  refuseJoin(request: JoinGroupRequest, protocolType: string): Refusal | undefined {
+  validateJoin(request: JoinGroupRequest, protocolType: string): Rejection | undefined {
     const { memberId, protocols } = request
     const isNew = memberId === '' || this.#promisedIds.has(memberId)
-    const stranger = isNew ? undefined : this.refuseStranger(request)
+    const stranger = isNew ? undefined : this.validateMember(request)
     if (stranger !== undefined) return stranger
     const others = this.#othersThan(request)
     const common = commonProtocols(others)
@@ -213,7 +213,7 @@ export class ClassicMembers {
     if (isUnderstood && request.protocolType !== '' && protocols.length > 0) return undefined
     const ours = `${protocolType} (${[...common].join(', ')})`
     const theirs = `${request.protocolType} (${protocols.map(({ name }) => name).join(', ')})`
-    return refuse(
+    return reject(
       'INCONSISTENT_GROUP_PROTOCOL',
       `Group ${this.#groupId} uses the protocol ${ours}, but the joining member uses ${theirs}.`,
     )
@@ -224,7 +224,7 @@ export class ClassicMembers {
    * could withhold partitions from them. If all members share its principal, it joins and gets the authorization error
    * on fetch, as in Kafka, so that it can still consume its other topics.
    */
-  refuseLack({ request, principal, lack }: Joining): Refusal | undefined {
+  rejectUnauthorized({ request, principal, lack }: Joining): Rejection | undefined {
     if (lack === undefined) return undefined
     return this.#othersThan(request).some((other) => other.principal !== principal)
       ? lack
@@ -241,9 +241,9 @@ export class ClassicMembers {
 }
 
 /** The error for a static member that another instance has replaced. */
-export function fenced(memberId: string, holder: ClassicMember): Refusal {
+export function fenced(memberId: string, holder: ClassicMember): Rejection {
   const message = `Member ${memberId} is fenced: instance ID ${holder.instanceId ?? ''} now belongs to member ${holder.id}.`
-  return refuse('FENCED_INSTANCE_ID', message)
+  return reject('FENCED_INSTANCE_ID', message)
 }
 
 /** Whether the member has a delayed request. Such a member need not send heartbeats. */

@@ -8,7 +8,7 @@ import {
   joiningEpoch,
   leavingEpoch,
 } from '../../api/consumer-groups.ts'
-import { refuse } from '../../api/error-code.ts'
+import { reject } from '../../api/error-code.ts'
 import { decided } from '../../term/machine.ts'
 import { recordsOfDowngrade, upgraded } from './classic-bridge.ts'
 import { recordsOfRemoval } from '../streams/streams-decisions.ts'
@@ -17,7 +17,7 @@ import { newConsumerGroup } from './consumer-group.ts'
 import { type Caller, heartbeat, unknownMember } from './consumer-heartbeat.ts'
 import { groupTombstones } from './group-admin.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from './view.ts'
-import { recordsOfShareRemoval, refuseSharedName } from '../share/share-decisions.ts'
+import { recordsOfShareRemoval, rejectShareGroupId } from '../share/share-decisions.ts'
 
 /** Handles ConsumerGroupHeartbeat. The first heartbeat creates the group, or upgrades a classic group. */
 export function decideConsumerGroupHeartbeat(
@@ -26,7 +26,7 @@ export function decideConsumerGroupHeartbeat(
   caller: Caller,
 ): GroupDecision<ConsumerGroupHeartbeatResponse> {
   const { groupId, memberId, memberEpoch } = request
-  const taken = refuseSharedName(view, groupId)
+  const taken = rejectShareGroupId(view, groupId)
   if (taken !== undefined) return taken
   const group = view.groups.group(groupId)
   if (group?.type !== 'consumer' && memberEpoch !== joiningEpoch) {
@@ -35,7 +35,7 @@ export function decideConsumerGroupHeartbeat(
   const draft = draftOf(view, groupId)
   if (draft === undefined) {
     const message = `Group ${groupId} is not a consumer group.`
-    return refuse('INCONSISTENT_GROUP_PROTOCOL', message)
+    return reject('INCONSISTENT_GROUP_PROTOCOL', message)
   }
   const answer = heartbeat(draft, request, caller)
   if ('code' in answer) return answer

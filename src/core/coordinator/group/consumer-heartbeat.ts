@@ -10,7 +10,7 @@ import {
   leavingEpoch,
   pausingEpoch,
 } from '../../api/consumer-groups.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
 import { type ConsumerDraft, serverAssignors } from './consumer-draft.ts'
 import { type ConsumerMember, joiningProgress, staticMember } from './consumer-group.ts'
@@ -33,9 +33,9 @@ export function heartbeat(
   draft: ConsumerDraft,
   request: ConsumerGroupHeartbeatRequest,
   caller: Caller,
-): ConsumerGroupHeartbeatResponse | Refusal {
-  const refusal = refuseRequest(request)
-  if (refusal !== undefined) return refusal
+): ConsumerGroupHeartbeatResponse | Rejection {
+  const rejection = validateRequest(request)
+  if (rejection !== undefined) return rejection
   const { memberEpoch } = request
   const { heartbeatIntervalMs } = draft.settings
   if (memberEpoch < 0) {
@@ -68,10 +68,10 @@ function isFullRequest({ rebalanceTimeoutMs, topicNames, owned }: ConsumerGroupH
   return rebalanceTimeoutMs !== undefined && topicNames !== undefined && owned !== undefined
 }
 
-function refuseRequest(request: ConsumerGroupHeartbeatRequest): Refusal | undefined {
+function validateRequest(request: ConsumerGroupHeartbeatRequest): Rejection | undefined {
   const { memberEpoch, memberId, instanceId, topicPattern, assignor } = request
-  const invalid = (message: string): Refusal => refuse('INVALID_REQUEST', message)
-  if (request.groupId === '') return refuse('INVALID_GROUP_ID', 'The group ID must not be empty.')
+  const invalid = (message: string): Rejection => reject('INVALID_REQUEST', message)
+  if (request.groupId === '') return reject('INVALID_GROUP_ID', 'The group ID must not be empty.')
   if (memberEpoch < pausingEpoch) return invalid(`Member epoch ${memberEpoch} is invalid.`)
   if (memberId === '' && memberEpoch !== joiningEpoch) return invalid('The member ID is missing.')
   if (instanceId === '') return invalid('The instance ID must not be empty.')
@@ -80,27 +80,27 @@ function refuseRequest(request: ConsumerGroupHeartbeatRequest): Refusal | undefi
   }
   if (assignor !== undefined && assignor !== '' && !serverAssignors.has(assignor)) {
     const known = [...serverAssignors.keys()].join(' and ')
-    return refuse(
+    return reject(
       'UNSUPPORTED_ASSIGNOR',
       `There is no assignor ${assignor}. Supported assignors: ${known}.`,
     )
   }
   if (topicPattern !== undefined && topicPattern !== '') {
     const parsed = parseTopicPattern(topicPattern)
-    if (!parsed.ok) return refuse('INVALID_REGULAR_EXPRESSION', parsed.message)
+    if (!parsed.ok) return reject('INVALID_REGULAR_EXPRESSION', parsed.message)
   }
-  return memberEpoch === joiningEpoch ? refuseJoin(request) : undefined
+  return memberEpoch === joiningEpoch ? validateJoin(request) : undefined
 }
 
-function refuseJoin(request: ConsumerGroupHeartbeatRequest): Refusal | undefined {
+function validateJoin(request: ConsumerGroupHeartbeatRequest): Rejection | undefined {
   if (request.rebalanceTimeoutMs === undefined) {
-    return refuse('INVALID_REQUEST', 'A joining member must specify its rebalance timeout.')
+    return reject('INVALID_REQUEST', 'A joining member must specify its rebalance timeout.')
   }
   if (request.topicNames === undefined && (request.topicPattern ?? '') === '') {
-    return refuse('INVALID_REQUEST', 'A joining member must subscribe to topics or to a pattern.')
+    return reject('INVALID_REQUEST', 'A joining member must subscribe to topics or to a pattern.')
   }
   if (request.owned !== undefined && request.owned.length > 0) {
-    return refuse('INVALID_REQUEST', 'A joining member must not own partitions. Revoke them first.')
+    return reject('INVALID_REQUEST', 'A joining member must not own partitions. Revoke them first.')
   }
   return undefined
 }
@@ -109,10 +109,10 @@ function refuseJoin(request: ConsumerGroupHeartbeatRequest): Refusal | undefined
 function join(
   draft: ConsumerDraft,
   place: { readonly memberId: string; readonly instanceId?: string | undefined },
-): ConsumerMember | Refusal | undefined {
+): ConsumerMember | Rejection | undefined {
   const isKnown = draft.group.members.has(place.memberId)
-  const refusal = takePlace(draft, { ...place, isClassic: false })
-  if (refusal !== undefined) return refusal
+  const rejection = takePlace(draft, { ...place, isClassic: false })
+  if (rejection !== undefined) return rejection
   // A member that rejoins at epoch 0 owns nothing, so its partitions are released.
   if (isKnown) draft.setProgress(place.memberId, joiningProgress)
   return draft.group.members.get(place.memberId)
@@ -129,7 +129,7 @@ export function takePlace(
     readonly instanceId?: string | undefined
     readonly isClassic: boolean
   },
-): Refusal | undefined {
+): Rejection | undefined {
   const { group, settings } = draft
   const { memberId, instanceId } = place
   const holder = instanceId === undefined ? undefined : staticMember(group, instanceId)
@@ -138,33 +138,33 @@ export function takePlace(
       draft.replaceMember(holder, memberId)
       return undefined
     }
-    return refuse(
+    return reject(
       'UNRELEASED_INSTANCE_ID',
       `Member ${holder.id}, ${holder.clientId} at ${holder.host}, is using instance ID ${holder.instanceId ?? ''}. It must leave first, or its session must expire.`,
     )
   }
   if (group.members.has(memberId) || group.members.size < settings.memberCountMax) return undefined
-  return refuse('GROUP_MAX_SIZE_REACHED', `Group ${group.id} has reached its maximum size.`)
+  return reject('GROUP_MAX_SIZE_REACHED', `Group ${group.id} has reached its maximum size.`)
 }
 
 function findMember(
   { group }: ConsumerDraft,
   { memberId, memberEpoch, instanceId }: ConsumerGroupHeartbeatRequest,
   owned: TopicPartitions | undefined,
-): ConsumerMember | Refusal {
+): ConsumerMember | Rejection {
   const member = group.members.get(memberId)
-  const refusal = refuseStranger(group, { memberId, instanceId })
-  if (member === undefined || refusal !== undefined)
-    return refusal ?? unknownMember(group.id, memberId)
-  return refuseEpoch(member, memberEpoch, owned) ?? member
+  const rejection = validateMember(group, { memberId, instanceId })
+  if (member === undefined || rejection !== undefined)
+    return rejection ?? unknownMember(group.id, memberId)
+  return validateMemberEpoch(member, memberEpoch, owned) ?? member
 }
 
 /** Rejects a request whose member epoch differs from the coordinator's. */
-export function refuseEpoch(
+export function validateMemberEpoch(
   member: MemberProgress & { readonly id: string },
   memberEpoch: number,
   owned: TopicPartitions | undefined,
-): Refusal | undefined {
+): Rejection | undefined {
   // The response with the new epoch may have been lost. Accept the previous epoch if the member owns only partitions
   // that are still assigned to it.
   const isAnswerLost =
@@ -172,31 +172,31 @@ export function refuseEpoch(
     owned !== undefined &&
     without(owned, member.assigned).size === 0
   if (memberEpoch === member.epoch || isAnswerLost) return undefined
-  return refuse(
+  return reject(
     'FENCED_MEMBER_EPOCH',
     `Member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}. It must revoke all its partitions and rejoin.`,
   )
 }
 
 /** Rejects a caller that is not a member, or whose instance ID now belongs to another member. */
-export function refuseStranger(
+export function validateMember(
   group: ConsumerDraft['group'],
   { memberId, instanceId }: { readonly memberId: string; readonly instanceId?: string | undefined },
-): Refusal | undefined {
+): Rejection | undefined {
   const member = group.members.get(memberId)
   if (member !== undefined && (instanceId === undefined || member.instanceId === instanceId)) {
     return undefined
   }
   const holder = instanceId === undefined ? undefined : staticMember(group, instanceId)
   if (holder === undefined) return unknownMember(group.id, memberId)
-  return refuse(
+  return reject(
     'FENCED_INSTANCE_ID',
     `Member ${memberId} is fenced: instance ID ${instanceId ?? ''} now belongs to member ${holder.id}.`,
   )
 }
 
-export function unknownMember(groupId: string, memberId: string): Refusal {
-  return refuse(
+export function unknownMember(groupId: string, memberId: string): Rejection {
+  return reject(
     'UNKNOWN_MEMBER_ID',
     `Group ${groupId} has no member ${memberId}. Rejoin the group.`,
   )
@@ -233,11 +233,11 @@ function changedMetadata(
 function leave(
   draft: ConsumerDraft,
   { memberId, memberEpoch, instanceId }: ConsumerGroupHeartbeatRequest,
-): Refusal | undefined {
+): Rejection | undefined {
   const { group } = draft
   const member = group.members.get(memberId)
-  const refusal = refuseStranger(group, { memberId, instanceId })
-  if (member === undefined || refusal !== undefined) return refusal
+  const rejection = validateMember(group, { memberId, instanceId })
+  if (member === undefined || rejection !== undefined) return rejection
   if (memberEpoch === leavingEpoch) draft.removeMember(memberId)
   else {
     const { assigned, epoch: previousEpoch } = member

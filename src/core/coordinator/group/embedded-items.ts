@@ -3,7 +3,7 @@
  * decoder, but the authorizer and the coordinator decode them later.
  */
 import { MalformedBytesError } from '../../../base/bytes.ts'
-import { type Refusal, refuse } from '../../api/error-code.ts'
+import { type Rejection, reject } from '../../api/error-code.ts'
 import { ItemCounter, requestItemCountMax, TooManyItemsError } from '../../api/request-limits.ts'
 import { codecOf } from '../../wire/codecs.ts'
 import { WireReader } from '../../wire/reader.ts'
@@ -19,7 +19,7 @@ export const embeddedItemCountMax = 4 * requestItemCountMax
 export function rejectEmbeddedItems(
   schema: Schema,
   encoded: readonly Uint8Array[],
-): Refusal | undefined {
+): Rejection | undefined {
   // An item takes at least one byte.
   if (encoded.reduce((sum, { length }) => sum + length, 0) <= embeddedItemCountMax) return undefined
   const items = new ItemCounter(embeddedItemCountMax)
@@ -33,7 +33,7 @@ export function rejectEmbeddedItems(
       if (!(cause instanceof MalformedBytesError)) throw cause
       if (!(cause instanceof TooManyItemsError)) continue // The bytes are not in the consumer protocol.
       const message = `The subscriptions or assignments name more than ${embeddedItemCountMax} topics and partitions: use several groups.`
-      return refuse('INVALID_REQUEST', message)
+      return reject('INVALID_REQUEST', message)
     }
   }
   return undefined

@@ -5,7 +5,7 @@
 import { fitsKafkaString, stringBytesMax } from '../../api/request-limits.ts'
 import { type AgeOf } from '../../../base/ages.ts'
 import { type Offset, type PartitionIndex, type TopicId } from '../../../base/id.ts'
-import { type ItemError, type Refusal, refuse } from '../../api/error-code.ts'
+import { type ItemError, type Rejection, reject } from '../../api/error-code.ts'
 import {
   type CommitOffsetsRequest,
   type CommitOffsetsResponse,
@@ -17,17 +17,17 @@ import {
   type FetchOffsetsResponse,
   type GroupMemberClaim,
 } from '../../api/group-offsets.ts'
-import { refuseStaleMarker } from '../../api/stale-marker.ts'
+import { rejectStaleMarker } from '../../api/stale-marker.ts'
 import { decided } from '../../term/machine.ts'
 import { type ConsumerGroup, ownerOf } from './consumer-group.ts'
 import { type StreamsGroup } from '../streams/streams-group.ts'
 import { consumerProtocolType, readSubscribedTopics } from './consumer-protocol.ts'
-import { refuseStranger, unknownMember } from './consumer-heartbeat.ts'
+import { validateMember, unknownMember } from './consumer-heartbeat.ts'
 import { groupTombstones } from './group-admin.ts'
 import { acceptsMirroredOffset } from './mirror-offsets.ts'
 import { type GroupRecord, type StoredOffset } from './records.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from './view.ts'
-import { refuseSharedName } from '../share/share-decisions.ts'
+import { rejectShareGroupId } from '../share/share-decisions.ts'
 
 /** How long offsets of an unknown topic are kept, in case this broker's metadata is stale. */
 const unknownTopicGraceMs = 600_000
@@ -42,19 +42,19 @@ export function decideCommitOffsets(
   coordinatorEpoch?: number,
 ): GroupDecision<CommitOffsetsResponse> {
   const { groupId, transaction, retentionMs, member, commitNumber } = request
-  if (groupId === '') return refuse('INVALID_GROUP_ID', 'The group ID must not be empty.')
-  const taken = refuseSharedName(view, groupId)
+  if (groupId === '') return reject('INVALID_GROUP_ID', 'The group ID must not be empty.')
+  const taken = rejectShareGroupId(view, groupId)
   if (taken !== undefined) return taken
-  const overtaken = refuseOvertaken(view, request)
+  const overtaken = rejectOvertaken(view, request)
   if (overtaken !== undefined) return overtaken
-  const refusal = refuseMember(view, request)
-  if (refusal !== undefined) return refusal
+  const rejection = validateCommitter(view, request)
+  if (rejection !== undefined) return rejection
   const records: GroupRecord[] = []
   const partitions = request.partitions.map((item) => {
     const { topicId, partition, offset, leaderEpoch, metadata, isFromStart } = item
     const topic = view.topics.byId(topicId)
     const error =
-      refuseItem(view, item, topic?.partitions.length) ?? refuseOwner(view, request, item)
+      validatePartition(view, item, topic?.partitions.length) ?? validateOwner(view, request, item)
     if (topic === undefined || error !== undefined) {
       return { topicId, partition, error: error ?? unknownTopic(topicId) }
     }
@@ -106,14 +106,14 @@ export interface TransactionEnd {
 }
 
 /** Rejects a transaction coordinator's marker if a newer coordinator has verified the producer's pending offsets. */
-export function refuseStaleEnd(
+export function rejectStaleEnd(
   { groups, settings, timeMs }: GroupsView,
   end: TransactionEnd & { readonly coordinatorEpoch: number },
-): Refusal | undefined {
+): Rejection | undefined {
   for (const { coordinatorEpoch = 0, value } of groups.pendingOf(end.producerId)) {
     const seen = { coordinatorEpoch, ageMs: timeMs - (value?.committedAtMs ?? timeMs) }
-    const refusal = refuseStaleMarker(end, seen, settings.transactionTimeoutMsMax)
-    if (refusal !== undefined) return refusal
+    const rejection = rejectStaleMarker(end, seen, settings.transactionTimeoutMsMax)
+    if (rejection !== undefined) return rejection
   }
   return undefined
 }
@@ -143,7 +143,7 @@ export function decideEndOffsets(
 
 type CommitItem = CommitOffsetsRequest['partitions'][number]
 
-function refuseItem(
+function validatePartition(
   { settings }: GroupsView,
   { topicId, partition, metadata }: CommitItem,
   partitionCount: number | undefined,
@@ -163,7 +163,7 @@ function refuseItem(
 }
 
 /** Rejects a commit for a partition that another member owns, because it could rewind the group's offset. */
-function refuseOwner(
+function validateOwner(
   { groups }: GroupsView,
   { groupId, member, transaction }: CommitOffsetsRequest,
   { topicId, partition }: CommitItem,
@@ -199,10 +199,10 @@ function mirrorVerdict(
  * Rejects a commit that a newer commit from the same member has overtaken, because it would undo a seek or later
  * progress. Transactional offsets are exempt: they take effect when the transaction ends.
  */
-function refuseOvertaken(
+function rejectOvertaken(
   { groups, topics }: GroupsView,
   { groupId, member, commitNumber, transaction, partitions }: CommitOffsetsRequest,
-): Refusal | undefined {
+): Rejection | undefined {
   if (member === undefined || commitNumber === undefined || transaction !== undefined)
     return undefined
   const isOvertaken = partitions.some(({ topicId, partition }) => {
@@ -210,7 +210,7 @@ function refuseOvertaken(
     return source?.memberId === member.memberId && commitNumber < source.commitNumber
   })
   return isOvertaken
-    ? refuse('STALE_MEMBER_EPOCH', 'The member has sent a newer commit.')
+    ? reject('STALE_MEMBER_EPOCH', 'The member has sent a newer commit.')
     : undefined
 }
 
@@ -231,31 +231,32 @@ function unknownTopic(topicId: string): ItemError {
  * Rejects a caller that may not commit for the group. A transactional producer need not identify a member, because
  * requests from old clients have no field for it.
  */
-function refuseMember(
+function validateCommitter(
   { groups, classic, nowMs }: GroupsView,
   { groupId, member: claim, transaction }: CommitOffsetsRequest,
-): Refusal | undefined {
+): Rejection | undefined {
   const isTransactional = transaction !== undefined
   if (claim === undefined && isTransactional) return undefined
   const served = classic.get(groupId)
-  if (served !== undefined) return served.refuseCommit(claim, isTransactional, nowMs)
+  if (served !== undefined) return served.validateCommit(claim, isTransactional, nowMs)
   const group = groups.group(groupId)
-  if (group?.type === 'consumer' || group?.type === 'streams') return refuseCaller(group, claim)
+  if (group?.type === 'consumer' || group?.type === 'streams')
+    return validateMemberClaim(group, claim)
   if (claim === undefined) return undefined
-  return refuse('UNKNOWN_MEMBER_ID', `Group ${groupId} has no member ${claim.memberId}.`)
+  return reject('UNKNOWN_MEMBER_ID', `Group ${groupId} has no member ${claim.memberId}.`)
 }
 
 /**
  * Rejects a caller that is not a member or has the wrong member epoch. A caller that identifies no member is rejected
  * unless the group is empty.
  */
-function refuseCaller(
+function validateMemberClaim(
   group: ConsumerGroup | StreamsGroup,
   claim: GroupMemberClaim | undefined,
-): Refusal | undefined {
+): Rejection | undefined {
   if (claim === undefined) {
     if (group.members.size === 0) return undefined
-    return refuse(
+    return reject(
       'UNKNOWN_MEMBER_ID',
       `Group ${group.id} is active, so only its members can commit offsets. Stop them first.`,
     )
@@ -264,13 +265,13 @@ function refuseCaller(
   const member = group.members.get(memberId)
   const stranger =
     group.type === 'consumer'
-      ? refuseStranger(group, claim)
+      ? validateMember(group, claim)
       : member === undefined
         ? unknownMember(group.id, memberId)
         : undefined
   if (stranger !== undefined || member?.epoch === memberEpoch) return stranger
   const isClassic = member !== undefined && 'classic' in member && member.classic !== undefined
-  return refuse(
+  return reject(
     isClassic ? 'ILLEGAL_GENERATION' : 'STALE_MEMBER_EPOCH',
     `Member ${memberId} is at epoch ${member?.epoch ?? 0}, not ${memberEpoch}.`,
   )
@@ -286,11 +287,11 @@ export function decideFetchOffsets(
 ): GroupDecision<FetchOffsetsResponse> {
   const { groupId, member } = request
   const group = view.groups.group(groupId)
-  const refusal =
+  const rejection =
     member !== undefined && (group?.type === 'consumer' || group?.type === 'streams')
-      ? refuseCaller(group, member)
+      ? validateMemberClaim(group, member)
       : undefined
-  if (refusal !== undefined) return refusal
+  if (rejection !== undefined) return rejection
   const partitions =
     request.partitions === 'all'
       ? allOffsets(view, request)
@@ -385,11 +386,11 @@ export function decideDeleteOffsets(
   { groupId, partitions: items }: DeleteOffsetsRequest,
 ): GroupDecision<DeleteOffsetsResponse> {
   if (!view.groups.has(groupId)) {
-    return refuse('GROUP_ID_NOT_FOUND', `There is no group ${groupId}.`)
+    return reject('GROUP_ID_NOT_FOUND', `There is no group ${groupId}.`)
   }
   const read = topicsRead(view, groupId)
   if (read === undefined) {
-    return refuse(
+    return reject(
       'NON_EMPTY_GROUP',
       `Group ${groupId} has active members whose subscriptions are unknown. Stop them first.`,
     )

@@ -5,7 +5,7 @@
 import { utf8 } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { topicId, type TopicId } from '../../../base/id.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { type MetadataImage, type TopicImage } from '../../metadata/image/image.ts'
 import { type MemberMetadata } from './records.ts'
 import { parseTopicPattern } from '../../../base/topic-pattern.ts'
@@ -20,11 +20,11 @@ type Asker = Pick<Subscription, 'principal' | 'host'>
 
 /** The permissions of one principal at one address. The object keeps its identity until those permissions change. */
 interface Reader {
-  readonly refusalAt: (operation: 'read', id: TopicId) => object | undefined
-  readonly refusal: (
+  readonly denialByTopicId: (operation: 'read', id: TopicId) => object | undefined
+  readonly denial: (
     operation: 'read',
     topic: { readonly type: 'topic'; readonly name: string },
-  ) => Refusal | undefined
+  ) => Rejection | undefined
 }
 
 /** The part of `core/access/authorizer.ts` that groups need. */
@@ -80,22 +80,22 @@ export class Topics {
   }
 
   /** Denies a client that may not read one of these topics, whether or not the topic exists. */
-  refuseNames(asker: Asker, names: readonly string[]): Refusal | undefined {
+  authorizeNames(asker: Asker, names: readonly string[]): Rejection | undefined {
     const reader = this.#readerOf(asker)
     return names
-      .map((name) => reader?.refusal('read', { type: 'topic', name }))
-      .find((refusal) => refusal !== undefined)
+      .map((name) => reader?.denial('read', { type: 'topic', name }))
+      .find((rejection) => rejection !== undefined)
   }
 
   /**
    * Denies a client that may not read every topic that a pattern matches. The error names no topic, because the client
    * may not be allowed to know of it.
    */
-  refusePattern(asker: Asker, topicPattern: string): Refusal | undefined {
+  authorizePattern(asker: Asker, topicPattern: string): Rejection | undefined {
     const readable = this.#matchingFor({ ...asker, topicPattern })
     if (readable.length === this.#matching(topicPattern).length) return undefined
     const message = `${asker.principal ?? ''} is not authorized to read every topic that ${topicPattern} matches. Narrow the pattern, or add the ACLs.`
-    return refuse('TOPIC_AUTHORIZATION_FAILED', message)
+    return reject('TOPIC_AUTHORIZATION_FAILED', message)
   }
 
   /** Returns the partition count, by topic ID, of every topic to which a member of the group subscribes. */
@@ -143,7 +143,8 @@ export class Topics {
     const known = this.#readable.get(reader) ?? new Map<string, readonly TopicId[]>()
     this.#readable.set(reader, known)
     const ids =
-      known.get(topicPattern) ?? all.filter((id) => reader.refusalAt('read', id) === undefined)
+      known.get(topicPattern) ??
+      all.filter((id) => reader.denialByTopicId('read', id) === undefined)
     known.set(topicPattern, ids)
     return ids
   }

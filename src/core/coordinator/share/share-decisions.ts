@@ -10,7 +10,7 @@ import {
   type ListedGroup,
   type TopicPartitionList,
 } from '../../api/consumer-groups.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   type ShareGroupHeartbeatRequest,
   type ShareGroupHeartbeatResponse,
@@ -39,8 +39,8 @@ export function decideShareGroupHeartbeat(
   if ('code' in group) return group
   const memberId = request.memberId === '' ? caller.newMemberId : request.memberId
   const before = group.members.get(memberId)
-  const refusal = refuseHeartbeat(view, request, { group, before })
-  if (refusal !== undefined) return refusal
+  const rejection = validateHeartbeat(view, request, { group, before })
+  if (rejection !== undefined) return rejection
   if (memberEpoch === leavingEpoch) {
     const records = recordsOfShareRemoval(view, group, memberId)
     return decided(records, { memberId, memberEpoch, heartbeatIntervalMs })
@@ -57,22 +57,22 @@ export function decideShareGroupHeartbeat(
   return decided(records, { memberId, memberEpoch: epoch, heartbeatIntervalMs, ...assignment })
 }
 
-function refuseHeartbeat(
+function validateHeartbeat(
   { settings }: GroupsView,
   { groupId, memberId, memberEpoch, topicNames }: ShareGroupHeartbeatRequest,
   { group, before }: { readonly group: ShareGroup; readonly before: ShareMember | undefined },
-): Refusal | undefined {
+): Rejection | undefined {
   if (memberEpoch < leavingEpoch)
-    return refuse('INVALID_REQUEST', `Member epoch ${memberEpoch} is invalid.`)
+    return reject('INVALID_REQUEST', `Member epoch ${memberEpoch} is invalid.`)
   if (memberEpoch !== joiningEpoch) {
     if (before === undefined) return unknownMember(groupId, memberId)
     if (memberEpoch <= group.epoch) return undefined
-    return refuse('FENCED_MEMBER_EPOCH', `Group ${groupId} never had epoch ${memberEpoch}.`)
+    return reject('FENCED_MEMBER_EPOCH', `Group ${groupId} never had epoch ${memberEpoch}.`)
   }
   if (topicNames === undefined || topicNames.length === 0)
-    return refuse('INVALID_REQUEST', 'A joining member must subscribe to topics.')
+    return reject('INVALID_REQUEST', 'A joining member must subscribe to topics.')
   if (before !== undefined || group.members.size < settings.memberCountMax) return undefined
-  return refuse('GROUP_MAX_SIZE_REACHED', `Group ${groupId} has reached its maximum size.`)
+  return reject('GROUP_MAX_SIZE_REACHED', `Group ${groupId} has reached its maximum size.`)
 }
 
 export function recordsOfShareRemoval(
@@ -110,9 +110,9 @@ export function decideShareGroupIsEmpty(
   const group = shareGroupOf(view, groupId)
   if ('code' in group) return group
   if (group.members.size > 0)
-    return refuse('NON_EMPTY_GROUP', `Group ${groupId} has members: stop them first.`)
+    return reject('NON_EMPTY_GROUP', `Group ${groupId} has members: stop them first.`)
   if (hasGroup(view, groupId)) return decided([], undefined)
-  if (!makesIt) return refuse('GROUP_ID_NOT_FOUND', `There is no group ${groupId}.`)
+  if (!makesIt) return reject('GROUP_ID_NOT_FOUND', `There is no group ${groupId}.`)
   return decided([{ type: 'share-group', groupId, value: { epoch: 1, topicsHash: 0 } }], undefined)
 }
 
@@ -120,22 +120,22 @@ export function decideShareGroupIsEmpty(
  * Returns the share group with this ID, a new one if the ID is unused, or a rejection if a group of another type has
  * it.
  */
-function shareGroupOf(view: GroupsView, groupId: string): ShareGroup | Refusal {
+function shareGroupOf(view: GroupsView, groupId: string): ShareGroup | Rejection {
   const group = view.groups.group(groupId)
   if (group?.type === 'share') return group
   if (!hasGroup(view, groupId)) return newShareGroup(groupId)
   const message = `Group ${groupId} exists and is not a share group. Use another group ID, or run: sluice group delete ${groupId}`
-  return refuse('GROUP_ID_NOT_FOUND', message)
+  return reject('GROUP_ID_NOT_FOUND', message)
 }
 
 /** Rejects a consumer, a Streams application or an offset commit that uses the ID of a share group. */
-export function refuseSharedName(
+export function rejectShareGroupId(
   { groups }: Pick<GroupsView, 'groups'>,
   groupId: string,
-): Refusal | undefined {
+): Rejection | undefined {
   if (groups.group(groupId)?.type !== 'share') return undefined
   const message = `Group ${groupId} is a share group, which only queue workers can use. Use another group ID, or run: sluice group delete ${groupId}`
-  return refuse('INCONSISTENT_GROUP_PROTOCOL', message)
+  return reject('INCONSISTENT_GROUP_PROTOCOL', message)
 }
 
 function assignmentOf(topics: Topics, names: readonly string[]): readonly TopicPartitionList[] {

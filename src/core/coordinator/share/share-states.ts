@@ -19,7 +19,7 @@ import {
   topicId,
   type TopicId,
 } from '../../../base/id.ts'
-import { type ItemError, refuse } from '../../api/error-code.ts'
+import { type ItemError, reject } from '../../api/error-code.ts'
 import {
   type ClaimShareStateRequest,
   type ClaimShareStateResponse,
@@ -86,7 +86,7 @@ export class ShareStates implements Machine<ShareStateRecord> {
 
   decideClaim(request: ClaimShareStateRequest): StateDecision<ClaimShareStateResponse> {
     const { groupId, claimId } = request
-    if (claimId === '') return refuse('INVALID_REQUEST', 'The claim ID is missing.')
+    if (claimId === '') return reject('INVALID_REQUEST', 'The claim ID is missing.')
     const records: ShareStateRecord[] = []
     let counts: ReadonlyMap<TopicId, number> | undefined
     const firstCountOf = (id: TopicId): number | undefined =>
@@ -108,7 +108,7 @@ export class ShareStates implements Machine<ShareStateRecord> {
   decideSave(request: SaveShareStateRequest): StateDecision<SaveShareStateResponse> {
     const { groupId } = request
     if (!request.partitions.every(({ state }) => isState(state)))
-      return refuse('INVALID_REQUEST', 'The share group state cannot be decoded.')
+      return reject('INVALID_REQUEST', 'The share group state cannot be decoded.')
     const records: ShareStateRecord[] = []
     const partitions = request.partitions.map(({ claimId, sequence, state, ...place }) => {
       const stored = this.#find(groupId, place)

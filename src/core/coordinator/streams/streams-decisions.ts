@@ -3,7 +3,7 @@
  * tasks, receive assignments and leave.
  */
 import { joiningEpoch, pausingEpoch } from '../../api/consumer-groups.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import {
   type StreamsGroupHeartbeatRequest,
   type StreamsGroupHeartbeatResponse,
@@ -12,7 +12,7 @@ import {
 } from '../../api/streams-groups.ts'
 import { decided } from '../../term/machine.ts'
 import { type TopicPartitions } from '../assignor/assignor.ts'
-import { type Caller, refuseEpoch, unknownMember } from '../group/consumer-heartbeat.ts'
+import { type Caller, validateMemberEpoch, unknownMember } from '../group/consumer-heartbeat.ts'
 import { groupTombstones } from '../group/group-admin.ts'
 import { areSame, noPartitions } from '../group/topic-partitions.ts'
 import { type GroupDecision, type GroupsView, hasMembers } from '../group/view.ts'
@@ -21,7 +21,7 @@ import { type StreamsMetadata, type StreamsRecord } from './records.ts'
 import { recoveryLagMax, StreamsDraft } from './streams-draft.ts'
 import { newStreamsGroup, type StreamsGroup, type StreamsMember } from './streams-group.ts'
 import { fromTaskSets, toTaskSets } from './tasks.ts'
-import { refuseSharedName } from '../share/share-decisions.ts'
+import { rejectShareGroupId } from '../share/share-decisions.ts'
 
 /** The first heartbeat creates the group. It can replace a group of another type only if that group is empty. */
 export function decideStreamsGroupHeartbeat(
@@ -30,14 +30,14 @@ export function decideStreamsGroupHeartbeat(
   caller: Omit<Caller, 'newMemberId'>,
 ): GroupDecision<StreamsGroupHeartbeatResponse> {
   const { groupId, memberId, memberEpoch } = request
-  const refusal = refuseRequest(request) ?? refuseSharedName(view, groupId)
-  if (refusal !== undefined) return refusal
+  const rejection = validateRequest(request) ?? rejectShareGroupId(view, groupId)
+  if (rejection !== undefined) return rejection
   const group = view.groups.group(groupId)
   const before = group?.type === 'streams' ? group.members.get(memberId) : undefined
   if (before === undefined && memberEpoch !== joiningEpoch) return unknownMember(groupId, memberId)
   if (group?.type !== 'streams' && hasMembers(view, groupId)) {
     const message = `Group ${groupId} has members that do not use the streams protocol. Stop all of them first.`
-    return refuse('INCONSISTENT_GROUP_PROTOCOL', message)
+    return reject('INCONSISTENT_GROUP_PROTOCOL', message)
   }
   const draft = new StreamsDraft(group?.type === 'streams' ? group : newStreamsGroup(groupId), view)
   if (memberEpoch < 0) {
@@ -51,7 +51,7 @@ export function decideStreamsGroupHeartbeat(
       ...sourcePatterns,
       ...copartitionGroups.flatMap(({ patterns }) => patterns),
     ])
-    .map((pattern) => view.topics.refusePattern(caller, pattern))
+    .map((pattern) => view.topics.authorizePattern(caller, pattern))
     .find((each) => each !== undefined)
   if (lack !== undefined) return lack
   const heard = hear(draft, before, { view, request, caller })
@@ -81,12 +81,12 @@ function hear(
     readonly request: StreamsGroupHeartbeatRequest
     readonly caller: Pick<Caller, 'clientId' | 'host'>
   },
-): StreamsGroupHeartbeatResponse | Refusal {
+): StreamsGroupHeartbeatResponse | Rejection {
   const { view, request, caller } = told
   const { memberId, memberEpoch, topology } = request
   const owned = request.owned === undefined ? undefined : fromTaskSets(request.owned)
-  const refusal = refuseMember(draft, before, { request, owned, ...view.settings })
-  if (refusal !== undefined) return refusal
+  const rejection = validateMembership(draft, before, { request, owned, ...view.settings })
+  if (rejection !== undefined) return rejection
   const isAlone = draft.group.members.size === (before === undefined ? 0 : 1)
   const isNewest = (topology?.epoch ?? 0) >= (draft.group.topology?.epoch ?? 0)
   if (topology !== undefined && (isAlone || isNewest)) draft.setTopology(topology)
@@ -110,10 +110,10 @@ function hear(
   }
 }
 
-function refuseRequest(request: StreamsGroupHeartbeatRequest): Refusal | undefined {
+function validateRequest(request: StreamsGroupHeartbeatRequest): Rejection | undefined {
   const { groupId, memberId, memberEpoch, rebalanceTimeoutMs, topology, owned } = request
-  const invalid = (message: string): Refusal => refuse('INVALID_REQUEST', message)
-  if (groupId === '') return refuse('INVALID_GROUP_ID', 'The group ID must not be empty.')
+  const invalid = (message: string): Rejection => reject('INVALID_REQUEST', message)
+  if (groupId === '') return reject('INVALID_GROUP_ID', 'The group ID must not be empty.')
   if (memberEpoch < pausingEpoch) return invalid(`Member epoch ${memberEpoch} is invalid.`)
   if (memberId === '') return invalid('The member ID is missing.')
   if (memberEpoch !== joiningEpoch) return undefined
@@ -125,7 +125,7 @@ function refuseRequest(request: StreamsGroupHeartbeatRequest): Refusal | undefin
   return invalid('A joining member must not own tasks. Revoke them first.')
 }
 
-function refuseMember(
+function validateMembership(
   { group }: StreamsDraft,
   before: StreamsMember | undefined,
   asked: {
@@ -133,21 +133,21 @@ function refuseMember(
     readonly owned: TopicPartitions | undefined
     readonly memberCountMax: number
   },
-): Refusal | undefined {
+): Rejection | undefined {
   const { request, owned, memberCountMax } = asked
   const { memberEpoch, topology } = request
   if (before !== undefined && memberEpoch !== joiningEpoch) {
-    const refusal = refuseEpoch(before, memberEpoch, owned)
-    if (refusal !== undefined) return refusal
+    const rejection = validateMemberEpoch(before, memberEpoch, owned)
+    if (rejection !== undefined) return rejection
   }
   if (before === undefined && group.members.size >= memberCountMax) {
-    return refuse('GROUP_MAX_SIZE_REACHED', `Group ${group.id} has reached its maximum size.`)
+    return reject('GROUP_MAX_SIZE_REACHED', `Group ${group.id} has reached its maximum size.`)
   }
   const otherCount = group.members.size - (before === undefined ? 0 : 1)
   if (topology === undefined || group.topology === undefined || otherCount === 0) return undefined
   if (tasksText(topology) === tasksText(group.topology)) return undefined
   const message = `The members of group ${group.id} run a different topology that reads other topics. Stop them first, or use another application ID.`
-  return refuse('INVALID_REQUEST', message)
+  return reject('INVALID_REQUEST', message)
 }
 
 /**

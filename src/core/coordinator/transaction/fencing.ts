@@ -6,7 +6,7 @@
  * Invariant: once the InitProducerId of a newer instance is in the log, no older instance gets an epoch. See KIP-360
  * and KIP-588.
  */
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { type ProducerIdentity } from '../../api/producer-ids.ts'
 import { type TransactionOf } from '../../api/transactions.ts'
 import { type Transaction } from './transaction.ts'
@@ -30,12 +30,12 @@ export function isAbortedByCoordinator({ state, hasNewEpoch, raisesEpoch }: Tran
 }
 
 /** Rejects a request with an old epoch, and says whether its producer can recover. */
-export function refuseFenced(from: TransactionOf, known: Transaction): Refusal {
+export function rejectFenced(from: TransactionOf, known: Transaction): Rejection {
   const { transactionalId: id } = from
   const message = !isCurrentInstance(from, known)
     ? `Another producer has “${id}” now, in epoch ${known.producerEpoch}, so this one is fenced permanently. Close it. Producers that run at the same time need different transactional IDs.`
     : isAbortedByCoordinator(known)
       ? `The open transaction of “${id}” was aborted: it took longer than its ${known.timeoutMs} ms, or an operator aborted it. The producer can start a new transaction. For the cause, run: sluice why transaction ${id}`
       : `The transaction of “${id}” in epoch ${from.producerEpoch} has already ended. The producer can start a new transaction.`
-  return refuse('PRODUCER_FENCED', message)
+  return reject('PRODUCER_FENCED', message)
 }

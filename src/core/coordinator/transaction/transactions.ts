@@ -17,7 +17,7 @@
  * KIP-588 and KIP-890.
  */
 import { type AgeOf } from '../../../base/ages.ts'
-import { refuse, type Refusal } from '../../api/error-code.ts'
+import { reject, type Rejection } from '../../api/error-code.ts'
 import { producerEpochMax, type ProducerIdentity } from '../../api/producer-ids.ts'
 import {
   type AddPartitionsToTransactionRequest,
@@ -28,7 +28,7 @@ import {
   type TransactionOf,
 } from '../../api/transactions.ts'
 import { decided, type Decision, type Machine } from '../../term/machine.ts'
-import { isAbortedByCoordinator, isCurrentInstance, isSame, refuseFenced } from './fencing.ts'
+import { isAbortedByCoordinator, isCurrentInstance, isSame, rejectFenced } from './fencing.ts'
 import {
   isEnding,
   isOpen,
@@ -96,7 +96,7 @@ export class Transactions implements Machine<TransactionRecord> {
     const known = this.#transactions.get(transactionalId)
     if (known === undefined) return grant({ producerId: newProducerId, producerEpoch: 0 })
     if (current !== undefined && !isCurrentInstance(current, known))
-      return refuseFenced({ transactionalId, ...current }, known)
+      return rejectFenced({ transactionalId, ...current }, known)
     const isRetry =
       current === undefined
         ? incarnationId !== undefined && incarnationId === known.incarnationId
@@ -130,7 +130,7 @@ export class Transactions implements Machine<TransactionRecord> {
     if (merged === undefined && isOngoing) return decided([], {})
     if (request.verifyOnly === true) {
       const message = `The transaction of “${transactionalId}” does not have these partitions: it may have ended.`
-      return refuse('INVALID_TXN_STATE', message)
+      return reject('INVALID_TXN_STATE', message)
     }
     const value: Transaction = {
       ...known,
@@ -169,7 +169,7 @@ export class Transactions implements Machine<TransactionRecord> {
     if (!known.raisesEpoch && isDone) return decided([], identityOf(known))
     if (!known.raisesEpoch && isUnderWay) return stillEnding(transactionalId)
     const message = `“${transactionalId}” has no open transaction to ${isCommit ? 'commit' : 'abort'}: it is ${known.state}.`
-    return refuse('INVALID_TXN_STATE', message)
+    return reject('INVALID_TXN_STATE', message)
   }
 
   /**
@@ -288,7 +288,7 @@ export class Transactions implements Machine<TransactionRecord> {
     return [...this.#transactions.keys()].flatMap((id) => this.describe(id) ?? [])
   }
 
-  #find(from: TransactionOf): { readonly ok: true; readonly value: Transaction } | Refusal {
+  #find(from: TransactionOf): { readonly ok: true; readonly value: Transaction } | Rejection {
     const { transactionalId } = from
     const known = this.#transactions.get(transactionalId)
     if (known?.nextProducerId === from.producerId) return stillEnding(transactionalId)
@@ -297,9 +297,9 @@ export class Transactions implements Machine<TransactionRecord> {
       (known.producerId !== from.producerId && !isOfPrevious(from, known))
     ) {
       const message = `Producer ID ${from.producerId} does not belong to “${transactionalId}”, which may have expired (transactional.id.expiration.ms). The producer needs a new ID from InitProducerId.`
-      return refuse('INVALID_PRODUCER_ID_MAPPING', message)
+      return reject('INVALID_PRODUCER_ID_MAPPING', message)
     }
-    return isSame(from, known) ? { ok: true, value: known } : refuseFenced(from, known)
+    return isSame(from, known) ? { ok: true, value: known } : rejectFenced(from, known)
   }
 
   /** Returns the original response if the request is a retry of an EndTxn that bumped the epoch. */
@@ -399,7 +399,7 @@ function isOfPrevious(from: ProducerIdentity, known: Transaction): boolean {
   return known.previousProducerId === from.producerId && from.producerEpoch === producerEpochMax - 1
 }
 
-function stillEnding(transactionalId: string): Refusal {
+function stillEnding(transactionalId: string): Rejection {
   const message = `The last transaction of “${transactionalId}” is still being ended: try again shortly.`
-  return refuse('CONCURRENT_TRANSACTIONS', message)
+  return reject('CONCURRENT_TRANSACTIONS', message)
 }

@@ -49,7 +49,7 @@ export class Candidate implements Role {
     return undefined
   }
 
-  unanswered(requestId: number, _isRefused: boolean, nowMs: number): Next {
+  unanswered(requestId: number, _isRejected: boolean, nowMs: number): Next {
     this.#round.unanswered(requestId, nowMs)
     return undefined
   }

@@ -14,8 +14,8 @@ import { type KnownLeader, type QuorumState } from '../quorum-state.ts'
 import { type Next, type Role } from './role.ts'
 
 /** This many refused connections, this far apart, are evidence that the leader's process is gone. */
-const refusedCountMax = 2
-const refusedPauseMs = 100
+const connectFailureCountMax = 2
+const reconnectPauseMs = 100
 
 export class Follower implements Role {
   readonly name = 'follower'
@@ -30,7 +30,7 @@ export class Follower implements Role {
   #snapshot: SnapshotId | undefined
   #fetchAtMs = -Infinity
   #failureCount = 0
-  #refusedCount = 0
+  #connectFailureCount = 0
   #hasFetched = false
 
   constructor(state: QuorumState, nowMs: number, leader: KnownLeader) {
@@ -64,28 +64,28 @@ export class Follower implements Role {
     if (response.api !== 'quorum-fetch' && response.api !== 'fetch-snapshot') return undefined
     this.#requestId = undefined
     if (response.api === 'fetch-snapshot') this.#takePiece(response)
-    if (response.error !== undefined) return this.#refused(response.error, nowMs)
+    if (response.error !== undefined) return this.#handleError(response.error, nowMs)
     if (response.api === 'quorum-fetch') this.#take(response)
     this.#state.patience.heldFor(nowMs - this.#sinceMs)
     this.#silentAtMs = nowMs + this.#timeoutMs()
     this.#failureCount = 0
-    this.#refusedCount = 0
+    this.#connectFailureCount = 0
     this.#hasFetched = true
     return undefined
   }
 
-  unanswered(requestId: number, isRefused: boolean, nowMs: number): Next {
+  unanswered(requestId: number, isRejected: boolean, nowMs: number): Next {
     if (requestId !== this.#requestId) return undefined
     this.#requestId = undefined
     this.#failureCount += 1
-    if (!isRefused) {
+    if (!isRejected) {
       // Retry the first failure immediately: if the leader was killed, the refused connection reveals that quickly.
       this.#fetchAtMs = this.#failureCount === 1 ? nowMs : nowMs + this.#state.times().retryMs
       return undefined
     }
-    this.#refusedCount += 1
-    this.#fetchAtMs = nowMs + refusedPauseMs
-    if (this.#refusedCount < refusedCountMax) return undefined
+    this.#connectFailureCount += 1
+    this.#fetchAtMs = nowMs + reconnectPauseMs
+    if (this.#connectFailureCount < connectFailureCountMax) return undefined
     this.#state.leaderIsGone()
     const spreadMs = this.#state.times().electionTimeoutMs / 5
     return { to: 'unattached', electionAtMs: nowMs + this.#state.jitterMs(0, spreadMs) }
@@ -96,7 +96,7 @@ export class Follower implements Role {
    * fetch, and after the leader has refused a connection.
    */
   grantsPreVote(): boolean {
-    return !this.#hasFetched || this.#refusedCount > 0
+    return !this.#hasFetched || this.#connectFailureCount > 0
   }
 
   /** Whether the leader has responded successfully since this node started following it. */
@@ -170,7 +170,7 @@ export class Follower implements Role {
     this.#state.install(loaded)
   }
 
-  #refused(error: ErrorCode, nowMs: number): Next {
+  #handleError(error: ErrorCode, nowMs: number): Next {
     // The next fetch response will name the snapshot to download, if one is still needed.
     this.#snapshot = undefined
     if (error === 'NOT_LEADER_OR_FOLLOWER') {

@@ -12,7 +12,7 @@
 import { assert } from '../../../base/assert.ts'
 import { offset, type Offset } from '../../../base/id.ts'
 import { type Endpoint } from '../../api/endpoint.ts'
-import { refuse, type Outcome } from '../../api/error-code.ts'
+import { reject, type Outcome } from '../../api/error-code.ts'
 import {
   type FetchSnapshotRequest,
   type QuorumFetchRequest,
@@ -115,7 +115,7 @@ export class Leader implements Role {
   }
 
   /** BeginQuorumEpoch is resent, whether or not it got a response, unless the voter fetches in the meantime. */
-  unanswered(requestId: number, _isRefused: boolean, nowMs: number): Next {
+  unanswered(requestId: number, _isRejected: boolean, nowMs: number): Next {
     const one = this.#announcements.find((candidate) => candidate.requestId === requestId)
     if (one === undefined) return undefined
     one.requestId = undefined
@@ -208,7 +208,7 @@ export class Leader implements Role {
     if (this.#change !== undefined) {
       const message =
         'The leader changed before the voter change was committed, so its outcome is unknown. To check, run: sluice quorum status'
-      this.#state.answerChange(this.#change.requestId, refuse('UNKNOWN_OUTCOME', message))
+      this.#state.answerChange(this.#change.requestId, reject('UNKNOWN_OUTCOME', message))
     }
     for (const { requestId } of this.#parked.takeAll()) {
       this.#state.answer({
@@ -252,7 +252,7 @@ export class Leader implements Role {
       const message = isActive
         ? 'Another voter change is not committed yet. Retry shortly.'
         : 'The quorum leader was just elected. Retry shortly.'
-      return refuse('OPERATION_NOT_ATTEMPTED', message)
+      return reject('OPERATION_NOT_ATTEMPTED', message)
     }
     const { local } = this.#state
     const sinceMs = nowMs - this.#silentMsMax()

@@ -43,7 +43,7 @@ export class Prospective implements Role {
     return undefined
   }
 
-  unanswered(requestId: number, _isRefused: boolean, nowMs: number): Next {
+  unanswered(requestId: number, _isRejected: boolean, nowMs: number): Next {
     this.#round.unanswered(requestId, nowMs)
     return undefined
   }

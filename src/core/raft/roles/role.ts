@@ -46,7 +46,7 @@ export interface Role {
   /** Handles the response to one of the role's own requests, and ignores any other. */
   readonly answered: (requestId: number, response: RaftResponse, nowMs: number) => Next
   /** Handles a request that failed without a response. */
-  readonly unanswered: (requestId: number, isRefused: boolean, nowMs: number) => Next
+  readonly unanswered: (requestId: number, isRejected: boolean, nowMs: number) => Next
   /** Whether to grant a pre-vote to an up-to-date candidate. False while the node believes that a leader is alive. */
   readonly grantsPreVote: () => boolean
 }

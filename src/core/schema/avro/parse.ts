@@ -97,7 +97,7 @@ class AvroParser {
     const branches = items.map((item) => this.#type(item, place))
     if (branches.some(({ type }) => type === 'union'))
       throw wrong(place, 'has a union that directly contains another union')
-    refuseTwice(branches.map(branchName), place, 'branch')
+    rejectDuplicates(branches.map(branchName), place, 'branch')
     return { type: 'union', branches }
   }
 
@@ -107,7 +107,7 @@ class AvroParser {
     if (!isList(given) || given.length !== symbols.length)
       throw wrong(place, 'is an enum, but its symbols are not a list of strings')
     for (const symbol of symbols) this.#checkName(symbol, place)
-    refuseTwice(symbols, place, 'symbol')
+    rejectDuplicates(symbols, place, 'symbol')
     const fallback = json.get('default')
     const known = symbols.find((symbol) => symbol === fallback)
     if (this.#isStrict && typeof fallback === 'string' && known === undefined)
@@ -127,7 +127,7 @@ class AvroParser {
     for (const field of fields) record.fields.push(this.#field(field, within))
     this.#open.delete(record.name)
     const names = record.fields.map(({ name }) => name)
-    refuseTwice(names, within, 'field')
+    rejectDuplicates(names, within, 'field')
     return record
   }
 
@@ -226,7 +226,7 @@ export function isWholeOf(type: 'int' | 'long', value: Json | undefined): value 
   return BigInt.asIntN(type === 'int' ? 32 : 64, whole) === whole
 }
 
-function refuseTwice(names: readonly string[], place: ParserPosition, what: string): void {
+function rejectDuplicates(names: readonly string[], place: ParserPosition, what: string): void {
   const seen = new Set<string>()
   for (const name of names) {
     if (seen.has(name)) throw wrong(place, `has the duplicate ${what} ${quoted(name)}`)

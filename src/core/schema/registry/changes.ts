@@ -3,7 +3,7 @@
  * error codes are those of Confluent's REST API.
  */
 import { type Apis } from '../../api/apis.ts'
-import { type Outcome, refuse } from '../../api/error-code.ts'
+import { type Outcome, reject } from '../../api/error-code.ts'
 import { latestVersion } from '../../api/schemas.ts'
 import { decided, type Decision } from '../../term/machine.ts'
 import { quoted } from '../bounds.ts'
@@ -13,8 +13,8 @@ import {
   checksumOf,
   type LogLife,
   notPermitted,
-  refuseReadOnly,
-  refuseSubject,
+  rejectIfReadOnly,
+  validateSubject,
   safeLastId,
 } from './registration.ts'
 import { type Registry } from './registry.ts'
@@ -35,15 +35,15 @@ export function decideDelete(
       ? subjectToDelete(registry, request)
       : versionToDelete(registry, request, version)
   if (!found.ok) return found
-  const refusal = refuseReadOnly(registry, subject)
-  if (refusal !== undefined) return refusal
+  const rejection = rejectIfReadOnly(registry, subject)
+  if (rejection !== undefined) return rejection
   const doomed = found.value
   // A soft-deleted version can still be read, so the versions that it references must not be deleted permanently.
   const user = referringTo(registry, doomed).find(({ isDeleted }) => isPermanent || !isDeleted)
   if (user !== undefined) {
     const advice = `${isPermanent ? 'permanently ' : ''}delete that version first`
     const message = `Version ${user.version} of ${quoted(user.subject)} refers to ${quoted(subject)}: ${advice}.`
-    return refuse('SCHEMA_IS_REFERENCED', message)
+    return reject('SCHEMA_IS_REFERENCED', message)
   }
   const records = isPermanent ? removal(registry, doomed, now) : hiding(registry, request, doomed)
   const isGone = version === undefined && isPermanent
@@ -60,10 +60,10 @@ function subjectToDelete(
   const live = all.value.filter(({ isDeleted }) => !isDeleted)
   const name = `The subject ${quoted(subject)}`
   if (isPermanent)
-    return live.length === 0 ? all : refuse('SUBJECT_NOT_SOFT_DELETED', `${name} ${softlyFirst}`)
+    return live.length === 0 ? all : reject('SUBJECT_NOT_SOFT_DELETED', `${name} ${softlyFirst}`)
   return live.length > 0
     ? { ok: true, value: live }
-    : refuse('SUBJECT_SOFT_DELETED', `${name} ${softlyAlready}`)
+    : reject('SUBJECT_SOFT_DELETED', `${name} ${softlyAlready}`)
 }
 
 const softlyFirst = 'must be soft-deleted before it is permanently deleted.'
@@ -83,8 +83,8 @@ function versionToDelete(
   const name = `Version ${found.value.version} of ${quoted(subject)}`
   if (found.value.isDeleted === isPermanent) return { ok: true, value: [found.value] }
   return isPermanent
-    ? refuse('SCHEMA_VERSION_NOT_SOFT_DELETED', `${name} ${softlyFirst}`)
-    : refuse('SCHEMA_VERSION_SOFT_DELETED', `${name} ${softlyAlready}`)
+    ? reject('SCHEMA_VERSION_NOT_SOFT_DELETED', `${name} ${softlyFirst}`)
+    : reject('SCHEMA_VERSION_SOFT_DELETED', `${name} ${softlyAlready}`)
 }
 
 /** As in Confluent's registry, deleting a subject also deletes its config and mode. */
@@ -134,12 +134,12 @@ export function decideConfigure(
 ): Decision<RegistryRecord, Apis['configure-schemas']['response']> {
   const { mode, ...config } = settings
   const isConfigSet = Object.keys(config).length > 0
-  const refusal =
-    (subject === undefined ? undefined : refuseSubject(subject)) ??
+  const rejection =
+    (subject === undefined ? undefined : validateSubject(subject)) ??
     (mode === undefined && (isConfigSet || unset === 'config')
-      ? refuseReadOnly(registry, subject)
+      ? rejectIfReadOnly(registry, subject)
       : undefined)
-  if (refusal !== undefined) return refusal
+  if (rejection !== undefined) return rejection
   if (mode === 'IMPORT' && !isForced && registry.settingsOf(subject).mode !== mode) {
     const versions = subject === undefined ? registry.allVersions() : registry.versionsOf(subject)
     if (versions.some(({ isDeleted }) => !isDeleted))

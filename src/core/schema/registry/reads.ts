@@ -1,6 +1,6 @@
 /** Read-only queries on the registry's state. Nothing here parses a schema. */
 import { type Apis } from '../../api/apis.ts'
-import { type Outcome, refuse, type Refusal } from '../../api/error-code.ts'
+import { type Outcome, reject, type Rejection } from '../../api/error-code.ts'
 import {
   latestVersion,
   type SchemaImport,
@@ -28,7 +28,7 @@ export function versionsIn(
   const value = all.filter(({ isDeleted }) => !isDeleted || withDeleted === true)
   if (value.length > 0) return { ok: true, value }
   const why = all.length > 0 ? 'is deleted' : 'does not exist'
-  return refuse('SUBJECT_NOT_FOUND', `The subject ${quoted(subject)} ${why}.`)
+  return reject('SUBJECT_NOT_FOUND', `The subject ${quoted(subject)} ${why}.`)
 }
 
 /** Returns one version by number, or the latest version. */
@@ -44,7 +44,7 @@ export function versionIn(
   )
   if (value !== undefined) return { ok: true, value }
   const latest = `its latest version is ${versions.value.at(-1)?.version}`
-  return refuse(
+  return reject(
     'SCHEMA_VERSION_NOT_FOUND',
     `The subject ${quoted(subject)} has no version ${version}: ${latest}.`,
   )
@@ -71,7 +71,7 @@ export function listVersions(
   if (shown.reduce((sum, { schema }) => sum + schema.text.length, 0) <= answerLengthMax)
     return { ok: true, value: shown }
   const message = `These schemas have more than ${answerLengthMax} characters. Request fewer subjects at once.`
-  return refuse('INVALID_REQUEST', message)
+  return reject('INVALID_REQUEST', message)
 }
 
 function chosenVersions(
@@ -132,12 +132,12 @@ export function schemaWithId(
   return found === undefined ? unknownId(registry, id) : { ok: true, value: found.schema }
 }
 
-function unknownId(registry: Registry, id: number): Refusal {
+function unknownId(registry: Registry, id: number): Rejection {
   const why =
     registry.retired(id) === undefined
       ? 'There is no schema'
       : 'A client has permanently deleted the schema'
-  return refuse('SCHEMA_NOT_FOUND', `${why} with ID ${id}.`)
+  return reject('SCHEMA_NOT_FOUND', `${why} with ID ${id}.`)
 }
 
 /**
@@ -173,7 +173,7 @@ export function sourceOf(registry: Registry, schema: SchemaText): Outcome<TypedS
   if (wrong === undefined && lengthOf(value) <= answerLengthMax / 4) return { ok: true, value }
   const why =
     wrong ?? `including its references, it has more than ${answerLengthMax / 4} characters`
-  return refuse('INVALID_SCHEMA', `The schema is invalid: ${why}.`)
+  return reject('INVALID_SCHEMA', `The schema is invalid: ${why}.`)
 }
 
 function lengthOf({ text, imports }: TypedSource): number {

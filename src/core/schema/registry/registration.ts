@@ -7,7 +7,7 @@
 import { utf8 } from '../../../base/bytes.ts'
 import { crc32c } from '../../../base/crc32c.ts'
 import { type Apis } from '../../api/apis.ts'
-import { type Outcome, refuse, type Refusal } from '../../api/error-code.ts'
+import { type Outcome, reject, type Rejection } from '../../api/error-code.ts'
 import {
   type CompatibilityLevel,
   schemaNumberMax,
@@ -42,20 +42,20 @@ export interface Candidate {
 }
 
 /** Rejects an invalid subject name. */
-export function refuseSubject(subject: string): Refusal | undefined {
+export function validateSubject(subject: string): Rejection | undefined {
   if (subject.startsWith(':.'))
     return notPermitted(`${quoted(subject)} names a context, and contexts are not supported.`)
   const isPlain =
     subject !== '' && subject.length <= subjectLengthMax && !/[\0-\x1f\x7f]|\p{Cs}/u.test(subject)
   if (isPlain && subject !== '__GLOBAL') return undefined
   const rule = `it must have 1 to ${subjectLengthMax} characters and no control characters`
-  return refuse('INVALID_SUBJECT', `${quoted(subject)} is not a valid subject name: ${rule}.`)
+  return reject('INVALID_SUBJECT', `${quoted(subject)} is not a valid subject name: ${rule}.`)
 }
 
 /** Resolves references to "latest" to version numbers. Rejects an oversized schema before it is parsed. */
 export function pinned(registry: Registry, schema: SchemaText): Outcome<SchemaText> {
-  const invalid = (why: string): Refusal =>
-    refuse('INVALID_SCHEMA', `The schema is invalid: ${why}`)
+  const invalid = (why: string): Rejection =>
+    reject('INVALID_SCHEMA', `The schema is invalid: ${why}`)
   const bytes = schema.text.length > schemaBytesMax ? schema.text.length : utf8(schema.text).length
   if (bytes > schemaBytesMax)
     return invalid(`it has ${bytes} bytes, but the limit is ${schemaBytesMax}.`)
@@ -149,11 +149,11 @@ export function planCheck(
 type Wanted = Pick<Apis['register-schema']['request'], 'id' | 'version'>
 
 /** Returns an error if the subject cannot accept a new version now, regardless of compatibility. */
-export function refuseRegistration(
+export function validateRegistration(
   registry: Registry,
   { subject, schema }: Candidate,
   wanted: Wanted,
-): Refusal | undefined {
+): Rejection | undefined {
   const { mode } = registry.settingsOf(subject)
   const name = `The subject ${quoted(subject)}`
   if (mode === 'IMPORT' && wanted.id === undefined)
@@ -164,7 +164,7 @@ export function refuseRegistration(
     (one) => registry.version(one.subject, one.version)?.isDeleted === true,
   )
   if (gone !== undefined && mode !== 'IMPORT')
-    return refuse(
+    return reject(
       'INVALID_SCHEMA',
       `The schema refers to version ${gone.version} of ${quoted(gone.subject)}, which is deleted.`,
     )
@@ -172,13 +172,13 @@ export function refuseRegistration(
     return notPermitted(
       `The registry holds ${textLengthMax} characters at most: delete old subjects permanently.`,
     )
-  return refuseReadOnly(registry, subject)
+  return rejectIfReadOnly(registry, subject)
 }
 
-export function refuseReadOnly(
+export function rejectIfReadOnly(
   registry: Registry,
   subject: string | undefined,
-): Refusal | undefined {
+): Rejection | undefined {
   const { mode } = registry.settingsOf(subject)
   const name = subject === undefined ? 'The registry' : `The subject ${quoted(subject)}`
   return mode.startsWith('READONLY')
@@ -257,6 +257,6 @@ export function checksumOf({ type, text, references }: SchemaText): number {
   return crc32c(utf8(JSON.stringify([type, text, references]))) >>> 0
 }
 
-export function notPermitted(message: string): Refusal {
-  return refuse('SCHEMA_OPERATION_NOT_PERMITTED', message)
+export function notPermitted(message: string): Rejection {
+  return reject('SCHEMA_OPERATION_NOT_PERMITTED', message)
 }

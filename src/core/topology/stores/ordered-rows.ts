@@ -13,7 +13,7 @@ import { ByteReader, ByteWriter, concatBytes } from '../../../base/bytes.ts'
 import { type Serde } from '../../../base/serde.ts'
 import { bytesFromText, textFromBytes } from './order-text.ts'
 import { type OpenRows } from './time-rows.ts'
-import { RowRefusedError } from './rows.ts'
+import { RowSerializationError } from './rows.ts'
 
 const entriesMax = 64 // keeps a page of small entries near 1 KB, since any change rewrites the page
 /** A larger page is split until it fits or has one entry, because changelogs accept records of up to 1 MiB. */
@@ -256,7 +256,7 @@ function encode<T>({ texts, values }: Content<T>, serde: Serde<T>): Uint8Array |
       writer.varint(text.length).bytes(bytesFromText(text)).varint(bytes.length).bytes(bytes)
     })
   } catch (cause) {
-    throw new RowRefusedError(cause)
+    throw new RowSerializationError(cause)
   }
   return writer.finish()
 }

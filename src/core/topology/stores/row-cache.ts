@@ -7,7 +7,7 @@ import { concatBytes } from '../../../base/bytes.ts'
 import { copyOf } from '../../../base/copy-of.ts'
 import { isReader, type Serde } from '../../../base/serde.ts'
 import { textFromBytes } from './order-text.ts'
-import { RowRefusedError, type Rows } from './rows.ts'
+import { RowSerializationError, type Rows } from './rows.ts'
 
 /** Serializes and deserializes the content of a row. */
 export interface RowCodec<T> {
@@ -104,8 +104,8 @@ export class RowCache<K, T> {
     try {
       for (; at < this.#dirty.length; at++) this.#write(this.#dirty[at] as CachedRow<K, T>) // the index is in range
     } catch (error) {
-      const refused = this.#dirty[at] as CachedRow<K, T>
-      const id = identityOf(this.#key, refused.key)
+      const rejected = this.#dirty[at] as CachedRow<K, T>
+      const id = identityOf(this.#key, rejected.key)
       this.#young.delete(id)
       this.#old.delete(id)
       this.#last = undefined
@@ -144,7 +144,7 @@ export class RowCache<K, T> {
     try {
       bytes = row.content === undefined ? undefined : this.#codec.write(row.content)
     } catch (cause) {
-      throw new RowRefusedError(cause)
+      throw new RowSerializationError(cause)
     }
     this.#rows.put(this.#keyBytes(row.key), bytes)
   }

@@ -45,7 +45,7 @@ export class RowTooLargeError extends Error {
 }
 
 /** Thrown by a store when a row fails to serialize, with the serde's error as `cause`. The stored row is unchanged. */
-export class RowRefusedError extends Error {
+export class RowSerializationError extends Error {
   override readonly name = 'RowRefusedError'
 
   constructor(cause: unknown) {

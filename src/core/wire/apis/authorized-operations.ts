@@ -22,10 +22,10 @@ const operationsOf: Readonly<Record<ResourceType, readonly AskedOperation[]>> = 
 
 /** Returns a bit field in which bit N is set if the client is authorized for the operation with Kafka's code N. */
 export function authorizedOperations(
-  { refusalTo }: Pick<TopicNames, 'refusalTo'>,
+  { rejectionTo }: Pick<TopicNames, 'rejectionTo'>,
   resource: Resource,
 ): number {
   return operationsOf[resource.type]
-    .filter((operation) => refusalTo?.(operation, resource) === undefined)
+    .filter((operation) => rejectionTo?.(operation, resource) === undefined)
     .reduce((bits, operation) => bits | (1 << operationNumbers[operation]), 0)
 }

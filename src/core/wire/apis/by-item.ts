@@ -3,7 +3,7 @@
  * item gets its error immediately and is left out of the operation.
  */
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
-import { refusalOf } from './step.ts'
+import { topLevelErrorOf } from './step.ts'
 
 /** The entries to send, and the function that maps the results back. */
 export interface ByItem<T, E> {
@@ -36,7 +36,7 @@ export function byItem<T, E extends object>(
       const answers = outcome.ok ? answersIn(outcome.value) : []
       return places.map(({ item, asked }) => {
         if (typeof asked !== 'number') return answer(item, asked, undefined)
-        return answer(item, refusalOf(outcome) ?? answers[asked]?.error, answers[asked])
+        return answer(item, topLevelErrorOf(outcome) ?? answers[asked]?.error, answers[asked])
       })
     },
   }

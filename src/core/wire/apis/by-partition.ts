@@ -5,7 +5,7 @@
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type ItemError, type Outcome } from '../../api/error-code.ts'
 import { type TopicNames } from '../../api/topic-names.ts'
-import { noTopicId, possiblePartition, refusalOf, topicIdOf } from './step.ts'
+import { noTopicId, possiblePartition, topLevelErrorOf, topicIdOf } from './step.ts'
 
 /** A topic in a request, identified by name or, in later versions, by ID. */
 interface NamedTopic<P = unknown> {
@@ -71,7 +71,7 @@ export function byPartition<T extends NamedTopic, E extends object>(
         answers: places.map(({ partition, asked }) => {
           if (typeof asked !== 'number') return answer(partition, asked, undefined)
           const answered = outcome.ok ? outcome.value.partitions[asked] : undefined
-          const error = refusalOf(outcome) ?? answered?.error
+          const error = topLevelErrorOf(outcome) ?? answered?.error
           return answer(partition, error && asNamed(topic, error), answered)
         }),
       })),
@@ -106,7 +106,7 @@ export function unknownTopic(
   if (topicId !== noTopicId && (name === null || name === ''))
     return { code: 'UNKNOWN_TOPIC_ID', message: `there is no topic with the ID ${topicId}` }
   const message = `there is no topic ${name ?? ''}`
-  const refusal = names.refusalTo?.('describe', { type: 'topic', name: name ?? '' })
-  if (refusal !== undefined) names.onRefused?.(refusal)
-  return refusal ?? { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
+  const rejection = names.rejectionTo?.('describe', { type: 'topic', name: name ?? '' })
+  if (rejection !== undefined) names.onDenied?.(rejection)
+  return rejection ?? { code: 'UNKNOWN_TOPIC_OR_PARTITION', message }
 }

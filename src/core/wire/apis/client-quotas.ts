@@ -2,7 +2,7 @@
  * DescribeClientQuotas and AlterClientQuotas. Kafka identifies a quota entity by its components: a user, a client ID,
  * both, or an IP address. A component with a null name is the default entity of its type.
  */
-import { type ItemError, type Outcome, refuse, type Refusal } from '../../api/error-code.ts'
+import { type ItemError, type Outcome, reject, type Rejection } from '../../api/error-code.ts'
 import { type ConfigResource, type DescribeConfigsResponse } from '../../api/cluster-admin.ts'
 import { type Read, type Written } from '../schema.ts'
 import { alterClientQuotasApi, describeClientQuotasApi } from '../schemas/configs.ts'
@@ -24,8 +24,8 @@ const matchAny = 2
 export const describeClientQuotas = kafkaApi(describeClientQuotasApi, {
   needs: ['describe-configs'],
   plan: (filter) => {
-    const refusal = wrongIn(filter)
-    if (refusal !== undefined) return { response: responseOf(refusal, filter) }
+    const rejection = wrongIn(filter)
+    if (rejection !== undefined) return { response: responseOf(rejection, filter) }
     return {
       operation: 'describe-configs',
       request: { resources: [], allQuotas: true },
@@ -94,18 +94,18 @@ function isWanted(resource: ConfigResource, { components, strict }: Filter): boo
 }
 
 /** Rejects the same invalid filters as Kafka. */
-function wrongIn({ components }: Filter): Refusal | undefined {
+function wrongIn({ components }: Filter): Rejection | undefined {
   const named = components.map(({ entityType }) => entityType)
   for (const { entityType, matchType, match } of components) {
     if (!isKnown(entityType))
-      return refuse('UNSUPPORTED_VERSION', `unknown quota entity type ${entityType}`)
+      return reject('UNSUPPORTED_VERSION', `unknown quota entity type ${entityType}`)
     if (named.indexOf(entityType) !== named.lastIndexOf(entityType))
-      return refuse('INVALID_REQUEST', `the filter names ${entityType} twice`)
+      return reject('INVALID_REQUEST', `the filter names ${entityType} twice`)
     const isSound = matchType === matchExact ? match !== null : match === null
     if (!isSound || ![matchExact, matchDefault, matchAny].includes(matchType))
-      return refuse('INVALID_REQUEST', `the filter by ${entityType} has match type ${matchType}`)
+      return reject('INVALID_REQUEST', `the filter by ${entityType} has match type ${matchType}`)
   }
-  return named.includes('ip') && named.length > 1 ? refuse('INVALID_REQUEST', ipAlone) : undefined
+  return named.includes('ip') && named.length > 1 ? reject('INVALID_REQUEST', ipAlone) : undefined
 }
 
 const ipAlone = 'an IP quota cannot be combined with a user or a client ID'

@@ -12,7 +12,7 @@ import { isInternalTopic } from '../../api/internal-topics.ts'
 import { errorNumbers } from '../error-numbers.ts'
 import { describeClusterApi, describeTopicPartitionsApi, metadataApi } from '../schemas/cluster.ts'
 import { authorizedOperations } from './authorized-operations.ts'
-import { errorFields, errorNumber, kafkaApi, noTopicId, refusalOf } from './step.ts'
+import { errorFields, errorNumber, kafkaApi, noTopicId, topLevelErrorOf } from './step.ts'
 
 export const metadata = kafkaApi(metadataApi, {
   needs: ['metadata'],
@@ -98,15 +98,15 @@ export const describeTopicPartitions = kafkaApi(describeTopicPartitionsApi, {
       createsNothing: true,
     },
     next: (outcome) => {
-      const error = refusalOf(outcome)
+      const error = topLevelErrorOf(outcome)
       if (!outcome.ok) {
-        const refused = topics.map(({ name }) => ({
+        const rejected = topics.map(({ name }) => ({
           errorCode: errorNumber(error?.code),
           name,
           topicId: noTopicId,
           partitions: [],
         }))
-        return { response: { topics: refused } }
+        return { response: { topics: rejected } }
       }
       const online = onlineOf(outcome.value)
       let leftCount = Math.max(1, Math.min(responsePartitionLimit, partitionCountMax))

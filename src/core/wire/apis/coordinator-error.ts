@@ -1,6 +1,6 @@
 /** Maps errors from coordinators to the Kafka error numbers that clients expect from a coordinator. */
 import { type ErrorCode, isRetriable, type Outcome } from '../../api/error-code.ts'
-import { errorNumber, refusalOf } from './step.ts'
+import { errorNumber, topLevelErrorOf } from './step.ts'
 
 /** The retriable errors that Kafka's coordinators return. */
 const ofCoordinators: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
@@ -26,14 +26,14 @@ export function coordinatorErrorNumber(code: ErrorCode | undefined): number {
 
 /** Returns Kafka's error number for a rejected request, or 0 on success. */
 export function coordinatorErrorOf(outcome: Outcome<unknown>): number {
-  return coordinatorErrorNumber(refusalOf(outcome)?.code)
+  return coordinatorErrorNumber(topLevelErrorOf(outcome)?.code)
 }
 
 /**
  * Like `coordinatorErrorOf`, but returns INVALID_PRODUCER_EPOCH to clients that are too old to know PRODUCER_FENCED.
  */
 export function producerErrorOf(outcome: Outcome<unknown>, isFencedKnown: boolean): number {
-  const code = refusalOf(outcome)?.code
+  const code = topLevelErrorOf(outcome)?.code
   return coordinatorErrorNumber(
     code === 'PRODUCER_FENCED' && !isFencedKnown ? 'INVALID_PRODUCER_EPOCH' : code,
   )

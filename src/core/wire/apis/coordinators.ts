@@ -5,7 +5,7 @@ import { type MetadataResponse } from '../../api/metadata.ts'
 import { findCoordinatorApi } from '../schemas/groups.ts'
 import { brokerFields } from './cluster.ts'
 import { coordinatorErrorNumber } from './coordinator-error.ts'
-import { errorFields, kafkaApi, refusalOf } from './step.ts'
+import { errorFields, kafkaApi, topLevelErrorOf } from './step.ts'
 
 const types = ['group', 'transaction'] as const
 
@@ -27,10 +27,10 @@ export const findCoordinator = kafkaApi(findCoordinatorApi, {
       operation: 'find-coordinator',
       request: { type, keys },
       next: (found) => {
-        const refused = refusalOf(found)
+        const rejected = topLevelErrorOf(found)
         if (!found.ok)
           return respond(
-            keys.map((each) => ({ key: each, ...nobody, ...coordinatorErrorFields(refused) })),
+            keys.map((each) => ({ key: each, ...nobody, ...coordinatorErrorFields(rejected) })),
           )
         return {
           operation: 'metadata',

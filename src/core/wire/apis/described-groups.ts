@@ -1,7 +1,7 @@
 /** Code shared by the APIs that describe groups. Kafka has a separate describe API for each group type. */
 import { type DescribedGroup, type GroupType } from '../../api/consumer-groups.ts'
 import { type Outcome } from '../../api/error-code.ts'
-import { refusalOf } from './step.ts'
+import { topLevelErrorOf } from './step.ts'
 
 interface Described {
   readonly groupId: string
@@ -18,10 +18,10 @@ export function described(
   outcome: Outcome<{ readonly groups: readonly DescribedGroup[] }>,
   type: GroupType,
 ): readonly Described[] {
-  const refusal = refusalOf(outcome)
+  const rejection = topLevelErrorOf(outcome)
   return groupIds.map((groupId, index): Described => {
     const group = outcome.ok ? outcome.value.groups[index] : undefined
-    const error = refusal ?? group?.error
+    const error = rejection ?? group?.error
     if (error !== undefined) return { groupId, error }
     if (group?.type === type) return { groupId, group }
     const message = `Group ${groupId} is not a ${type} group.`

@@ -3,7 +3,7 @@
  * to a Kafka release lists all features of that release, so setting a fixed feature to its current level succeeds
  * without effect.
  */
-import { type Refusal, refuse } from '../../api/error-code.ts'
+import { type Rejection, reject } from '../../api/error-code.ts'
 import { type Read, type Written } from '../schema.ts'
 import { updateFeaturesApi } from '../schemas/cluster.ts'
 import { fixedLevelOf, fromKafkaLevel } from './feature-levels.ts'
@@ -19,14 +19,14 @@ const upgradeTypeFrom = 1
 export const updateFeatures = kafkaApi(updateFeaturesApi, {
   needs: ['update-features'],
   plan: ({ featureUpdates, validateOnly, timeoutMs }, { version }) => {
-    const respond = (refusal?: Refusal): { readonly response: KafkaFeaturesResponse } => ({
+    const respond = (rejection?: Rejection): { readonly response: KafkaFeaturesResponse } => ({
       response: {
-        ...errorFields(refusal),
+        ...errorFields(rejection),
         results: featureUpdates.map(({ feature }) => ({ feature, ...errorFields(undefined) })),
       },
     })
-    const refusal = refusalOfFixed(featureUpdates)
-    if (refusal !== undefined) return respond(refusal)
+    const rejection = rejectFixedChanges(featureUpdates)
+    if (rejection !== undefined) return respond(rejection)
     const changeable = featureUpdates.filter(({ feature }) => fixedLevelOf(feature) === undefined)
     return {
       operation: 'update-features',
@@ -45,7 +45,7 @@ export const updateFeatures = kafkaApi(updateFeaturesApi, {
 })
 
 /** Rejects updates that would change the level of a fixed feature. */
-function refusalOfFixed(updates: readonly FeatureUpdate[]): Refusal | undefined {
+function rejectFixedChanges(updates: readonly FeatureUpdate[]): Rejection | undefined {
   const wrong = updates.find(({ feature, maxVersionLevel }) => {
     const fixed = fixedLevelOf(feature)
     return fixed !== undefined && fixed !== maxVersionLevel
@@ -53,5 +53,5 @@ function refusalOfFixed(updates: readonly FeatureUpdate[]): Refusal | undefined 
   if (wrong === undefined) return undefined
   const { feature, maxVersionLevel } = wrong
   const sentence = `${feature} cannot be set to ${maxVersionLevel}: it is always at ${fixedLevelOf(feature) ?? 0}. Nothing was changed. Use --feature to update the other features.`
-  return refuse('INVALID_UPDATE_VERSION', sentence)
+  return reject('INVALID_UPDATE_VERSION', sentence)
 }

@@ -10,7 +10,7 @@ import {
   errorNumber,
   kafkaApi,
   possiblePartition,
-  refusalOf,
+  topLevelErrorOf,
   type Step,
   type Surroundings,
   topicIdOf,
@@ -40,7 +40,7 @@ export const fetch = kafkaApi(fetchApi, {
       },
       timeoutMs: Math.max(0, request.maxWaitMs) + 30_000,
       next: (outcome) => {
-        const error = refusalOf(outcome)
+        const error = topLevelErrorOf(outcome)
         const fetched = new Map(
           outcome.ok ? outcome.value.partitions.map((news) => [keyOf(news), news]) : [],
         )
@@ -89,7 +89,7 @@ function withEnds(opened: OpenedFetch, answers: readonly Answered[]): Step<Fetch
         if (entry === undefined) return { wanted, ...(answer && { answer }) }
         const place = places.get(entry) ?? 0
         const [start, end] = listed.slice(place, place + 2)
-        const error = refusalOf(outcome) ?? start?.error ?? end?.error
+        const error = topLevelErrorOf(outcome) ?? start?.error ?? end?.error
         if (error !== undefined || start === undefined || end === undefined)
           return { wanted, answer: failed(wanted, error) }
         const { highWatermark, offset: lastStableOffset = highWatermark } = end

@@ -21,7 +21,7 @@ import {
 import { authorizedOperations } from './authorized-operations.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { clientHostOf, described } from './described-groups.ts'
-import { kafkaApi, refusalOf } from './step.ts'
+import { kafkaApi, topLevelErrorOf } from './step.ts'
 
 const groupTypes: readonly GroupType[] = ['consumer', 'classic', 'streams', 'share']
 
@@ -157,11 +157,11 @@ export const deleteGroups = kafkaApi(deleteGroupsApi, {
     operation: 'delete-groups',
     request: { groupIds },
     next: (outcome) => {
-      const refusal = refusalOf(outcome)
+      const rejection = topLevelErrorOf(outcome)
       return {
         response: {
           results: groupIds.map((groupId, index) => {
-            const error = refusal ?? (outcome.ok ? outcome.value.groups[index]?.error : undefined)
+            const error = rejection ?? (outcome.ok ? outcome.value.groups[index]?.error : undefined)
             return { groupId, errorCode: coordinatorErrorNumber(error?.code) }
           }),
         },

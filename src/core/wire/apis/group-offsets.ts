@@ -16,7 +16,7 @@ import { offsetCommitApi, offsetDeleteApi, offsetFetchApi } from '../schemas/off
 import { type ByPartition, byPartition } from './by-partition.ts'
 import { coordinatorErrorNumber, coordinatorErrorOf } from './coordinator-error.ts'
 import { groupByTopic } from './group-by-topic.ts'
-import { errorNumber, kafkaApi, noTopicId, refusalOf, type Step } from './step.ts'
+import { errorNumber, kafkaApi, noTopicId, topLevelErrorOf, type Step } from './step.ts'
 
 /** Kafka's sentinel for the earliest offset of a log. */
 const startOfLog = -2
@@ -207,7 +207,7 @@ export const offsetDelete = kafkaApi(offsetDeleteApi, {
       operation: 'delete-offsets',
       request: { groupId, partitions: asked.entries },
       next: (outcome) => {
-        if (refusalOf(outcome) !== undefined) {
+        if (topLevelErrorOf(outcome) !== undefined) {
           return { response: { errorCode: coordinatorErrorOf(outcome), topics: [] } }
         }
         const answered = asked.spread(outcome, ({ partitionIndex }, error) => ({

@@ -17,7 +17,7 @@ import { coordinatorErrorNumber } from './coordinator-error.ts'
 import { described } from './described-groups.ts'
 import { memberFields, operationsOn } from './group-admin.ts'
 import { groupByTopic } from './group-by-topic.ts'
-import { errorFields, kafkaApi, noTopicId, refusalOf, type Step } from './step.ts'
+import { errorFields, kafkaApi, noTopicId, topLevelErrorOf, type Step } from './step.ts'
 
 function groupErrorFields(error: ItemError | undefined): ReturnType<typeof errorFields> {
   return { ...errorFields(error), errorCode: coordinatorErrorNumber(error?.code) }
@@ -110,8 +110,8 @@ function offsetsOf(
     asked?.map(({ topicName, partitions }) => ({ topic: topicName, partitions })) ??
     groupByTopic(all, ({ partition }) => partition)
   const topics = wanted.map(({ topic, partitions }) => {
-    const error = names.refusalTo?.('describe', { type: 'topic', name: topic })
-    if (error !== undefined) names.onRefused?.(error)
+    const error = names.rejectionTo?.('describe', { type: 'topic', name: topic })
+    if (error !== undefined) names.onDenied?.(error)
     return {
       topicName: topic,
       topicId: (error ? undefined : names.idOf(topic)) ?? noTopicId,
@@ -149,7 +149,7 @@ export const alterShareGroupOffsets = kafkaApi(alterShareGroupOffsetsApi, {
           .map(({ topic: { name }, answers: partitions }) => {
             return { topicName: name, topicId: names.idOf(name) ?? noTopicId, partitions }
           })
-        const error = groupErrorFields(refusalOf(outcome))
+        const error = groupErrorFields(topLevelErrorOf(outcome))
         return { response: { ...error, responses: outcome.ok ? responses : [] } }
       },
     }
@@ -162,14 +162,14 @@ type DeleteAnswer = Written<typeof deleteShareGroupOffsetsApi.response>
 export const deleteShareGroupOffsets = kafkaApi(deleteShareGroupOffsetsApi, {
   needs: ['alter-share-offsets', 'metadata'],
   plan: ({ groupId, topics }, { topics: names }) => {
-    const refused = (error: ItemError): Step<DeleteAnswer> => ({
+    const rejected = (error: ItemError): Step<DeleteAnswer> => ({
       response: { ...groupErrorFields(error), responses: [] },
     })
     return {
       operation: 'metadata',
       request: { topics: topics.map(({ topicName }) => topicName), createsNothing: true },
       next: (known) => {
-        if (!known.ok) return refused(known)
+        if (!known.ok) return rejected(known)
         const partitions = known.value.topics.flatMap(({ id: topicId, partitions: all }) =>
           topicId === undefined
             ? []
@@ -179,7 +179,7 @@ export const deleteShareGroupOffsets = kafkaApi(deleteShareGroupOffsetsApi, {
           operation: 'alter-share-offsets',
           request: { groupId, partitions },
           next: (outcome) => {
-            if (!outcome.ok) return refused(outcome)
+            if (!outcome.ok) return rejected(outcome)
             const failed = outcome.value.partitions.filter(({ error }) => error !== undefined)
             const firstErrors = new Map(failed.toReversed().map((one) => [one.topicId, one.error]))
             const responses = known.value.topics.map(({ name, id }) => {

@@ -108,7 +108,7 @@ export function errorNumber(code: ErrorCode | undefined): number {
 }
 
 /** Returns the error of a rejected request, which then applies to each of its items. */
-export function refusalOf<T>(outcome: Outcome<T>): ItemError | undefined {
+export function topLevelErrorOf<T>(outcome: Outcome<T>): ItemError | undefined {
   return outcome.ok ? undefined : outcome
 }
 

@@ -38,7 +38,7 @@ const configsFrom = 5
 /**
  * The first versions whose clients understand THROTTLING_QUOTA_EXCEEDED and retry after the throttle time (KIP-599).
  */
-const refusalsFrom = { createTopics: 6, deleteTopics: 5, createPartitions: 3 }
+const quotaErrorsFrom = { createTopics: 6, deleteTopics: 5, createPartitions: 3 }
 
 export const createTopics = kafkaApi(createTopicsApi, {
   needs: ['create-topics', 'describe-configs'],
@@ -75,7 +75,7 @@ export const createTopics = kafkaApi(createTopicsApi, {
       request: {
         topics: asked.entries,
         validateOnly,
-        ...(version < refusalsFrom.createTopics && { pausesAfterwards: true }),
+        ...(version < quotaErrorsFrom.createTopics && { pausesAfterwards: true }),
       },
       timeoutMs,
       next: (outcome) => {
@@ -134,7 +134,7 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
       operation: 'delete-topics',
       request: {
         names: asked.entries.map(({ name }) => name),
-        ...(version < refusalsFrom.deleteTopics && { pausesAfterwards: true }),
+        ...(version < quotaErrorsFrom.deleteTopics && { pausesAfterwards: true }),
       },
       timeoutMs,
       next: (outcome) => ({
@@ -167,7 +167,7 @@ export const createPartitions = kafkaApi(createPartitionsApi, {
       request: {
         topics: asked.entries,
         validateOnly,
-        ...(version < refusalsFrom.createPartitions && { pausesAfterwards: true }),
+        ...(version < quotaErrorsFrom.createPartitions && { pausesAfterwards: true }),
       },
       timeoutMs,
       next: (outcome) => ({

@@ -5,7 +5,7 @@
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { letGo } from '../../../base/lent-memory.ts'
-import { readItemError, refusalMessage } from './refusal-codec.ts'
+import { readItemError, rejectionMessage } from './refusal-codec.ts'
 import { readPartition, readTopicId } from './named.ts'
 import {
   bytesSize,
@@ -41,7 +41,7 @@ export function fetchedMessage<F extends Fetched>(
   own: OwnFields<F>,
 ): WireMessage {
   const parts = partitions.map((fetched) => {
-    const error = fetched.error && refusalMessage(fetched.error)
+    const error = fetched.error && rejectionMessage(fetched.error)
     const recordBytes = sizeOfSlices(fetched.records)
     const length =
       bytesSize(fetched.topicId.length) +

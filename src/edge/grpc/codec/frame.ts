@@ -10,7 +10,7 @@ import { smallRequestBytesMax } from '../limits.ts'
 import type { Mapping } from '../mapping/mapping.ts'
 import { shapeCodec } from '../mapping/shape-codec.ts'
 import { type ServiceFile } from '../proto.ts'
-import { readRefusal, refusalMessage } from './refusal-codec.ts'
+import { readRejection, rejectionMessage } from './refusal-codec.ts'
 import {
   intSize,
   messageSize,
@@ -109,7 +109,7 @@ export function answerFrame<A extends ApiName>(
 ): WireMessage {
   return outcome.ok
     ? frame({ correlationId, field: field.content, body: mapping.responseMessage(outcome.value) })
-    : frame({ correlationId, field: field.ending, body: refusalMessage(outcome) })
+    : frame({ correlationId, field: field.ending, body: rejectionMessage(outcome) })
 }
 
 /** Decodes a server frame. */
@@ -125,7 +125,7 @@ export function readAnswer<A extends ApiName>(mapping: Mapping<A>, bytes: Buffer
       const value = mapping.readResponse(reader.bytes())
       body = { type: 'outcome', outcome: { ok: true, value } }
     } else if (tag === 42) {
-      body = { type: 'outcome', outcome: readRefusal(reader.message()) }
+      body = { type: 'outcome', outcome: readRejection(reader.message()) }
     } else reader.skip(tag)
   }
   if (body === undefined) throw new MalformedBytesError('a frame without content')
@@ -137,7 +137,7 @@ export function outcomeMessage<A extends ApiName>(
   mapping: Mapping<A>,
   outcome: Outcome<Apis[A]['response']>,
 ): WireMessage {
-  const body = outcome.ok ? mapping.responseMessage(outcome.value) : refusalMessage(outcome)
+  const body = outcome.ok ? mapping.responseMessage(outcome.value) : rejectionMessage(outcome)
   return new SizedMessage(messageSize(body.length), (writer) => {
     writer.message(outcome.ok ? 1 : 2, body)
   })
@@ -152,7 +152,7 @@ export function readOutcome<A extends ApiName>(
   let outcome: Outcome<Apis[A]['response']> | undefined
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 10) outcome = { ok: true, value: mapping.readResponse(reader.bytes()) }
-    else if (tag === 18) outcome = readRefusal(reader.message())
+    else if (tag === 18) outcome = readRejection(reader.message())
     else reader.skip(tag)
   }
   if (outcome === undefined) throw new MalformedBytesError('a response without content')

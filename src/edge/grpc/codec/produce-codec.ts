@@ -11,7 +11,7 @@ import type {
 } from '../../../core/api/produce.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { MalformedBytesError, utf8 } from '../../../base/bytes.ts'
-import { readItemError, refusalMessage } from './refusal-codec.ts'
+import { readItemError, rejectionMessage } from './refusal-codec.ts'
 import { readOffset, readPartition, readTopicId } from './named.ts'
 import {
   bytesSize,
@@ -70,7 +70,7 @@ export function readProduceRequest(bytes: Buffer): ProduceRequest {
 }
 
 export function produceResponseMessage(response: ProduceResponse): WireMessage {
-  const errors = response.partitions.map(({ error }) => error && refusalMessage(error))
+  const errors = response.partitions.map(({ error }) => error && rejectionMessage(error))
   let length = 0
   response.partitions.forEach((answer, index) => {
     length += messageSize(answerSize(answer, errors[index]))

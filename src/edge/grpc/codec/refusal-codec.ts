@@ -6,8 +6,8 @@ import {
   type ErrorCode,
   type ItemError,
   outcomeOf,
-  type Refusal,
-  refuse,
+  type Rejection,
+  reject,
 } from '../../../core/api/error-code.ts'
 import { errorNumbers as kafkaNumbers } from '../../../core/wire/error-numbers.ts'
 import { present } from '../../../base/assert.ts'
@@ -44,7 +44,7 @@ function errorCodeOf(number: number): ErrorCode {
 }
 
 /** Encodes the error of a request or of one item. */
-export function refusalMessage(error: ItemError): WireMessage {
+export function rejectionMessage(error: ItemError): WireMessage {
   const text = Buffer.from(error.message)
   const code = present(errorNumbers[error.code], error.code)
   const outcome = outcomeOf(error.code) === 'refused' ? 1 : 2
@@ -56,7 +56,7 @@ export function refusalMessage(error: ItemError): WireMessage {
   })
 }
 
-export function readRefusal(reader: ProtobufReader): Refusal {
+export function readRejection(reader: ProtobufReader): Rejection {
   let code = 0
   let message = ''
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
@@ -64,10 +64,10 @@ export function readRefusal(reader: ProtobufReader): Refusal {
     else if (tag === 26) message = reader.text()
     else reader.skip(tag)
   }
-  return refuse(errorCodeOf(code), message)
+  return reject(errorCodeOf(code), message)
 }
 
 export function readItemError(reader: ProtobufReader): ItemError {
-  const { code, message } = readRefusal(reader)
+  const { code, message } = readRejection(reader)
   return { code, message }
 }

@@ -2,7 +2,7 @@
  * The client side of SASL authentication over gRPC, and its SCRAM implementation. SCRAM never sends the password, and
  * the server must prove that it also knows the user's credential.
  */
-import { type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import type { NodeLogin } from '../../../core/security/node-login.ts'
 import {
   type Salting,
@@ -71,7 +71,7 @@ export class PasswordLogin implements CallerLogin {
     const { authBytes, session } = challenge.value
     const salting = client.salting(authBytes)
     if (salting === undefined)
-      return refuse(
+      return reject(
         'SASL_AUTHENTICATION_FAILED',
         `The server sent an invalid ${mechanism} message.`,
       )
@@ -82,7 +82,7 @@ export class PasswordLogin implements CallerLogin {
     if (client.isGenuine(answer.value.authBytes))
       return { ok: true, value: { session, lifetimeMs } }
     const sentence = `The server failed SCRAM verification for the user ${username}: it may be an impostor.`
-    return refuse('SASL_AUTHENTICATION_FAILED', sentence)
+    return reject('SASL_AUTHENTICATION_FAILED', sentence)
   }
 
   async #saltedBy(mechanism: ScramMechanism, salting: Salting): Promise<Uint8Array> {

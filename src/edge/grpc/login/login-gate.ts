@@ -3,12 +3,12 @@
  * authentication, the next request tries again. If the session has a limited lifetime, the first request after most of
  * it has passed reauthenticates, and later requests wait for that too.
  */
-import type { Outcome, Refusal } from '../../../core/api/error-code.ts'
+import type { Outcome, Rejection } from '../../../core/api/error-code.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import type { CallerSession } from './caller-login.ts'
 
 /** Sends a queued request, or fails it with the authentication error. */
-type HeldRequest = (ending: Refusal | { readonly fault: Error } | undefined) => void
+type HeldRequest = (ending: Rejection | { readonly fault: Error } | undefined) => void
 
 /** Authenticates within the timeout, or renews the given session. */
 type LogIn = (timeoutMs: number, session: string | undefined) => Promise<Outcome<CallerSession>>

@@ -1,5 +1,5 @@
 /** Encodes and decodes the messages of the `sluice.v1.Login` service, for both the client and the server. */
-import { type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { smallRequest } from '../codec/frame.ts'
 import { errorIn, errorOut } from '../mapping/errors.ts'
 import type * as wire from '../messages.ts'
@@ -52,9 +52,9 @@ export function writeLoginAnswer(outcome: LoginAnswer): Buffer {
 }
 
 export function readLoginAnswer(bytes: Buffer): LoginAnswer {
-  const { response, refusal } = answerCodec().deserialize(bytes)
+  const { response, refusal: rejection } = answerCodec().deserialize(bytes)
   if (response !== undefined) return { ok: true, value: response }
-  if (refusal === undefined) return refuse('UNKNOWN_SERVER_ERROR', 'an empty response')
-  const { code, message } = errorIn(refusal)
-  return refuse(code, message)
+  if (rejection === undefined) return reject('UNKNOWN_SERVER_ERROR', 'an empty response')
+  const { code, message } = errorIn(rejection)
+  return reject(code, message)
 }

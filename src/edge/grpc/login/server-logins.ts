@@ -7,7 +7,7 @@
  * ID, and its streams stay open.
  */
 import type { Metadata } from '@grpc/grpc-js'
-import { type Outcome, refuse, type Refusal } from '../../../core/api/error-code.ts'
+import { type Outcome, reject, type Rejection } from '../../../core/api/error-code.ts'
 import { bearerMessage } from '../../../core/security/bearer.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
 import type { Login, Logins, LoginStep } from '../../../engine/ports/logins.ts'
@@ -30,7 +30,7 @@ export interface Identity {
  * call then ends with a gRPC status that makes clients reconnect and reauthenticate, whereas a rejection would reach
  * the application.
  */
-export interface Stranger extends Refusal {
+export interface Stranger extends Rejection {
   readonly isOver?: true
 }
 
@@ -116,7 +116,7 @@ export class ServerLogins {
         then({ ok: true, principal: outcome.value.principal, endsAtMs })
       },
       (cause: unknown) => {
-        then(refuse('THROTTLED', `The credentials could not be verified: ${String(cause)}.`))
+        then(reject('THROTTLED', `The credentials could not be verified: ${String(cause)}.`))
       },
     )
   }
@@ -127,7 +127,7 @@ export class ServerLogins {
     if (logins === undefined) {
       const sentence =
         'This listener does not use SASL: omit the username and password, or use another listener.'
-      return refuse('ILLEGAL_SASL_STATE', sentence)
+      return reject('ILLEGAL_SASL_STATE', sentence)
     }
     const connection = connectionOf(peer)
     const sessions = this.#connections.get(connection) ?? new Map<string, LoginSession>()
@@ -137,7 +137,7 @@ export class ServerLogins {
     const session = isFirst ? newSession() : sessions.get(name)
     if (session === undefined) return sessionOver()
     if (sessions.size >= sessionCountMax && !sessions.has(name))
-      return refuse('THROTTLED', 'There are too many authentication attempts on this connection.')
+      return reject('THROTTLED', 'There are too many authentication attempts on this connection.')
     if (session.login === undefined) {
       session.login = logins.begin(message.mechanism, peer)
       if (session.login === undefined) return this.#refuseMechanism(message.mechanism)
@@ -168,7 +168,7 @@ export class ServerLogins {
     if (!outcome.ok || outcome.value.principal === undefined) return outcome
     const { principal } = outcome.value
     if (session.principal !== undefined && session.principal !== principal)
-      return refuse('SASL_AUTHENTICATION_FAILED', 'A different user requires a separate session.')
+      return reject('SASL_AUTHENTICATION_FAILED', 'A different user requires a separate session.')
     session.login = undefined
     session.principal = principal
     session.endsAtMs = this.#expiryOf(outcome.value, session.mechanism)
@@ -180,10 +180,10 @@ export class ServerLogins {
     return lifetimeMs === 0 ? Infinity : this.#options.clock.nowMs() + lifetimeMs
   }
 
-  #refuseMechanism(mechanism: string): Refusal {
+  #refuseMechanism(mechanism: string): Rejection {
     const known = this.#options.logins?.mechanisms.join(', ') ?? ''
     const sentence = `This listener supports the SASL mechanisms ${known}, not ${mechanism.slice(0, 50)}.`
-    return refuse('UNSUPPORTED_SASL_MECHANISM', sentence)
+    return reject('UNSUPPORTED_SASL_MECHANISM', sentence)
   }
 }
 
@@ -207,14 +207,14 @@ function newName(): string {
   return Buffer.from(systemPasswords.random(sessionBytes)).toString('base64url')
 }
 
-function notLoggedIn(): Refusal {
+function notLoggedIn(): Rejection {
   const sentence =
     'This listener requires authentication: give the client a username and password (sasl), or pass --user to the CLI.'
-  return refuse('SASL_AUTHENTICATION_FAILED', sentence)
+  return reject('SASL_AUTHENTICATION_FAILED', sentence)
 }
 
 function sessionOver(): Stranger {
   const sentence =
     'The SASL session of this connection has expired: reconnect and authenticate again'
-  return { ...refuse('SASL_AUTHENTICATION_FAILED', sentence), isOver: true }
+  return { ...reject('SASL_AUTHENTICATION_FAILED', sentence), isOver: true }
 }

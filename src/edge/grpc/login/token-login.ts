@@ -1,7 +1,7 @@
 /**
  * The client side of SASL/OAUTHBEARER over gRPC. The application obtains the access tokens from its identity provider.
  */
-import { type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { bearerMessage } from '../../../core/security/bearer.ts'
 import type { CallerLogin, CallerSession, Exchange } from './caller-login.ts'
 
@@ -19,7 +19,7 @@ export class TokenLogin implements CallerLogin {
       token = await this.#token()
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause)
-      return refuse('SASL_AUTHENTICATION_FAILED', `Cannot obtain an access token: ${reason}.`)
+      return reject('SASL_AUTHENTICATION_FAILED', `Cannot obtain an access token: ${reason}.`)
     }
     const authBytes = bearerMessage(token)
     const answer = await exchange({ mechanism: 'OAUTHBEARER', session, authBytes })

@@ -9,7 +9,7 @@ import {
   type ServerUnaryCall,
   type ServerWritableStream,
 } from '@grpc/grpc-js'
-import { type Refusal, refuse } from '../../../core/api/error-code.ts'
+import { type Rejection, reject } from '../../../core/api/error-code.ts'
 import { anonymous, type RequestContext } from '../../../core/api/request-context.ts'
 import type { Clock, Timer } from '../../../engine/ports/clock.ts'
 import type { Compressor } from '../../../engine/ports/compressor.ts'
@@ -31,7 +31,7 @@ import { messageCodec } from '../proto.ts'
 import { itemCounterOf } from '../request-items.ts'
 import { timeoutOf } from '../unary.ts'
 import { breakOff } from '../window.ts'
-import { publish, type PublishRefusal } from './publish.ts'
+import { publish, type PublishRejection } from './publish.ts'
 import { subscribe } from './subscribe.ts'
 
 /** The dependencies of the API, in addition to those of its listener. */
@@ -83,9 +83,9 @@ export function registerPubSub(
       if (endsAtMs !== Infinity) sink.endAt(endsAtMs)
       const contextIn = (timeoutMs: number): RequestContext =>
         contextOf(service, peer, identity, { timeoutMs, signal: sink.signal })
-      const end = (refusal: Refusal | undefined): void => {
+      const end = (rejection: Rejection | undefined): void => {
         release()
-        sink.end(refusal)
+        sink.end(rejection)
       }
       const parts = { leaders, compressor, largeBatches, clock, contextOf: contextIn }
       subscribe(parts, request, sink).then(end, (cause: unknown) => {
@@ -120,23 +120,23 @@ function servePublish(
   }
   service.callers.identifyOnce(peer, call.metadata, (identity) => {
     if (!identity.ok) {
-      answer(refusalOut(identity))
+      answer(rejectionToWire(identity))
       return
     }
     const admitted = admitRequest(service.itemBudget, share, publishDecoder, call.request)
     if (!admitted.ok) {
-      answer(refusalOut(admitted))
+      answer(rejectionToWire(admitted))
       return
     }
     const { request, release } = admitted.value
     publish(leaders, request, contextOf(service, peer, identity, limits)).then(
       (outcome) => {
         release()
-        answer(outcome.ok ? { response: outcome.value } : refusalOut(outcome))
+        answer(outcome.ok ? { response: outcome.value } : rejectionToWire(outcome))
       },
       (cause: unknown) => {
         release()
-        answer(refusalOut(failureOf(service, cause, { api: 'publish', peer })))
+        answer(rejectionToWire(failureOf(service, cause, { api: 'publish', peer })))
       },
     )
   })
@@ -152,7 +152,7 @@ class CallSink {
   readonly #streams: Set<Drainable>
   readonly #abort = new AbortController()
   #loginTimer: Timer | undefined
-  #over: Refusal | undefined
+  #over: Rejection | undefined
 
   constructor(call: SubscribeCall, streams: Set<Drainable>, clock: Clock) {
     this.#clock = clock
@@ -190,7 +190,7 @@ class CallSink {
     this.#loginTimer = this.#clock.after(Math.max(0, endsAtMs - this.#clock.nowMs()), () => {
       const sentence =
         'The authentication of this call has expired: subscribe again from the next offset.'
-      this.#over = refuse('SASL_AUTHENTICATION_FAILED', sentence)
+      this.#over = reject('SASL_AUTHENTICATION_FAILED', sentence)
       this.drain()
     })
   }
@@ -202,9 +202,9 @@ class CallSink {
     this.#abort.abort()
   }
 
-  end(refusal = this.#over): void {
+  end(rejection = this.#over): void {
     this.drain()
-    if (refusal !== undefined) this.#call.write(refusalOut(refusal))
+    if (rejection !== undefined) this.#call.write(rejectionToWire(rejection))
     this.#call.end()
   }
 }
@@ -225,11 +225,13 @@ function contextOf(
   }
 }
 
-function refusalOut(
-  refusal: PublishRefusal,
+function rejectionToWire(
+  rejection: PublishRejection,
 ): Pick<Written<wire.PublishAnswer> & Written<wire.SubscribeAnswer>, 'refusal'> {
-  const error = errorOut(refusal)
-  return { refusal: refusal.isPartial === true ? { ...error, outcome: 'OUTCOME_UNKNOWN' } : error }
+  const error = errorOut(rejection)
+  return {
+    refusal: rejection.isPartial === true ? { ...error, outcome: 'OUTCOME_UNKNOWN' } : error,
+  }
 }
 
 function decoderOf<T>(name: string): RequestDecoder<T> {

@@ -1,7 +1,7 @@
 /**
  * Implements Publish: groups the records into one batch per partition, and produces each batch to its partition leader.
  */
-import { outcomeOf, type Refusal, refuse } from '../../../core/api/error-code.ts'
+import { outcomeOf, type Rejection, reject } from '../../../core/api/error-code.ts'
 import type { Acks } from '../../../core/api/produce.ts'
 import type { RequestContext } from '../../../core/api/request-context.ts'
 import { partitionOfKey } from '../../../core/client/murmur2.ts'
@@ -27,7 +27,7 @@ interface PartitionRecords {
 }
 
 /** The error of the first partition that failed. */
-export interface PublishRefusal extends Refusal {
+export interface PublishRejection extends Rejection {
   /** Other partitions may have appended their records, so the outcome of the call is unknown whatever the code says. */
   readonly isPartial?: true
 }
@@ -37,15 +37,17 @@ export async function publish(
   leaders: PartitionLeaders,
   request: wire.PublishRequest,
   context: RequestContext,
-): Promise<{ readonly ok: true; readonly value: Written<wire.PublishResponse> } | PublishRefusal> {
-  if (request.records.length === 0) return refuse('INVALID_REQUEST', 'The request has no records.')
+): Promise<
+  { readonly ok: true; readonly value: Written<wire.PublishResponse> } | PublishRejection
+> {
+  if (request.records.length === 0) return reject('INVALID_REQUEST', 'The request has no records.')
   const found = await leaders.topic(request.topic, context)
   if (!found.ok) return found
   const topic = found.value
   const { partition } = request
   if (partition !== undefined && (partition < 0 || partition >= topic.partitionCount)) {
     const sentence = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, not ${partition}.`
-    return refuse('UNKNOWN_TOPIC_OR_PARTITION', sentence)
+    return reject('UNKNOWN_TOPIC_OR_PARTITION', sentence)
   }
   const placed: Written<wire.PublishedRecord>[] = []
   const acks = acksOf[request.acks]
@@ -64,14 +66,14 @@ export async function publish(
       return undefined
     }),
   )
-  const refusal = outcomes.find((outcome) => outcome !== undefined)
-  if (refusal === undefined) return { ok: true, value: { records: placed } }
+  const rejection = outcomes.find((outcome) => outcome !== undefined)
+  if (rejection === undefined) return { ok: true, value: { records: placed } }
   const isPartial = outcomes.some(
-    (other) => other !== refusal && (other === undefined || outcomeOf(other.code) === 'unknown'),
+    (other) => other !== rejection && (other === undefined || outcomeOf(other.code) === 'unknown'),
   )
-  if (!isPartial) return refusal
-  const message = `${refusal.message} Records for other partitions may have been written.`
-  return { ...refusal, message, isPartial }
+  if (!isPartial) return rejection
+  const message = `${rejection.message} Records for other partitions may have been written.`
+  return { ...rejection, message, isPartial }
 }
 
 /**

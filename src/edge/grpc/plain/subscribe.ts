@@ -3,7 +3,7 @@
  * reader, which waits while the client falls behind. A slow client therefore holds one fetch response per partition,
  * and one decompressed batch in total.
  */
-import { type Outcome, type Refusal, refuse } from '../../../core/api/error-code.ts'
+import { type Outcome, type Rejection, reject } from '../../../core/api/error-code.ts'
 import type { Isolation, PartitionFetched } from '../../../core/api/fetch.ts'
 import type { OffsetQuestion } from '../../../core/api/list-offsets.ts'
 import type { RequestContext } from '../../../core/api/request-context.ts'
@@ -58,7 +58,7 @@ export async function subscribe(
   options: SubscribeDeps,
   request: wire.SubscribeRequest,
   sink: RecordSink,
-): Promise<Refusal | undefined> {
+): Promise<Rejection | undefined> {
   const found = await options.leaders.topic(request.topic, options.contextOf(patienceMs))
   if (!found.ok) return found
   const topic = found.value
@@ -67,7 +67,7 @@ export async function subscribe(
   const wrong = wanted.find((index) => index < 0 || index >= topic.partitionCount)
   if (wrong !== undefined) {
     const sentence = `The topic ${topic.name} has partitions 0 to ${topic.partitionCount - 1}, not ${wrong}.`
-    return refuse('UNKNOWN_TOPIC_OR_PARTITION', sentence)
+    return reject('UNKNOWN_TOPIC_OR_PARTITION', sentence)
   }
   const end = new AbortController()
   const signal = AbortSignal.any([sink.signal, end.signal])
@@ -85,19 +85,19 @@ export async function subscribe(
       inflating,
     })
     try {
-      const refusal = await reader.run()
-      if (refusal !== undefined || count.left === 0) end.abort()
-      return refusal
+      const rejection = await reader.run()
+      if (rejection !== undefined || count.left === 0) end.abort()
+      return rejection
     } catch (cause) {
       end.abort()
       if (!(cause instanceof StorageFault)) throw cause
       // The fault is in the records, not in this node. The client can subscribe again from a later offset.
       const name = `${topic.name}-${index}`
-      return refuse('CORRUPT_MESSAGE', `${name} at offset ${reader.position}: ${cause.message}.`)
+      return reject('CORRUPT_MESSAGE', `${name} at offset ${reader.position}: ${cause.message}.`)
     }
   })
-  const refusals = await Promise.all(readers)
-  return refusals.find((refusal) => refusal !== undefined)
+  const rejections = await Promise.all(readers)
+  return rejections.find((rejection) => rejection !== undefined)
 }
 
 interface ReaderOptions extends SubscribeDeps {
@@ -124,7 +124,7 @@ class SubscribedPartition {
     return this.#position
   }
 
-  async run(): Promise<Refusal | undefined> {
+  async run(): Promise<Rejection | undefined> {
     const { request } = this.#options
     const start = await this.#start()
     if (!start.ok) return start
@@ -151,7 +151,7 @@ class SubscribedPartition {
       if (Number.isSafeInteger(fromOffset) && fromOffset >= 0) {
         return { ok: true, value: offset(fromOffset) }
       }
-      return refuse('INVALID_REQUEST', `${fromOffset} is not a valid offset.`)
+      return reject('INVALID_REQUEST', `${fromOffset} is not a valid offset.`)
     }
     if (fromTimeMs !== undefined) {
       return this.#offsetOf({ type: 'at-time', timestampMs: fromTimeMs })

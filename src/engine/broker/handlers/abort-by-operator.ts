@@ -6,7 +6,12 @@
  */
 import { type NodeId, type PartitionIndex } from '../../../base/id.ts'
 import { type ActiveProducer } from '../../../core/api/describe-producers.ts'
-import { type ItemError, type Outcome, type Refusal, refuse } from '../../../core/api/error-code.ts'
+import {
+  type ItemError,
+  type Outcome,
+  type Rejection,
+  reject,
+} from '../../../core/api/error-code.ts'
 import { transactionsTopic } from '../../../core/api/internal-topics.ts'
 import { type ProducerIdentity } from '../../../core/api/producer-ids.ts'
 import { type ListTransactionsResponse } from '../../../core/api/transactions.ts'
@@ -38,7 +43,7 @@ export async function abortByOperator(
   if (!now.ok) return now
   const { transactionStart, lastSequence } = before.value
   if (now.value.transactionStart !== transactionStart || now.value.lastSequence !== lastSequence)
-    return refuse(
+    return reject(
       'INVALID_TXN_STATE',
       'The producer has just written more records: the transaction is not hanging.',
     )
@@ -55,7 +60,7 @@ export async function abortByOperator(
   return marked
 }
 
-const isEnding = refuse('INVALID_TXN_STATE', 'The coordinator of the transaction is ending it.')
+const isEnding = reject('INVALID_TXN_STATE', 'The coordinator of the transaction is ending it.')
 
 /** Returns the producer, if this broker leads the partition and the producer has an open transaction of this epoch. */
 function openTransaction(
@@ -65,17 +70,17 @@ function openTransaction(
   const name = `${topic}-${partition}`
   const topicId = metadata.current().topicIds.get(topic)
   if (topicId === undefined)
-    return refuse('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic}`)
+    return reject('UNKNOWN_TOPIC_OR_PARTITION', `there is no topic ${topic}`)
   const hosted = partitions.find({ topicId, partition })
   const producers = hosted?.state.leader() && hosted.producers.describe()
   if (producers === undefined)
-    return refuse('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
+    return reject('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
   const producer = producers.find((one) => one.producerId === producerId)
   if (producer?.transactionStart === undefined)
-    return refuse('INVALID_TXN_STATE', `Producer ${producerId} has no open transaction in ${name}.`)
+    return reject('INVALID_TXN_STATE', `Producer ${producerId} has no open transaction in ${name}.`)
   if (producer.producerEpoch === producerEpoch) return { ok: true, value: producer }
   const message = `Producer ${producerId} has epoch ${producer.producerEpoch} in ${name}, not ${producerEpoch}.`
-  return refuse('INVALID_PRODUCER_EPOCH', message)
+  return reject('INVALID_PRODUCER_EPOCH', message)
 }
 
 /** Looks up the producer's transaction at all coordinators. Fails unless every coordinator responds. */
@@ -104,12 +109,12 @@ async function findAtCoordinators(
   return coordinatorsOf().join() === leaders.join() ? { ok: true, value: found } : noCoordinator
 }
 
-const noCoordinator = refuse(
+const noCoordinator = reject(
   'COORDINATOR_NOT_AVAILABLE',
   'Some transactions have no coordinator at the moment, and this may be one of them.',
 )
 
-function silence(id: NodeId): Refusal {
+function silence(id: NodeId): Rejection {
   const message = `Broker ${id} does not respond, and it may be the transaction coordinator.`
-  return refuse('COORDINATOR_NOT_AVAILABLE', message)
+  return reject('COORDINATOR_NOT_AVAILABLE', message)
 }

@@ -4,7 +4,7 @@
  * serve.
  */
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
-import { refuse, type Outcome } from '../../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import { operationOf, type BrokerApi } from '../../../core/api/operations.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type GroupApi } from '../../coordinator/group-coordinator.ts'
@@ -141,5 +141,5 @@ export async function answer<A extends ApiName>(
   const handler: (typeof handlerOf)[A] = handlerOf[api]
   if (handler !== undefined) return handler(deps, request, context)
   if (operationOf(api).viaBrokers === true) return forward(deps, api, request, context)
-  return refuse('INVALID_REQUEST', `brokers do not serve ${api}`)
+  return reject('INVALID_REQUEST', `brokers do not serve ${api}`)
 }

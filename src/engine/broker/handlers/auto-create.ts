@@ -61,15 +61,15 @@ export async function createTopics(
   const names = topics.map(({ name }) => name)
   const outcome = await forward(deps, 'create-topics', { topics, validateOnly: false }, context)
   if (!outcome.ok) return new Map(names.map((name) => [name, outcome]))
-  const refused = new Map<string, ItemError>()
+  const rejected = new Map<string, ItemError>()
   for (const { name, error } of outcome.value.topics)
     if (error === undefined) context.onTopicMade?.(name)
-    else if (error.code !== 'TOPIC_ALREADY_EXISTS') refused.set(name, error)
-  const made = names.filter((name) => !refused.has(name))
+    else if (error.code !== 'TOPIC_ALREADY_EXISTS') rejected.set(name, error)
+  const made = names.filter((name) => !rejected.has(name))
   const { clock } = deps.ports
   await deps.metadata.published.until(
     () => made.every((name) => deps.metadata.current().topicIds.has(name)),
     { ...(context.signal && { signal: context.signal }), timeout: { clock, ms: learnMsMax } },
   )
-  return refused
+  return rejected
 }

@@ -8,12 +8,12 @@ import {
   type DeleteRecordsRequest,
   type DeleteRecordsResponse,
 } from '../../../core/api/delete-records.ts'
-import { refuse, type ErrorCode, type Outcome } from '../../../core/api/error-code.ts'
+import { reject, type ErrorCode, type Outcome } from '../../../core/api/error-code.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { StorageFault } from '../../ports/fault.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
-import { knowsEnd, leaderRefusal } from './leader-refusal.ts'
+import { knowsEnd, checkLeadership } from './leader-refusal.ts'
 import { notHosted } from './not-hosted.ts'
 
 type DeletionEntry = DeleteRecordsRequest['partitions'][number]
@@ -27,7 +27,7 @@ export async function deleteRecords(
   const { clock } = deps.ports
   const deadlineAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
   if (!deps.purgatory.hasRoom('look'))
-    return refuse('THROTTLED', 'too many requests are pending on this broker')
+    return reject('THROTTLED', 'too many requests are pending on this broker')
   const partitions = await Promise.all(
     request.partitions.map(async (asked) => {
       const { topicId, partition } = asked
@@ -49,8 +49,8 @@ async function deleteFrom(
   hosted: HostedPartition,
   call: { readonly asked: DeletionEntry; readonly until: RequestContext },
 ): Promise<DeletionError | undefined> {
-  const refused = refusalOf(deps, hosted, call.asked)
-  if (refused !== undefined) return refused
+  const rejected = validate(deps, hosted, call.asked)
+  if (rejected !== undefined) return rejected
   const { before } = call.asked
   const start = before === 'high-watermark' ? hosted.state.highWatermark() : before
   return moveStart(deps, hosted, { start, until: call.until })
@@ -91,13 +91,13 @@ export async function moveStart(
   return takenInSync(deps, hosted, { start, until })
 }
 
-function refusalOf(
+function validate(
   deps: BrokerDeps,
   hosted: HostedPartition,
   { before }: DeletionEntry,
 ): DeletionError | undefined {
   const name = nameOf(hosted)
-  const code = leaderRefusal(deps, hosted)
+  const code = checkLeadership(deps, hosted)
   if (code !== undefined) return failure(code, `${name} is not led by this broker`)
   const readOnly = deps.appender.readOnly(hosted)
   if (readOnly !== undefined) return failure(readOnly.code, readOnly.message)

@@ -9,7 +9,7 @@ import {
   type DescribeConfigsRequest,
   type DescribeConfigsResponse,
 } from '../../../core/api/cluster-admin.ts'
-import { type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
 import { describeQuotas, quotaEntityOf } from '../../../core/config/client-quotas.ts'
 import { describeNodeConfig, describeTopicConfig } from '../../../core/config/effective-config.ts'
 import { describeGroupConfig } from '../../../core/config/group-settings.ts'
@@ -23,7 +23,7 @@ export function describeConfigs(
   deps: BrokerDeps,
   request: DescribeConfigsRequest,
 ): Outcome<DescribeConfigsResponse> {
-  if (!knowsPresent(deps)) return refuse('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
+  if (!knowsPresent(deps)) return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
   const asked = [...request.resources, ...entitiesOf(deps, request)]
   const resources = asked.map((resource) => {
     const described = describe(deps, resource)

@@ -181,7 +181,7 @@ function lookAt(
 ): FirstLook | undefined {
   const hosted = deps.partitions.find(entry)
   if (hosted !== undefined && request.isolation === 'committed') resignIfUnsure(deps, hosted, entry)
-  const error = refusalOf(deps, hosted, entry)
+  const error = validate(deps, hosted, entry)
   if (hosted === undefined) return { entry, ...(error && { error }) }
   if (error !== undefined) return { entry, hosted, error }
   const upTo = endOf(hosted, request)
@@ -304,7 +304,7 @@ function shown(
   return { records: hideAborted(records, aborted) }
 }
 
-function refusalOf(
+function validate(
   deps: BrokerDeps,
   hosted: HostedPartition | undefined,
   entry: PartitionFetch,

@@ -9,7 +9,7 @@ import {
   type FindCoordinatorRequest,
   type FindCoordinatorResponse,
 } from '../../../core/api/consumer-groups.ts'
-import { refuse, type Outcome, type Refusal } from '../../../core/api/error-code.ts'
+import { reject, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import {
   offsetsTopic,
   shareStateTopic,
@@ -87,7 +87,7 @@ export async function createCoordinatorTopic(
   deps: BrokerDeps,
   type: CoordinatorType,
   context: RequestContext,
-): Promise<TopicImage | Refusal> {
+): Promise<TopicImage | Rejection> {
   const { metadata, ports, viewer } = deps
   const { settings } = viewer
   const { name, keys } = topics[type]
@@ -111,13 +111,13 @@ export async function createCoordinatorTopic(
   const error = outcome.ok ? outcome.value.topics[0]?.error : outcome
   if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS') {
     const message = `Cannot create the topic ${name}, which stores every ${type}: ${error.message}`
-    return refuse('COORDINATOR_NOT_AVAILABLE', message)
+    return reject('COORDINATOR_NOT_AVAILABLE', message)
   }
   const ms = context.deadlineAtMs - ports.clock.nowMs()
   await metadata.published.until(() => coordinatorTopic(deps, type) !== undefined, {
     timeout: { clock: ports.clock, ms },
   })
   return (
-    coordinatorTopic(deps, type) ?? refuse('COORDINATOR_NOT_AVAILABLE', `${name} is being created.`)
+    coordinatorTopic(deps, type) ?? reject('COORDINATOR_NOT_AVAILABLE', `${name} is being created.`)
   )
 }

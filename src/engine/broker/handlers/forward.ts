@@ -4,7 +4,7 @@
  * `UNKNOWN_OUTCOME`.
  */
 import { type ApiName, type Apis } from '../../../core/api/apis.ts'
-import { refuse, type Outcome } from '../../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import { operationOf } from '../../../core/api/operations.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { faultOutcome, TransportFault } from '../../ports/fault.ts'
@@ -26,7 +26,7 @@ export async function forward<A extends ApiName>(
   for (;;) {
     const leftMs = context.deadlineAtMs - clock.nowMs() - answerMarginMs
     if (leftMs <= 0 || context.signal?.aborted === true) {
-      return refuse(
+      return reject(
         'NOT_CONTROLLER',
         'no active controller is known to the brokers: check that a majority of the controllers is running, then retry',
       )
@@ -52,7 +52,7 @@ async function tryOnce<A extends ApiName>(
   } catch (cause) {
     if (!(cause instanceof TransportFault)) throw cause
     if (faultOutcome(cause) === 'refused' || operationOf(api).isRead === true) return 'again'
-    return refuse(
+    return reject(
       'UNKNOWN_OUTCOME',
       `the controller's response to ${api} was lost: ${cause.message}`,
     )

@@ -5,7 +5,7 @@ import { type BrokerDeps } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 
 /** Returns an error code unless this broker is the unfenced leader, in `leaderEpoch` if one is given. */
-export function leaderRefusal(
+export function checkLeadership(
   { standing }: Pick<BrokerDeps, 'standing'>,
   hosted: HostedPartition,
   leaderEpoch?: Epoch,

@@ -17,7 +17,7 @@ import { ObjectStoreFault } from '../../ports/object-store.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { type HostedPartition } from '../../partitions/hosted-partition.ts'
 import { type RecordTime } from '../../partitions/time-lookup.ts'
-import { knowsEnd, leaderRefusal } from './leader-refusal.ts'
+import { knowsEnd, checkLeadership } from './leader-refusal.ts'
 import { notHosted } from './not-hosted.ts'
 
 type AskedOffset = ListOffsetsRequest['partitions'][number]
@@ -55,7 +55,7 @@ async function answer(
   }
   const leaderEpoch = hosted.state.registration()?.leaderEpoch ?? epoch(0)
   const common = { topicId, partition, leaderEpoch, highWatermark: hosted.state.highWatermark() }
-  const code = refusalOf(deps, hosted, asked)
+  const code = validate(deps, hosted, asked)
   if (code !== undefined)
     return {
       ...common,
@@ -66,12 +66,12 @@ async function answer(
   return 'code' in found ? { ...common, error: found } : { ...common, ...found }
 }
 
-function refusalOf(
+function validate(
   deps: BrokerDeps,
   hosted: HostedPartition,
   asked: AskedOffset,
 ): ErrorCode | undefined {
-  const code = leaderRefusal(deps, hosted, asked.leaderEpoch)
+  const code = checkLeadership(deps, hosted, asked.leaderEpoch)
   if (code !== undefined) return code
   const canSay = asked.question.type === 'earliest' || knowsEnd(hosted)
   return canSay ? undefined : 'LEADER_NOT_AVAILABLE'

@@ -1,5 +1,5 @@
 /** Handles DescribeLogDirs and AlterReplicaLogDirs (KIP-113). */
-import { type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
 import {
   type AlterReplicaLogDirsRequest,
   type AlterReplicaLogDirsResponse,
@@ -101,7 +101,7 @@ export function alterReplicaLogDirs(
   deps: BrokerDeps,
   { moves }: AlterReplicaLogDirsRequest,
 ): Outcome<AlterReplicaLogDirsResponse> {
-  if (!knowsPresent(deps)) return refuse('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
+  if (!knowsPresent(deps)) return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
   const answers = moves.map((move) => {
     const error = takeOn(deps, move)
     const { topic, partition } = move

@@ -1,7 +1,7 @@
 /** Handles Metadata requests from this broker's latest image. Returns `NOT_READY` until that image is up to date. */
 import { partitionIndex } from '../../../base/id.ts'
 import { findListener } from '../../../base/listener-name.ts'
-import { refuse, type Outcome } from '../../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import { scheduledTopic } from '../../../core/api/internal-topics.ts'
 import {
   type BrokerDescription,
@@ -10,13 +10,13 @@ import {
   type TopicDescription,
 } from '../../../core/api/metadata.ts'
 import { isCordoned } from '../../../core/config/effective-config.ts'
-import { refuseExtension } from '../../../core/metadata/features.ts'
+import { requireExtensions } from '../../../core/metadata/features.ts'
 import {
   type BrokerRegistration,
   type MetadataImage,
   type TopicImage,
 } from '../../../core/metadata/image/image.ts'
-import { refuseName } from '../../../core/controller/topics/limits.ts'
+import { validateTopicName } from '../../../core/controller/topics/limits.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { createTopics, topicsToCreate } from './auto-create.ts'
@@ -30,11 +30,11 @@ export async function metadata(
 ): Promise<Outcome<MetadataResponse>> {
   const topics = knowsPresent(deps) ? topicsToCreate(deps, request) : []
   if (topics.length === 0) return describe(deps, request, context)
-  const refused = await createTopics(deps, topics, context)
+  const rejected = await createTopics(deps, topics, context)
   const outcome = describe(deps, request, context)
-  if (!outcome.ok || refused.size === 0) return outcome
+  if (!outcome.ok || rejected.size === 0) return outcome
   const described = outcome.value.topics.map((topic) => {
-    const error = refused.get(topic.name)
+    const error = rejected.get(topic.name)
     return error === undefined ? topic : { ...topic, error }
   })
   return { ok: true, value: { ...outcome.value, topics: described } }
@@ -50,7 +50,7 @@ function describe(
   { listener }: Pick<RequestContext, 'listener'>,
 ): Outcome<MetadataResponse> {
   const image = deps.metadata.current()
-  if (!knowsPresent(deps)) return refuse('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
+  if (!knowsPresent(deps)) return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
   const { leaderId, isSilent } = deps.leadership()
   return {
     ok: true,
@@ -83,9 +83,11 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
     const message = `there is no topic ${name}`
     // Producers wait for an unknown topic, so a topic that can never exist needs a different error.
     const tooNew =
-      name === scheduledTopic ? refuseExtension(image, 'A scheduled record') : undefined
+      name === scheduledTopic ? requireExtensions(image, 'A scheduled record') : undefined
     const error =
-      refuseName(name) ?? tooNew ?? ({ code: 'UNKNOWN_TOPIC_OR_PARTITION', message } as const)
+      validateTopicName(name) ??
+      tooNew ??
+      ({ code: 'UNKNOWN_TOPIC_OR_PARTITION', message } as const)
     return { name, error: { code: error.code, message: error.message }, partitions: [] }
   })
 }

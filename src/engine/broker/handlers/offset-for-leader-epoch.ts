@@ -9,7 +9,7 @@ import {
   type OffsetForLeaderEpochResponse,
 } from '../../../core/api/offset-for-leader-epoch.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
-import { leaderRefusal } from './leader-refusal.ts'
+import { checkLeadership } from './leader-refusal.ts'
 import { notHosted } from './not-hosted.ts'
 
 type EpochQuestion = OffsetForLeaderEpochRequest['partitions'][number]
@@ -26,7 +26,7 @@ function answer(deps: BrokerDeps, asked: EpochQuestion): LeaderEpochEnd {
   const place = { topicId, partition }
   const hosted = deps.partitions.find(asked)
   if (hosted === undefined) return { ...place, error: notHosted(deps, asked) }
-  const code = leaderRefusal(deps, hosted, asked.leaderEpoch)
+  const code = checkLeadership(deps, hosted, asked.leaderEpoch)
   const message = `cannot look up the leader epoch in ${hosted.topicName}-${partition}`
   if (code !== undefined) return { ...place, error: { code, message } }
   const leaderEpoch = hosted.state.registration()?.leaderEpoch

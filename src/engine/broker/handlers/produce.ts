@@ -7,7 +7,7 @@
 import { present } from '../../../base/assert.ts'
 import { offset, type Epoch, type Offset } from '../../../base/id.ts'
 import {
-  refuse,
+  reject,
   type ErrorCode,
   type ItemError,
   type Outcome,
@@ -68,7 +68,7 @@ export async function produce(
   context: RequestContext,
 ): Promise<Outcome<ProduceResponse>> {
   if (!deps.purgatory.hasRoom('append')) {
-    return refuse('THROTTLED', 'too many requests are pending on this broker; nothing was appended')
+    return reject('THROTTLED', 'too many requests are pending on this broker; nothing was appended')
   }
   const { acks, transactionalId, addsPartitions = false } = request
   const run: ProduceRun = { deps, acks, deadlineAtMs: context.deadlineAtMs, caller: context }
@@ -108,12 +108,12 @@ async function placeInTransaction(
   const { deps, deadlineAtMs } = run
   if (writing === false) {
     const message = `${nameOf(hosted)}: transactional records were sent without a transactional ID`
-    return { answer: answerOf(entry, { error: refusal('INVALID_REQUEST', message) }) }
+    return { answer: answerOf(entry, { error: itemError('INVALID_REQUEST', message) }) }
   }
   const asked = { ...writing, deadlineAtMs, records: entry.records }
-  return deps.verifier.run(hosted, asked, async (refused) => {
-    if (refused !== undefined) {
-      const error = refusal(refused.code, `${nameOf(hosted)}: ${refused.message}`)
+  return deps.verifier.run(hosted, asked, async (rejected) => {
+    if (rejected !== undefined) {
+      const error = itemError(rejected.code, `${nameOf(hosted)}: ${rejected.message}`)
       return { answer: answerOf(entry, { error }) }
     }
     if (mustBeRepacked(run, hosted, entry)) return placeLater(run, entry, hosted)
@@ -126,7 +126,7 @@ async function placeInTransaction(
 function repackFor({ deps, deadlineAtMs }: ProduceRun, hosted: HostedPartition): RepackFor {
   const { key, topicName: topic } = hosted
   const validate: RepackFor['validate'] = async (batch) =>
-    deps.schemas.validation.refusal({ ...batch, topic, deadlineAtMs })
+    deps.schemas.validation.validate({ ...batch, topic, deadlineAtMs })
   if (!isScheduled(hosted)) return { key, validate, config: () => hosted.config(), deadlineAtMs }
   // Scheduled records are decoded one by one, and only then receive their keys (`core/schedule/admit.ts`).
   const opened = { 'compression.type': 'uncompressed', 'cleanup.policy': 'delete' } as const
@@ -156,14 +156,14 @@ async function placeLater(
     entry.records,
     (records): AnsweredEntry => {
       if (!('ok' in records)) return place(run, { ...entry, records })
-      const error = refusal(records.code, `${nameOf(hosted)}: ${records.message}`)
+      const error = itemError(records.code, `${nameOf(hosted)}: ${records.message}`)
       const { wrongRecords } = records
       return { answer: { ...answerOf(entry, { error }), ...(wrongRecords && { wrongRecords }) } }
     },
   )
   if (placed === undefined) {
     const message = `${nameOf(hosted)}: too many records are waiting for recompression`
-    return { answer: answerOf(entry, { error: refusal('REQUEST_TIMED_OUT', message) }) }
+    return { answer: answerOf(entry, { error: itemError('REQUEST_TIMED_OUT', message) }) }
   }
   await settle(run, [placed])
   return placed
@@ -204,37 +204,37 @@ function appendEntry(
   const hosted = deps.partitions.find(entry)
   if (hosted === undefined) return notHosted(deps, entry)
   if (hosted.isInternal && !isScheduled(hosted))
-    return refusal('INVALID_TOPIC_EXCEPTION', `${nameOf(hosted)} is written by coordinators only`)
+    return itemError('INVALID_TOPIC_EXCEPTION', `${nameOf(hosted)} is written by coordinators only`)
   if (keepsSchemas(deps.metadata.current(), hosted.topicName))
-    return refusal(
+    return itemError(
       'INVALID_TOPIC_EXCEPTION',
       `${nameOf(hosted)} is written by the cluster's schema registry only`,
     )
-  const refused = deps.appender.refusal(hosted)
-  if (refused !== undefined) return refusal(refused.code, refused.message)
+  const rejected = deps.appender.checkAppend(hosted)
+  if (rejected !== undefined) return itemError(rejected.code, rejected.message)
   const leader = present(hosted.state.leader(), 'the leader of a writable partition')
   const config = hosted.config()
   const sound = validateClaim(entry.records, claimLimitsOf(config, deps.time))
-  if (!sound.ok) return refusal(sound.code, `${nameOf(hosted)}: ${sound.message}`)
+  if (!sound.ok) return itemError(sound.code, `${nameOf(hosted)}: ${sound.message}`)
   if (hosted.log.endOffset() + sound.recordCount > Number.MAX_SAFE_INTEGER)
-    return refusal('INVALID_RECORD', `${nameOf(hosted)} has no offsets left: use another topic`)
+    return itemError('INVALID_RECORD', `${nameOf(hosted)} has no offsets left: use another topic`)
   const known = judgeProducer(deps, { hosted, leader, records: entry.records })
   if (known !== 'new') return known
   const unsafe = whyNotKept(hosted, leader, acks)
   if (unsafe !== undefined) return unsafe
   if (!isScheduled(hosted)) return append(deps, { hosted, leader, records: entry.records }, acks)
   const entries = deps.schedules.admit(hosted.partition, entry.records, caller)
-  if (!entries.ok) return refusal(entries.code, entries.message)
+  if (!entries.ok) return itemError(entries.code, entries.message)
   return append(deps, { hosted, leader, records: entries.value }, acks)
 }
 
 /** Returns an error if the leader cannot provide the durability that `acks` requires. */
 function whyNotKept(hosted: HostedPartition, leader: Leader, acks: Acks): ItemError | undefined {
   if (leader.isHandingOver())
-    return refusal('NOT_LEADER_OR_FOLLOWER', `${nameOf(hosted)} is changing its leader`)
+    return itemError('NOT_LEADER_OR_FOLLOWER', `${nameOf(hosted)} is changing its leader`)
   if (acks !== 'all' || leader.hasEnoughInSync()) return undefined
   const isrCount = leader.registration().isr.length
-  return refusal('NOT_ENOUGH_REPLICAS', `${nameOf(hosted)} has ${isrCount} in-sync replicas`)
+  return itemError('NOT_ENOUGH_REPLICAS', `${nameOf(hosted)} has ${isrCount} in-sync replicas`)
 }
 
 /** Validates the producer's sequence numbers. Returns `new`, the original offsets of a duplicate, or an error. */
@@ -246,18 +246,18 @@ function judgeProducer(
   if (claim === 'none') return 'new'
   if (claim === undefined) {
     const message = `${nameOf(hosted)}: the batches of a producer have non-consecutive sequence numbers`
-    return refusal('INVALID_RECORD', message)
+    return itemError('INVALID_RECORD', message)
   }
   // Non-transactional records need no transactional ID. They would consume the sequence numbers of the producer's
   // current or next transaction, whose real records would then be treated as duplicates.
   if (!isTransactional(records, 0) && verifier.isOfTransactions(hosted, claim.producerId)) {
     const message = `${nameOf(hosted)}: producer ${claim.producerId} has a transactional ID, but these records are outside of a transaction: use a non-transactional producer`
-    return refusal('INVALID_TXN_STATE', message)
+    return itemError('INVALID_TXN_STATE', message)
   }
   const verdict = hosted.producers.check(claim)
   if (verdict.type === 'accept') return 'new'
   if (verdict.type === 'refuse')
-    return refusal(verdict.code, `${nameOf(hosted)}: ${verdict.message}`)
+    return itemError(verdict.code, `${nameOf(hosted)}: ${verdict.message}`)
   const { baseOffset, appendTimeMs } = verdict
   return {
     hosted,
@@ -317,6 +317,6 @@ function nameOf(hosted: HostedPartition): string {
   return `${hosted.topicName}-${hosted.partition}`
 }
 
-function refusal(code: ErrorCode, message: string): ItemError {
+function itemError(code: ErrorCode, message: string): ItemError {
   return { code, message }
 }

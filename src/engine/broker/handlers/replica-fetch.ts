@@ -2,7 +2,7 @@
  * Handles follower fetches. It checks that the connection belongs to the fetching broker and that its broker epoch is
  * not stale, then passes the request to the fetch session.
  */
-import { refuse, type Outcome } from '../../../core/api/error-code.ts'
+import { reject, type Outcome } from '../../../core/api/error-code.ts'
 import {
   type ReplicaFetchRequest,
   type ReplicaFetchResponse,
@@ -17,13 +17,13 @@ export async function replicaFetch(
 ): Promise<Outcome<ReplicaFetchResponse>> {
   const { replicaId, brokerEpoch } = request
   if (context.broker?.brokerId !== replicaId) {
-    return refuse('CLUSTER_AUTHORIZATION_FAILED', `the caller is not broker ${replicaId}`)
+    return reject('CLUSTER_AUTHORIZATION_FAILED', `the caller is not broker ${replicaId}`)
   }
   // An epoch above the registered one means that this image is behind. The follower can join the ISR once the image has
   // that epoch.
   const known = deps.metadata.current().brokers.get(replicaId)
   if (known !== undefined && brokerEpoch < known.epoch) {
-    return refuse(
+    return reject(
       'STALE_BROKER_EPOCH',
       `broker ${replicaId} has registered again with a newer epoch`,
     )

@@ -4,7 +4,7 @@
  */
 import { concatBytes } from '../../../base/bytes.ts'
 import { offset } from '../../../base/id.ts'
-import { type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import {
   type RestoreRecordsRequest,
@@ -24,24 +24,24 @@ export async function restoreRecords(
   const hosted = deps.partitions.find(request)
   if (hosted === undefined) return { ok: false, ...notHosted(deps, request) }
   const name = `${hosted.topicName}-${hosted.partition}`
-  if (!hosted.isRestoring) return refuse('POLICY_VIOLATION', `${name} is not being restored`)
-  const refusal = appender.copyRefusal(hosted)
+  if (!hosted.isRestoring) return reject('POLICY_VIOLATION', `${name} is not being restored`)
+  const rejection = appender.checkImport(hosted)
   const leader = hosted.state.leader()
-  if (refusal !== undefined || leader === undefined)
-    return refusal ?? refuse('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
+  if (rejection !== undefined || leader === undefined)
+    return rejection ?? reject('NOT_LEADER_OR_FOLLOWER', `${name} is not led by this broker`)
   if (!purgatory.hasRoom('append'))
-    return refuse('THROTTLED', 'too many requests are pending on this broker')
+    return reject('THROTTLED', 'too many requests are pending on this broker')
   if (!leader.hasEnoughInSync())
-    return refuse('NOT_ENOUGH_REPLICAS', `${name} has too few in-sync replicas`)
+    return reject('NOT_ENOUGH_REPLICAS', `${name} has too few in-sync replicas`)
   const { log } = hosted
   if (log.endOffset() < request.reached)
-    return refuse(
+    return reject(
       'OFFSET_OUT_OF_RANGE',
       `${name} has lost the records after offset ${log.endOffset()}`,
     )
   // Copy the bytes, because the log stamps and retains them.
   const checked = checkCopied(concatBytes(request.records), log.endOffset())
-  if (!checked.ok) return refuse('INVALID_RECORD', `${name}: ${checked.message}`)
+  if (!checked.ok) return reject('INVALID_RECORD', `${name}: ${checked.message}`)
   let landed = { leaderEpoch: leader.registration().leaderEpoch, endOffset: log.endOffset() }
   if (checked.batches.length > 0) landed = appender.appendCopy(hosted, leader, checked.batches)
   const copiedEnd = landed.endOffset
@@ -52,7 +52,7 @@ export async function restoreRecords(
   announcer.flush()
   const isCommitted = await appender.committed(hosted, landed, context.deadlineAtMs)
   if (!isCommitted || hosted.state.leader() !== leader)
-    return refuse('UNKNOWN_OUTCOME', `${name}: appended, but not confirmed as committed`)
+    return reject('UNKNOWN_OUTCOME', `${name}: appended, but not confirmed as committed`)
   const start = offset(Math.min(request.finalStart ?? 0, copiedEnd))
   const error = start > 0 ? await moveStart(deps, hosted, { start, until: context }) : undefined
   return error === undefined

@@ -4,10 +4,10 @@
  * matching transaction has no effect. Aborts by operators go through `abort-by-operator.ts`.
  */
 import { type PartitionIndex } from '../../../base/id.ts'
-import { type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
 import { offsetsTopic } from '../../../core/api/internal-topics.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
-import { refuseStaleMarker } from '../../../core/api/stale-marker.ts'
+import { rejectStaleMarker } from '../../../core/api/stale-marker.ts'
 import {
   type WriteTransactionMarkersRequest,
   type WriteTransactionMarkersResponse,
@@ -34,7 +34,7 @@ export async function writeTransactionMarkers(
   { deadlineAtMs, broker }: RequestContext,
 ): Promise<Outcome<WriteTransactionMarkersResponse>> {
   if (broker === undefined && markers.some(({ isCommit }) => isCommit))
-    return refuse('CLUSTER_AUTHORIZATION_FAILED', 'only brokers commit transactions in partitions')
+    return reject('CLUSTER_AUTHORIZATION_FAILED', 'only brokers commit transactions in partitions')
   const written = markers.flatMap((marker) =>
     marker.topics.flatMap(({ topic, partitions }) =>
       partitions.map(async (partition) => {
@@ -78,11 +78,11 @@ async function writeOne(
     return { code: 'NOT_LEADER_OR_FOLLOWER', message: `${name} is not led by this broker` }
   // A read-only partition rejected the transaction's records. Any open transaction in it belongs to another cluster.
   if (appender.readOnly(hosted) !== undefined) return undefined
-  const refused = appender.refusal(hosted)
-  if (refused !== undefined) return refused
+  const rejected = appender.checkAppend(hosted)
+  if (rejected !== undefined) return rejected
   if (hosted.producers.isLate(marker)) return hasNext
   const seen = what.isOfCoordinator && hosted.producers.lastCoordinator(marker.producerId)
-  const stale = seen && refuseStaleMarker(marker, seen, deps.transactionTimeoutMsMax)
+  const stale = seen && rejectStaleMarker(marker, seen, deps.transactionTimeoutMsMax)
   if (stale !== undefined) return stale
   const { producerId, producerEpoch, hasNewEpoch } = marker
   // On a retry after a lost response, the marker is not written again, but it may not be committed yet.

@@ -17,7 +17,7 @@ import { Coalescer } from '../../runtime/coalescer.ts'
 import { Gate } from '../../runtime/gate.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
-import { leaderRefusal } from '../handlers/leader-refusal.ts'
+import { checkLeadership } from '../handlers/leader-refusal.ts'
 import { listOffsets } from '../handlers/list-offsets.ts'
 import { notHosted } from '../handlers/not-hosted.ts'
 import { writeDeadLetters } from './dead-letters.ts'
@@ -108,7 +108,7 @@ export class LedGroup {
   #find(entry: PartitionShare): LedShare | ItemError | undefined {
     const hosted = this.#deps.partitions.find(entry)
     if (hosted === undefined) return notHosted(this.#deps, entry)
-    const code = leaderRefusal(this.#deps, hosted)
+    const code = checkLeadership(this.#deps, hosted)
     if (code !== undefined)
       return { code, message: `${hosted.topicName}-${hosted.partition} is not led by this broker` }
     const share = this.#shares.get(hosted.key)

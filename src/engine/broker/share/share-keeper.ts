@@ -5,7 +5,7 @@
 import { assert } from '../../../base/assert.ts'
 import { type TopicId } from '../../../base/id.ts'
 import { RecentMap } from '../../../base/recent-map.ts'
-import { type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import {
@@ -58,7 +58,7 @@ export class ShareKeeper {
   ): Promise<Outcome<T>> {
     const topic = coordinatorTopic(this.#deps, 'share group')
     if (topic === undefined)
-      return refuse('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
+      return reject('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
     const shard = this.#coordinator.seat(coordinatorPartition(groupId, topic.partitions.length))
     return shard.ok ? shard.value.ask(decide, context) : shard
   }

@@ -7,7 +7,7 @@
  *   under this broker's claim. A deposed leader therefore delivers nothing.
  * - Acquired records that cannot be sent are released without counting as a delivery.
  */
-import { type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
 import { type Isolation } from '../../../core/api/fetch.ts'
 import { type RequestContext } from '../../../core/api/request-context.ts'
 import {
@@ -72,9 +72,9 @@ export class ShareLeader {
   ): Promise<Outcome<ShareFetchResponse>> {
     const { groupId, memberId, partitions } = request
     if (groupId === '' || memberId === '')
-      return refuse('INVALID_REQUEST', 'A share fetch requires a group ID and a member ID.')
+      return reject('INVALID_REQUEST', 'A share fetch requires a group ID and a member ID.')
     if (new Set(partitions.map(partitionKey)).size < partitions.length)
-      return refuse('INVALID_REQUEST', 'A share fetch must not list a partition twice.')
+      return reject('INVALID_REQUEST', 'A share fetch must not list a partition twice.')
     const forgetIfUnused = (): void => {
       if (this.#groups.get(groupId)?.isUnused === true) this.#groups.delete(groupId)
     }
@@ -200,7 +200,7 @@ function acknowledge(visit: Visit, holder: Holder, config: GroupConfig): void {
   const words = visit.asked.acknowledgements
   if (share === undefined) return
   share.meet(holder.memberId)
-  visit.acknowledgeError = refusalOf(
+  visit.acknowledgeError = validateAcks(
     words,
     holder.isWorker || config['share.renew.acknowledge.enable'],
   )
@@ -215,7 +215,7 @@ function acknowledge(visit: Visit, holder: Holder, config: GroupConfig): void {
   if (share.state.version !== versionBefore || share.isSaveDue()) share.touched()
 }
 
-function refusalOf(
+function validateAcks(
   words: PartitionShare['acknowledgements'],
   mayRenew: boolean,
 ): ItemError | undefined {

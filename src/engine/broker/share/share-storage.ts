@@ -3,10 +3,10 @@
  * partition of `__share_group_state`.
  */
 import { type Apis } from '../../../core/api/apis.ts'
-import { isRetriable, type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { isRetriable, type Outcome, reject } from '../../../core/api/error-code.ts'
 import { shareStateTopic } from '../../../core/api/internal-topics.ts'
 import { coordinatorPartition } from '../../../core/coordinator/coordinator-partition.ts'
-import { refuseExtension } from '../../../core/metadata/features.ts'
+import { requireExtensions } from '../../../core/metadata/features.ts'
 import { type ShareStorage } from '../../coordinator/share-offsets.ts'
 import { type LeaderLookup } from '../../term/leader-calls.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
@@ -34,11 +34,11 @@ export async function askKeeper<A extends KeeperApi>(
   const outcome = await deps.leaderCalls.call(coordinator, newCall, { deadlineAtMs })
   if (outcome === undefined) {
     const message = `The leader of the group's partition of ${shareStateTopic} does not respond.`
-    return refuse('COORDINATOR_NOT_AVAILABLE', message)
+    return reject('COORDINATOR_NOT_AVAILABLE', message)
   }
   if (outcome.ok || !isRetriable(outcome.code)) return outcome
   // The caller must not mistake the share coordinator's NOT_COORDINATOR for this broker's.
-  return refuse('COORDINATOR_NOT_AVAILABLE', `${shareStateTopic}: ${outcome.message}`)
+  return reject('COORDINATOR_NOT_AVAILABLE', `${shareStateTopic}: ${outcome.message}`)
 }
 
 /** The group coordinator's interface to the stored state of share groups. */
@@ -46,9 +46,9 @@ export function shareStorage(deps: BrokerDeps): ShareStorage {
   return {
     prepare: async (context) => {
       if (coordinatorTopic(deps, 'share group') !== undefined) return undefined
-      if (!knowsPresent(deps)) return refuse('COORDINATOR_NOT_AVAILABLE', 'The broker is starting.')
+      if (!knowsPresent(deps)) return reject('COORDINATOR_NOT_AVAILABLE', 'The broker is starting.')
       const made =
-        refuseExtension(deps.metadata.current(), 'A share group') ??
+        requireExtensions(deps.metadata.current(), 'A share group') ??
         (await createCoordinatorTopic(deps, 'share group', context))
       return 'id' in made ? undefined : made
     },

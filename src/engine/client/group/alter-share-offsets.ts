@@ -2,7 +2,7 @@
  * Sets or deletes the offsets of a share group, on condition that they have not changed since a read just before. An attempt that the
  * network delays therefore cannot undo a later change.
  */
-import { type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import {
   type AlterShareOffsetsRequest,
   type AlterShareOffsetsResponse,
@@ -27,5 +27,5 @@ export async function alterShareOffsets(
     if (outcome.ok || outcome.code !== 'STALE_MEMBER_EPOCH') return outcome
   }
   const message = `The offsets of group ${groupId} are still changing: try again shortly.`
-  return refuse('COORDINATOR_LOAD_IN_PROGRESS', message)
+  return reject('COORDINATOR_LOAD_IN_PROGRESS', message)
 }

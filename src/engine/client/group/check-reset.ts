@@ -23,17 +23,17 @@ export function checkReset(
 ): void {
   checkIsObject(options, "{ topic: 'orders' }")
   const limit = namesIn(options).find((name) => !known.includes(name) && mayLimit(name))
-  if (limit !== undefined) refuse(unknownName('resetOffsets', limit, known, hints))
+  if (limit !== undefined) reject(unknownName('resetOffsets', limit, known, hints))
   if (options.partitions !== undefined && options.topic === undefined)
-    refuse('the option partitions needs topic')
+    reject('the option partitions needs topic')
   if (!(typeof to === 'string' ? isWord(to, passedOver) : isPlace(to, passedOver)))
-    refuse(
+    reject(
       "the reset target must be 'earliest', 'latest', { offset }, { timestampMs } or { shift }, with an integer",
     )
   passedOver.tellUnknown('resetOffsets', options, known)
 }
 
-function refuse(message: string): never {
+function reject(message: string): never {
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 

@@ -28,7 +28,7 @@ interface DueCommit {
 }
 
 /** The partitions whose commits the coordinator rejected in one round, with their errors. */
-type Refused = Map<GroupPartition, SluiceError>
+type CommitErrors = Map<GroupPartition, SluiceError>
 
 /** How long a commit with a stale member epoch waits for a heartbeat to bring the new one. */
 export const epochPatienceMs = 1000
@@ -103,19 +103,19 @@ export class Commits {
    * A partition error, such as that of a deleted topic, fails the round only after the other partitions are committed.
    */
   async #commitAll(): Promise<void> {
-    const refused: Refused = new Map()
-    await this.#commitDue(refused)
-    const [failure] = refused.values()
+    const errors: CommitErrors = new Map()
+    await this.#commitDue(errors)
+    const [failure] = errors.values()
     if (failure !== undefined) throw failure
   }
 
-  async #commitDue(refused: Refused): Promise<void> {
+  async #commitDue(errors: CommitErrors): Promise<void> {
     const { calls, ports, timeoutMs } = this.#deps
     const atMs = ports.clock.nowMs() + timeoutMs
     for (;;) {
       // After a seek, a committed offset may move backward. Such partitions get a separate request, so that the others
       // can be forward-only.
-      const all = this.#due().filter(({ partition }) => !refused.has(partition))
+      const all = this.#due().filter(({ partition }) => !errors.has(partition))
       const goesBack = all.some(isBack)
       const due = goesBack ? all.filter(isBack) : all
       const membership = this.#deps.membership()
@@ -138,7 +138,7 @@ export class Commits {
       }
       const outcome = await calls.ask('commit-offsets', request, { atMs })
       if (outcome.ok) {
-        settle(due, outcome.value, refused)
+        settle(due, outcome.value, errors)
         if (due.length === all.length) return
         continue
       }
@@ -174,7 +174,7 @@ function isBack({ partition, offset }: DueCommit): boolean {
 function settle(
   due: readonly DueCommit[],
   { partitions }: CommitOffsetsResponse,
-  refused: Refused,
+  errors: CommitErrors,
 ): void {
   for (const [index, { partition, offset }] of due.entries()) {
     const error = partitions[index]?.error
@@ -182,6 +182,6 @@ function settle(
       partition.committed = offset
       partition.unanswered = undefined
     } else if (error.code === 'STALE_MEMBER_EPOCH') partition.lose()
-    else refused.set(partition, new SluiceError(error.code, error.message))
+    else errors.set(partition, new SluiceError(error.code, error.message))
   }
 }

@@ -3,7 +3,7 @@
  * assignments.
  */
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
-import { type Outcome, type Refusal } from '../../../core/api/error-code.ts'
+import { type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import { type Asking, type CoordinatorCalls } from '../coordinator-calls.ts'
 import { type MemberAnswer, type MemberReport, type MemberTalk } from './membership.ts'
 
@@ -22,7 +22,7 @@ export interface MemberHost {
   /** The partitions that are assigned, are being processed, or are not yet released. */
   readonly assign: (partitions: readonly TopicPartitionList[]) => void
   /** Sets the member's complete assignment. The host releases all other partitions, and then calls `heartbeatSoon`. */
-  readonly lost: (why: Refusal) => void
+  readonly lost: (why: Rejection) => void
 }
 
 export class ConsumerTalk implements MemberTalk {
@@ -66,7 +66,7 @@ export class ConsumerTalk implements MemberTalk {
     return { ok: true, value: { ...answer, take } }
   }
 
-  lost(why: Refusal): void {
+  lost(why: Rejection): void {
     this.#host.lost(why)
   }
 }

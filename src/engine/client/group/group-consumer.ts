@@ -11,7 +11,7 @@ import { FailureHandler } from '../handler/failure-handler.ts'
 import { type FailureOptions } from '../handler/options.ts'
 import { consumerPolicy } from '../handler/retry-policy.ts'
 import { markedHandler } from '../marked-handler.ts'
-import { refuseForeign } from '../option-names.ts'
+import { rejectForeignOptions } from '../option-names.ts'
 import { type PassedOver } from '../passed-over.ts'
 import { type Producer } from '../producer.ts'
 import { RecordIteration } from '../record-iteration.ts'
@@ -429,7 +429,7 @@ export class GroupConsumer {
 
 /** Rejects the options of other Kafka clients, and warns about options that apply only to standalone consumers. */
 function checkLoop(options: object, passedOver: PassedOver): void {
-  refuseForeign(options)
+  rejectForeignOptions(options)
   for (const name of ['from', 'until', 'partitions']) {
     if (Reflect.get(options, name) === undefined) continue
     const hint =

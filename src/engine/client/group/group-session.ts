@@ -7,7 +7,7 @@
  */
 import { partitionIndex, type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
-import { type Refusal } from '../../../core/api/error-code.ts'
+import { type Rejection } from '../../../core/api/error-code.ts'
 import { type FetchedOffset } from '../../../core/api/group-offsets.ts'
 import { PartitionReader } from '../../../core/client/partition-reader.ts'
 import { type Timer } from '../../ports/clock.ts'
@@ -162,7 +162,7 @@ export class GroupSession implements MemberHost {
     this.#reconcile()
   }
 
-  lost(why: Refusal): void {
+  lost(why: Rejection): void {
     this.#assigned = []
     const partitions = [...this.#partitions.values()]
     this.#partitions.clear()
@@ -404,10 +404,15 @@ export class GroupSession implements MemberHost {
     const isAwaited = ({ topicId, partition }: FetchedOffset): boolean =>
       starting().some((one) => one.topicId === topicId && one.reader.partition === partition)
     const { clock } = this.#cluster.ports
-    const refused = (why: SluiceError): void => {
+    const rejected = (why: SluiceError): void => {
       this.reading.fail(why)
     }
-    const offsets = await readStableOffsets(this.#calls, { clock, signal, isAwaited, refused })
+    const offsets = await readStableOffsets(this.#calls, {
+      clock,
+      signal,
+      isAwaited,
+      onError: rejected,
+    })
     const started = starting()
     for (const partition of started) {
       const start = partition.soughtTo ?? this.#startOf(partition, offsets)

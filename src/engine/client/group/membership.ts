@@ -11,7 +11,7 @@ import {
   leavingEpoch,
   pausingEpoch,
 } from '../../../core/api/consumer-groups.ts'
-import { isRetriable, type Outcome, type Refusal } from '../../../core/api/error-code.ts'
+import { isRetriable, type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import { type GroupMemberClaim } from '../../../core/api/group-offsets.ts'
 import { backgroundOf, keepAlive } from '../../runtime/background.ts'
 import { Notifier } from '../../runtime/bell.ts'
@@ -50,14 +50,14 @@ export interface MemberTalk {
     until: Asking,
   ) => Promise<Outcome<MemberAnswer>>
   /** Called when the member was removed from the group. It can no longer commit. */
-  readonly lost: (why: Refusal) => void
+  readonly lost: (why: Rejection) => void
 }
 
 export interface MemberOptions {
   readonly groupId: string
   readonly instanceId: string | undefined
   /** Called after each join that is rejected because another member still has the instance ID. */
-  readonly kept?: (why: Refusal) => void
+  readonly kept?: (why: Rejection) => void
 }
 
 /**
@@ -71,7 +71,7 @@ const heartbeatPatienceMs = 30_000
 /** Delay before a static member retries while another member still has its instance ID. */
 const takenPlaceMs = 1000
 /** Delay before a retry after a join was rejected as if the member had already been removed. */
-const refusedJoinMs = 100
+const joinRetryMs = 100
 
 /** One group member. */
 export class Membership {
@@ -85,9 +85,9 @@ export class Membership {
   readonly #options: MemberOptions
   #talkIndex = 0
   /** Number of protocol rejections since the last successful heartbeat. */
-  #refusedCount = 0
+  #rejectedCount = 0
   /** Since when joins have been rejected. */
-  #refusedSinceMs: number | undefined
+  #rejectedSinceMs: number | undefined
   #epoch = joiningEpoch
   /** The `ownedText` of the last acknowledged heartbeat. If undefined, the next heartbeat must be a full one. */
   #answered: string | undefined
@@ -245,7 +245,7 @@ export class Membership {
       // A plain retry would get a response without the changes that the lost response carried.
       const until = { atMs, signal: waiting.signal, endsWhenUnsure: true, tryFailed: this.#cutOff }
       const outcome = await talk.report(report, what, until)
-      if (!outcome.ok) return this.#refused(outcome)
+      if (!outcome.ok) return this.#onRejection(outcome)
       if (outcome.value.repeatFor !== undefined) {
         this.#coordinatorEpoch = outcome.value.repeatFor
         return 0
@@ -253,8 +253,8 @@ export class Membership {
       const { memberEpoch, heartbeatIntervalMs, sessionTimeoutMs = Infinity, take } = outcome.value
       this.#sureUntilMs = sentAtMs + sessionTimeoutMs
       this.#isCutOff = false
-      this.#refusedCount = 0
-      this.#refusedSinceMs = undefined
+      this.#rejectedCount = 0
+      this.#rejectedSinceMs = undefined
       this.#answeredReport = number
       this.#epoch = memberEpoch
       // The response to a full heartbeat is complete too.
@@ -272,21 +272,21 @@ export class Membership {
     }
   }
 
-  #refused(why: Refusal): number {
+  #onRejection(why: Rejection): number {
     const { code, message } = why
     if (isRetriable(code)) return 0
     if (code === 'UNRELEASED_INSTANCE_ID') {
-      if (this.#options.kept === undefined) this.#joinRefused(why)
+      if (this.#options.kept === undefined) this.#onJoinRejected(why)
       else this.#options.kept(why)
       return takenPlaceMs
     }
     const isOut = code === 'FENCED_MEMBER_EPOCH' || code === 'UNKNOWN_MEMBER_ID'
     const isForeign = code === 'INCONSISTENT_GROUP_PROTOCOL' || code === 'UNSUPPORTED_VERSION'
-    if (isForeign) this.#refusedCount += 1
+    if (isForeign) this.#rejectedCount += 1
     // The first protocol is tried again after the others, since the group may have changed its protocol meanwhile.
-    const isLeft = isForeign && this.#refusedCount <= 2 * (this.#talks.length - 1)
+    const isLeft = isForeign && this.#rejectedCount <= 2 * (this.#talks.length - 1)
     if (!isOut && !isLeft) throw new SluiceError(code, message)
-    const pauseMs = isOut && this.#epoch === joiningEpoch ? this.#joinRefused(why) : 0
+    const pauseMs = isOut && this.#epoch === joiningEpoch ? this.#onJoinRejected(why) : 0
     if (isOut || this.#epoch !== joiningEpoch) this.#talk().lost(why)
     this.#sureUntilMs = Infinity // the member now owns nothing that it could lose
     this.#epoch = joiningEpoch
@@ -295,10 +295,10 @@ export class Membership {
   }
 
   /** Reports a rejected join, which is logged if it persists. Returns the delay before the retry. */
-  #joinRefused({ code, message }: Refusal): number {
-    const sinceMs = (this.#refusedSinceMs ??= this.#ports.clock.nowMs())
+  #onJoinRejected({ code, message }: Rejection): number {
+    const sinceMs = (this.#rejectedSinceMs ??= this.#ports.clock.nowMs())
     const what = `joining group ${this.#options.groupId}`
     this.#waits.failed({ what, why: new SluiceError(code, message), sinceMs })
-    return refusedJoinMs
+    return joinRetryMs
   }
 }

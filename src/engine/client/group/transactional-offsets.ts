@@ -4,7 +4,7 @@
  */
 import { type Offset } from '../../../base/id.ts'
 import { type TransactionOf } from '../../../core/api/transactions.ts'
-import { errorOfRefusal, SluiceError } from '../errors.ts'
+import { errorOfRejection, SluiceError } from '../errors.ts'
 import { before, type Deadline } from '../waiting.ts'
 import { type CommitDeps, type Commits, epochPatienceMs } from './commits.ts'
 import { type GroupPartition } from './group-partition.ts'
@@ -86,7 +86,7 @@ export class TransactionalOffsets {
       const error = outcome.ok ? outcome.value.partitions.find((one) => one.error)?.error : outcome
       if (error === undefined) return
       const isBehind = error.code === 'STALE_MEMBER_EPOCH' && ports.clock.nowMs() < deadline.atMs
-      if (!isBehind) throw errorOfRefusal({ ok: false, ...error })
+      if (!isBehind) throw errorOfRejection({ ok: false, ...error })
       host.reportSoon()
       await host.changed.wait({ timeout: { clock: ports.clock, ms: epochPatienceMs } })
     }

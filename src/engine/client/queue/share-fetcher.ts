@@ -4,7 +4,7 @@
  * Acknowledgements that accumulate while a request is in flight go with the next one.
  */
 import { type NodeId } from '../../../base/id.ts'
-import { isRetriable, type ItemError, type Outcome, refuse } from '../../../core/api/error-code.ts'
+import { isRetriable, type ItemError, type Outcome, reject } from '../../../core/api/error-code.ts'
 import {
   type Acknowledgement,
   type PartitionShare,
@@ -339,7 +339,7 @@ export class ShareFetcher<K, V> {
     try {
       return await cluster.request(leader, 'share-fetch', request, options)
     } catch (cause) {
-      if (cause instanceof TransportFault) return refuse('BROKER_NOT_AVAILABLE', cause.message)
+      if (cause instanceof TransportFault) return reject('BROKER_NOT_AVAILABLE', cause.message)
       throw cause
     }
   }

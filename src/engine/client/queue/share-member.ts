@@ -5,7 +5,7 @@
 import { joiningEpoch, leavingEpoch } from '../../../core/api/consumer-groups.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { CoordinatorCalls } from '../coordinator-calls.ts'
-import { errorOfRefusal, SluiceError } from '../errors.ts'
+import { errorOfRejection, SluiceError } from '../errors.ts'
 import { sleep } from '../../runtime/sleep.ts'
 
 /** A heartbeat long-polls for this long, so that the coordinator notices immediately if the process dies. */
@@ -46,7 +46,7 @@ export class ShareMember {
       return outcome.value.heartbeatIntervalMs
     }
     const isOut = outcome.code === 'UNKNOWN_MEMBER_ID' || outcome.code === 'FENCED_MEMBER_EPOCH'
-    if (isJoining || !isOut) throw errorOfRefusal(outcome)
+    if (isJoining || !isOut) throw errorOfRejection(outcome)
     this.#epoch = joiningEpoch
     return 0
   }

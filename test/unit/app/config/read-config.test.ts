@@ -113,10 +113,10 @@ test.each([
 test.each(['constructor', '__proto__', 'toString', 'listener.name.client.constructor'])(
   '%s is rejected like any unknown key',
   async (key) => {
-    const refusal = { code: 'INVALID_CONFIG' }
-    await expect(read(`${key}=1`)).rejects.toMatchObject(refusal)
-    await expect(read(`${key}: 1`, 'node.yaml')).rejects.toMatchObject(refusal)
-    await expect(readConfig({ set: [`${key}=1`] })).rejects.toMatchObject(refusal)
+    const rejection = { code: 'INVALID_CONFIG' }
+    await expect(read(`${key}=1`)).rejects.toMatchObject(rejection)
+    await expect(read(`${key}: 1`, 'node.yaml')).rejects.toMatchObject(rejection)
+    await expect(readConfig({ set: [`${key}=1`] })).rejects.toMatchObject(rejection)
   },
 )
 

@@ -17,7 +17,7 @@ import {
   TopologyTestDriver,
 } from '../../../../src/app/streams/index.ts'
 import { recordOf, type TestCluster } from '../../../../src/app/testkit/index.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { clientBehind, startCluster, warningsTo } from '../../engine/client/start-cluster.ts'
 import { withId } from '../../engine/schemas/stage.ts'
 
@@ -221,7 +221,7 @@ test('a temporary registry outage loses no record', async () => {
     cluster,
     async (api, ask) =>
       api === 'get-schema' && cluster.nowMs() < backAtMs
-        ? refuse('COORDINATOR_NOT_AVAILABLE', 'no leader')
+        ? reject('COORDINATOR_NOT_AVAILABLE', 'no leader')
         : ask(),
     { logger: warningsTo(() => undefined) },
   )

@@ -13,7 +13,7 @@ afterAll(async () => {
   await cluster.close()
 })
 
-async function refusal(call: () => unknown): Promise<string> {
+async function errorOf(call: () => unknown): Promise<string> {
   try {
     await call()
   } catch (cause) {
@@ -24,14 +24,14 @@ async function refusal(call: () => unknown): Promise<string> {
 }
 
 test('kill and start reject a broker that is unknown, already running or not running', async () => {
-  expect(await refusal(async () => cluster.kill(7))).toBe(
+  expect(await errorOf(async () => cluster.kill(7))).toBe(
     'INVALID_ARGUMENT: there is no broker 7: this cluster has 1, 2',
   )
-  expect(await refusal(async () => cluster.start(2))).toBe(
+  expect(await errorOf(async () => cluster.start(2))).toBe(
     'INVALID_ARGUMENT: broker 2 is already running: call kill(2) first',
   )
   await cluster.kill(2)
-  expect(await refusal(async () => cluster.kill(2))).toBe(
+  expect(await errorOf(async () => cluster.kill(2))).toBe(
     'INVALID_ARGUMENT: broker 2 is not running: call start(2) first',
   )
   await cluster.start(2)
@@ -44,9 +44,9 @@ test('pause rejects a paused broker, and resume rejects a running one', async ()
   const resume = (): void => {
     cluster.resume(2)
   }
-  expect(await refusal(resume)).toBe('INVALID_ARGUMENT: broker 2 is not paused')
+  expect(await errorOf(resume)).toBe('INVALID_ARGUMENT: broker 2 is not paused')
   pause()
-  expect(await refusal(pause)).toContain('already paused: call resume(2) first')
+  expect(await errorOf(pause)).toContain('already paused: call resume(2) first')
   resume()
 })
 
@@ -57,64 +57,64 @@ test('a network partition requires at least two disjoint groups', async () => {
     const cut = (): void => {
       cluster.partition(...groups)
     }
-    expect(await refusal(cut)).toBe(`INVALID_ARGUMENT: ${way}`)
+    expect(await errorOf(cut)).toBe(`INVALID_ARGUMENT: ${way}`)
   }
 })
 
 test('advance, seed and fullSpeed require the virtual clock', async () => {
-  expect(await refusal(async () => cluster.advance(1000))).toContain(
+  expect(await errorOf(async () => cluster.advance(1000))).toContain(
     "start the cluster with { clock: 'virtual' }",
   )
-  expect(await refusal(async () => TestCluster.start({ clock: 'real', seed: 1 }))).toContain(
+  expect(await errorOf(async () => TestCluster.start({ clock: 'real', seed: 1 }))).toContain(
     "a seed needs clock: 'virtual'",
   )
-  expect(await refusal(async () => TestCluster.start({ fullSpeed: true }))).toContain(
+  expect(await errorOf(async () => TestCluster.start({ fullSpeed: true }))).toContain(
     "fullSpeed needs clock: 'virtual'",
   )
 })
 
 test('ports require the real clock, and must be requested at startup', async () => {
-  expect(await refusal(() => cluster.bootstrap)).toContain(
+  expect(await errorOf(() => cluster.bootstrap)).toContain(
     "start it with { ports: 'auto' }, or use cluster.client()",
   )
-  expect(await refusal(async () => TestCluster.start({ ports: 'auto', seed: 1 }))).toContain(
+  expect(await errorOf(async () => TestCluster.start({ ports: 'auto', seed: 1 }))).toContain(
     "ports need clock: 'real'",
   )
 })
 
 test('invalid options are rejected by name before anything starts', async () => {
-  expect(await refusal(async () => TestCluster.start({ brokers: 0 }))).toContain('brokers is 0')
-  expect(await refusal(async () => TestCluster.start({ controllers: -1 }))).toContain(
+  expect(await errorOf(async () => TestCluster.start({ brokers: 0 }))).toContain('brokers is 0')
+  expect(await errorOf(async () => TestCluster.start({ controllers: -1 }))).toContain(
     'controllers is -1',
   )
   const misspelt = { settings: { 'log.retention.mss': 1 } }
-  expect(await refusal(async () => TestCluster.start(misspelt))).toContain(
+  expect(await errorOf(async () => TestCluster.start(misspelt))).toContain(
     'did you mean log.retention.ms?',
   )
   const taken = { settings: { 'node.id': 1 } }
-  expect(await refusal(async () => TestCluster.start(taken))).toContain('the testkit sets it')
+  expect(await errorOf(async () => TestCluster.start(taken))).toContain('the testkit sets it')
 })
 
 test('a timeout of waitForIsr says what is missing', async () => {
   const way = 'there is no topic orders: create it with client.admin.createTopic'
   const none = async (): Promise<void> => cluster.waitForIsr('orders', 1, { timeoutMs: 10 })
-  expect(await refusal(none)).toBe(`TIMED_OUT: after 10 ms ${way}`)
+  expect(await errorOf(none)).toBe(`TIMED_OUT: after 10 ms ${way}`)
   await using client = cluster.client()
   await client.admin.createTopic('orders', { partitions: 1 })
   const more = async (): Promise<void> => cluster.waitForIsr('orders', 3, { timeoutMs: 10 })
-  expect(await refusal(more)).toContain(
+  expect(await errorOf(more)).toContain(
     'orders-0 has 2 of 3 replicas in sync (it has no other replicas)',
   )
 })
 
 test('a timeout of waitUntil or leaderOf says what is missing', async () => {
   const never = async (): Promise<void> => cluster.waitUntil(() => false, { timeoutMs: 10 })
-  expect(await refusal(never)).toBe(
+  expect(await errorOf(never)).toBe(
     'TIMED_OUT: after 10 ms the condition is still false: () => false',
   )
   const options = { timeoutMs: 10 }
-  expect(await refusal(async () => cluster.leaderOf('tea', 0, options))).toContain('no topic tea')
-  expect(await refusal(async () => cluster.leaderOf('orders', 7, options))).toContain(
+  expect(await errorOf(async () => cluster.leaderOf('tea', 0, options))).toContain('no topic tea')
+  expect(await errorOf(async () => cluster.leaderOf('orders', 7, options))).toContain(
     'orders has no partition 7',
   )
 })
@@ -128,7 +128,7 @@ test('calls on a closed cluster fail with CLOSED', async () => {
     async () => closed.kill(1),
     async () => closed.advance(1),
   ])
-    expect(await refusal(call)).toContain('CLOSED: the test cluster was closed')
+    expect(await errorOf(call)).toContain('CLOSED: the test cluster was closed')
 })
 
 test('recordOf round-trips a record through its serdes, and rejects one that cannot be sent', async () => {
@@ -143,8 +143,8 @@ test('recordOf round-trips a record through its serdes, and rejects one that can
   expect(await record.commit()).toBe(true)
   const circle: { item?: string; self?: unknown } = {}
   circle.self = circle
-  expect(await refusal(() => recordOf(orders, { value: circle }))).toContain('SERIALIZATION_FAILED')
-  expect(await refusal(() => recordOf(orders, { value: {}, offset: -1 }))).toContain(
+  expect(await errorOf(() => recordOf(orders, { value: circle }))).toContain('SERIALIZATION_FAILED')
+  expect(await errorOf(() => recordOf(orders, { value: {}, offset: -1 }))).toContain(
     'must be non-negative integers',
   )
 })

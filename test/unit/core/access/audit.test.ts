@@ -22,7 +22,7 @@ const changing = apisOfBrokers().filter(
 const caller = { principal: 'User:ann', peer: '10.0.0.1:99', nameOf: () => 'orders' }
 const code = 'TOPIC_AUTHORIZATION_FAILED'
 const error = { code, message: 'User:ann lacks it. To grant it, run: x' } as const
-const refused = { isAllowed: false, reason: 'User:ann lacks it' }
+const deniedEvent = { isAllowed: false, reason: 'User:ann lacks it' }
 
 function eventsOf(api: ApiName, request: object, response: object): readonly AuditEvent[] {
   const outcome = { ok: true, value: response as never } as const
@@ -62,10 +62,10 @@ test.each(apisOfBrokers())(
   (api) => {
     for (const [request, response] of samplesOf(api).slice(0, 5)) {
       const outcome = { ok: false, ...error } as const
-      expect(auditEvents({ api, request, outcome, ...caller }, undefined)).toEqual([refused])
+      expect(auditEvents({ api, request, outcome, ...caller }, undefined)).toEqual([deniedEvent])
       const expected: object[] = []
       const answer = withItems(response, (item) => {
-        expected.push(refused)
+        expected.push(deniedEvent)
         return { ...item, error }
       })
       expect(eventsOf(api, request, answer).filter(({ isAllowed }) => !isAllowed)).toEqual(expected)

@@ -41,17 +41,17 @@ test('Write on a topic allows registering its schemas and shared schemas, and no
     code: 'CLUSTER_AUTHORIZATION_FAILED',
   })
   const writer = accessOf('write')
-  const refused = { ok: false }
+  const denied = { ok: false }
   expect(
     guards['delete-schemas'](writer, { subject: 'orders-value', isPermanent: false }),
-  ).toMatchObject(refused)
+  ).toMatchObject(denied)
   expect(
     guards['configure-schemas'](writer, { subject: 'orders-value', settings: {}, isForced: false }),
-  ).toMatchObject(refused)
+  ).toMatchObject(denied)
   expect(
     guards['configure-schemas'](accessOf('all'), { settings: {}, isForced: false }),
-  ).toMatchObject(refused)
-  expect(guards['take-over-schemas'](accessOf('all'), { isUndone: true })).toMatchObject(refused)
+  ).toMatchObject(denied)
+  expect(guards['take-over-schemas'](accessOf('all'), { isUndone: true })).toMatchObject(denied)
 })
 
 test('Read on a topic allows getting any schema by ID, but listing only visible subjects', () => {

@@ -317,10 +317,10 @@ test('if the new leader has only the first batch of a run, the run is resent bat
   const unheard = drained(target)
   target.finishFrame(unheard)
   for (const run of unheard.runs) target.restore(run, { atMs: 0, mayHaveHappened: true })
-  const refused = drained(target)
-  expect(refused.runs.map(({ batches }) => batches.length)).toEqual([3])
-  target.finishFrame(refused)
-  for (const run of refused.runs) target.outOfOrder(run, 10)
+  const rejected = drained(target)
+  expect(rejected.runs.map(({ batches }) => batches.length)).toEqual([3])
+  target.finishFrame(rejected)
+  for (const run of rejected.runs) target.outOfOrder(run, 10)
   const sequences: unknown[] = []
   for (let piece = 0; piece < 3; piece++) {
     const frame = drained(target, 10)

@@ -28,8 +28,8 @@ function fate(key: string, value: string, others: Readonly<Record<string, string
   const values = { ...others, [key]: value }
   const parsed = parseSettings([{ source: 'file', where: 'node.properties', values }])
   if (!parsed.ok) {
-    const isRefusal = parsed.message.startsWith(`Setting ${key} `)
-    return isRefusal && !parsed.message.includes('unknown') ? 'fails startup' : parsed.message
+    const isRejection = parsed.message.startsWith(`Setting ${key} `)
+    return isRejection && !parsed.message.includes('unknown') ? 'fails startup' : parsed.message
   }
   const isIdle = parsed.remarks.some(
     (remark) => remark.split(/[\s,]+/).includes(key) || remark.endsWith(` ${key}.`),
@@ -64,24 +64,24 @@ test.each(['', 'listener.name.client.', 'listener.name.client.plain.'])(
 const fixed = ['log.flush.interval.ms', 'config.providers']
 
 test('Kafka’s cluster-wide dynamic configs are accepted', () => {
-  const refused = kafkas.flatMap(({ key, changed, value }) => {
+  const rejected = kafkas.flatMap(({ key, changed, value }) => {
     if (changed !== 'cluster-wide' || fixed.includes(key)) return []
     const config = fromKafka('cluster', { name: key, value })
     const checked = checkConfig({ type: 'cluster', name: '' }, config.name, config.value)
     return checked.ok ? [] : [checked.message]
   })
-  expect(refused).toEqual([])
+  expect(rejected).toEqual([])
 })
 
 test('no per-broker Kafka config is reported as unknown, and passwords are not stored', () => {
-  const refusalOf = (name: string): string => {
+  const rejectionOf = (name: string): string => {
     const config = fromKafka('broker', { name, value: '1' })
     const checked = checkConfig({ type: 'broker', name: '1' }, config.name, config.value)
     return checked.ok ? '' : checked.message
   }
   const changeable = kafkas.filter(({ changed }) => changed === 'per-broker')
-  expect(changeable.filter(({ key }) => refusalOf(key).includes('is not a config'))).toEqual([])
-  expect(refusalOf('sasl.kerberos.min.time.before.relogin')).toBe('')
+  expect(changeable.filter(({ key }) => rejectionOf(key).includes('is not a config'))).toEqual([])
+  expect(rejectionOf('sasl.kerberos.min.time.before.relogin')).toBe('')
   for (const key of ['zookeeper.ssl.keystore.password', 'password.encoder.secret'])
-    expect(refusalOf(key)).toContain('is a security setting')
+    expect(rejectionOf(key)).toContain('is a security setting')
 })

@@ -14,17 +14,17 @@ test('a cordoned broker keeps its replicas and gets no new ones', () => {
   clerk.create('new', { partitions: 8, replication: 3 })
   for (let index = 0; index < 8; index++)
     expect(clerk.partition('new', index).replicas).not.toContain(4)
-  const refused = (code: string, message: RegExp): object => ({
+  const rejected = (code: string, message: RegExp): object => ({
     error: { code, message: expect.stringMatching(message) as unknown },
   })
   expect(clerk.create('four', { replication: 4 })).toMatchObject({
-    value: { topics: [refused('INVALID_REPLICATION_FACTOR', /not being drained/)] },
+    value: { topics: [rejected('INVALID_REPLICATION_FACTOR', /not being drained/)] },
   })
   expect(clerk.create('there', { assignments: [[4]] })).toMatchObject({
-    value: { topics: [refused('INVALID_REPLICA_ASSIGNMENT', /is being drained/)] },
+    value: { topics: [rejected('INVALID_REPLICA_ASSIGNMENT', /is being drained/)] },
   })
   expect(clerk.move('new', 0, [4, 1, 2])).toMatchObject({
-    value: { partitions: [refused('INVALID_REPLICA_ASSIGNMENT', /sluice broker undrain 4/)] },
+    value: { partitions: [rejected('INVALID_REPLICA_ASSIGNMENT', /sluice broker undrain 4/)] },
   })
   clerk.configure({ type: 'broker', name: '4' }, mark)
   expect(clerk.move('new', 0, [4, 1, 2])).toMatchObject({

@@ -2,12 +2,12 @@
 import { expect, test } from 'vitest'
 import { directoryId, nodeId, offset } from '../../../../src/base/id.ts'
 import { type UpdateFeaturesRequest } from '../../../../src/core/api/features.ts'
-import { refusalOfCutLog } from '../../../../src/core/controller/feature/update.ts'
+import { validateDowngradeAgainstLog } from '../../../../src/core/controller/feature/update.ts'
 import { type FollowingController } from '../../../../src/core/controller/soft-facts.ts'
 import {
   describeFeatures,
   knowsExtensions,
-  refuseExtension,
+  requireExtensions,
   supportedFeatures,
 } from '../../../../src/core/metadata/features.ts'
 import { type FeatureLevels } from '../../../../src/core/metadata/image/image.ts'
@@ -158,10 +158,10 @@ test('reassignment requires level 2, and blocks a downgrade while it is in progr
 test('a new cluster supports the extensions, and at level 3 the error says how to upgrade', () => {
   const clerk = new Clerk()
   clerk.bringUp(1)
-  expect(refuseExtension(clerk.image(), 'A share group')).toBeUndefined()
+  expect(requireExtensions(clerk.image(), 'A share group')).toBeUndefined()
   update(clerk, 'metadata.version', 3, true)
   expect(knowsExtensions(clerk.image())).toBe(false)
-  expect(refuseExtension(clerk.image(), 'A share group')).toEqual({
+  expect(requireExtensions(clerk.image(), 'A share group')).toEqual({
     ok: false,
     code: 'UNSUPPORTED_VERSION',
     message:
@@ -194,7 +194,10 @@ test('metadata.version cannot go below 3 once the metadata log has been trimmed'
     updates: [{ name: 'metadata.version', level, mayLower: true }],
     validateOnly: false,
   })
-  expect(refusalOfCutLog(to(2), offset(0))).toBeUndefined()
-  expect(refusalOfCutLog(to(3), offset(9))).toBeUndefined()
-  expect(refusalOfCutLog(to(2), offset(9))).toMatchObject({ ok: false, code: 'INVALID_REQUEST' })
+  expect(validateDowngradeAgainstLog(to(2), offset(0))).toBeUndefined()
+  expect(validateDowngradeAgainstLog(to(3), offset(9))).toBeUndefined()
+  expect(validateDowngradeAgainstLog(to(2), offset(9))).toMatchObject({
+    ok: false,
+    code: 'INVALID_REQUEST',
+  })
 })

@@ -104,9 +104,9 @@ test('an additional broker and a node cannot take each other’s ID, even while 
   const clerk = clusterOf([2])
   clerk.bringUp(2001)
   for (const id of [1001, 2001]) clerk.fence(id)
-  const refused = { ok: false, code: 'DUPLICATE_BROKER_REGISTRATION' }
-  expect(clerk.register(2001, { machine: 1, directories: ['other'] })).toMatchObject(refused)
-  expect(clerk.register(1001, { directories: ['other'] })).toMatchObject(refused)
+  const rejected = { ok: false, code: 'DUPLICATE_BROKER_REGISTRATION' }
+  expect(clerk.register(2001, { machine: 1, directories: ['other'] })).toMatchObject(rejected)
+  expect(clerk.register(1001, { directories: ['other'] })).toMatchObject(rejected)
   expect(clerk.register(1001, { machine: 1, directories: ['other'] })).toMatchObject({ ok: true })
 })
 

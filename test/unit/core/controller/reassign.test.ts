@@ -115,14 +115,14 @@ test('a reassignment does not wait for a fenced source broker, but waits for a f
 test('each invalid target is rejected with its reason', () => {
   const clerk = withTopic([1, 2], 1, 2, 3)
   clerk.heartbeat(3, { offline: ['dir3'] })
-  const refused = (replicas: readonly number[]): unknown => {
+  const rejected = (replicas: readonly number[]): unknown => {
     const outcome = clerk.move('t', 0, replicas)
     return outcome.ok ? outcome.value.partitions[0]?.error?.message : outcome.message
   }
-  expect(refused([])).toMatch(/specify at least one broker/)
-  expect(refused([1, 1])).toMatch(/a broker is listed twice/)
-  expect(refused([1, 9])).toMatch(/broker 9 is not registered/)
-  expect(refused([1, 3])).toMatch(/broker 3 has no usable log directory/)
+  expect(rejected([])).toMatch(/specify at least one broker/)
+  expect(rejected([1, 1])).toMatch(/a broker is listed twice/)
+  expect(rejected([1, 9])).toMatch(/broker 9 is not registered/)
+  expect(rejected([1, 3])).toMatch(/broker 3 has no usable log directory/)
   expect(codeOf(clerk.move('none', 0, [1]))).toBe('UNKNOWN_TOPIC_OR_PARTITION')
   expect(clerk.partition('t', 0).replicas).toEqual([1, 2])
 })

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { type JoinGroupRequest } from '../../../../src/core/api/classic-groups.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { ClassicGroup } from '../../../../src/core/coordinator/group/classic-group.ts'
 import { groupSettings } from './group-clerk.ts'
 
@@ -74,8 +74,8 @@ class Stage {
     }
     if (this.isStoreHeld || stores.length === 0) return
     for (const { id } of stores) {
-      const refusal = failure === undefined ? undefined : refuse('NOT_ENOUGH_REPLICAS', failure)
-      this.group.stored(id, refusal, this.nowMs)
+      const rejection = failure === undefined ? undefined : reject('NOT_ENOUGH_REPLICAS', failure)
+      this.group.stored(id, rejection, this.nowMs)
     }
     this.settle()
   }
@@ -151,7 +151,7 @@ test('an assignment that failed to persist is never sent to members', () => {
   stage.isStoreHeld = true
   stage.sync('a', 1, { a: 'all' })
   stage.isStoreHeld = false
-  stage.group.stored(0, refuse('NOT_ENOUGH_REPLICAS', ''), 0)
+  stage.group.stored(0, reject('NOT_ENOUGH_REPLICAS', ''), 0)
   stage.settle()
   expect(stage.answers.get('a')).toBe('REBALANCE_IN_PROGRESS')
 })

@@ -85,7 +85,7 @@ export class GroupClerk {
   }
 
   /** Runs a decision and returns its error code, or undefined if it succeeded. */
-  refusal(decide: (view: GroupsView) => GroupDecision<unknown>): string | undefined {
+  errorOf(decide: (view: GroupsView) => GroupDecision<unknown>): string | undefined {
     const outcome = this.do(decide)
     return outcome.ok ? undefined : outcome.code
   }

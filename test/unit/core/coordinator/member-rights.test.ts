@@ -14,8 +14,8 @@ function allow(clerk: GroupClerk, readable: Readonly<Record<string, readonly str
       return [
         principal,
         {
-          refusalAt: (_: 'read', id: TopicId) => (ids.includes(id) ? undefined : {}),
-          refusal: () => expect.unreachable('the members name no topic'),
+          denialByTopicId: (_: 'read', id: TopicId) => (ids.includes(id) ? undefined : {}),
+          denial: () => expect.unreachable('the members name no topic'),
         },
       ]
     }),
@@ -31,7 +31,7 @@ function heartbeat(clerk: GroupClerk, memberId: string): void {
   const request = { groupId: 'g', memberId, memberEpoch, ...joining }
   const caller = { clientId: 'c', host: 'h:1', principal: memberId, newMemberId: '' }
   expect(
-    clerk.refusal((view) => decideConsumerGroupHeartbeat(view, request, caller)),
+    clerk.errorOf((view) => decideConsumerGroupHeartbeat(view, request, caller)),
   ).toBeUndefined()
 }
 

@@ -95,7 +95,7 @@ test('a consumer-protocol member upgrades a classic group, and partitions move o
   const clerk = classicGroup()
   expect(heartbeat(clerk, 0)).toEqual([])
   const old = { groupId: 'g', memberId: 'old', generation: 7 }
-  expect(clerk.refusal(() => decideHeartbeatConsumerGroup(consumers(clerk), old))).toBe(
+  expect(clerk.errorOf(() => decideHeartbeatConsumerGroup(consumers(clerk), old))).toBe(
     'REBALANCE_IN_PROGRESS',
   )
   const kept = rejoin(clerk, [0, 1, 2, 3])

@@ -23,7 +23,7 @@ function committed(): GroupClerk {
   const place = { topicId: topicIdOf('a'), partition: partitionIndex(0) }
   const partitions = [{ ...place, offset: offset(7), metadata: '' }]
   expect(
-    clerk.refusal((view) => decideCommitOffsets(view, { groupId: 'g', partitions })),
+    clerk.errorOf((view) => decideCommitOffsets(view, { groupId: 'g', partitions })),
   ).toBeUndefined()
   return clerk
 }

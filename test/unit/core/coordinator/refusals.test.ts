@@ -156,19 +156,21 @@ test('offsets can be deleted except for topics to which members subscribe', () =
 test('a heartbeat with an invalid assignor, pattern, instance ID or epoch is rejected and writes no record', () => {
   const { clerk } = twoMembers()
   const caller = { clientId: 'c', host: 'h', newMemberId: 'unused' }
-  const refused = (wrong: Partial<ConsumerGroupHeartbeatRequest>) =>
+  const heartbeatWith = (wrong: Partial<ConsumerGroupHeartbeatRequest>) =>
     clerk.do((view) =>
       decideConsumerGroupHeartbeat(view, { ...joining, memberId: 'third', ...wrong }, caller),
     )
   const count = clerk.records.length
-  expect(refused({ assignor: 'fair' })).toMatchObject({
+  expect(heartbeatWith({ assignor: 'fair' })).toMatchObject({
     code: 'UNSUPPORTED_ASSIGNOR',
     message: 'There is no assignor fair. Supported assignors: uniform and range.',
   })
-  expect(refused({ topicPattern: 'orders(' })).toMatchObject({ code: 'INVALID_REGULAR_EXPRESSION' })
-  expect(refused({ instanceId: 'i' })).toMatchObject({ code: 'UNRELEASED_INSTANCE_ID' })
-  expect(refused({ memberEpoch: 3 })).toMatchObject({ code: 'UNKNOWN_MEMBER_ID' })
-  expect(refused({ memberId: 'second', memberEpoch: 9 })).toMatchObject({
+  expect(heartbeatWith({ topicPattern: 'orders(' })).toMatchObject({
+    code: 'INVALID_REGULAR_EXPRESSION',
+  })
+  expect(heartbeatWith({ instanceId: 'i' })).toMatchObject({ code: 'UNRELEASED_INSTANCE_ID' })
+  expect(heartbeatWith({ memberEpoch: 3 })).toMatchObject({ code: 'UNKNOWN_MEMBER_ID' })
+  expect(heartbeatWith({ memberId: 'second', memberEpoch: 9 })).toMatchObject({
     code: 'FENCED_MEMBER_EPOCH',
   })
   expect(clerk.records.length).toBe(count)

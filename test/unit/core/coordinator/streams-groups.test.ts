@@ -84,7 +84,7 @@ test('all members must run the same topology, and consumers cannot share a group
   )
   const asConsumer = { groupId: 'shop', memberId: 'old', memberEpoch: 0, rebalanceTimeoutMs: 1000 }
   const consume = (): string | undefined =>
-    clerk.refusal((view) =>
+    clerk.errorOf((view) =>
       decideConsumerGroupHeartbeat(
         view,
         { ...asConsumer, topicNames: ['orders'] },

@@ -60,9 +60,9 @@ test('a position outside the log is out of range', () => {
   const stage = new Stage()
   stage.log.restartAt(40)
   stage.image({ leaderEpoch: 7 })
-  const refused = { type: 'refuse', code: 'OFFSET_OUT_OF_RANGE' }
-  expect(check(stage, { fetchOffset: 39, lastFetchedEpoch: 2 })).toMatchObject(refused)
-  expect(check(stage, { fetchOffset: 41 })).toMatchObject(refused)
+  const rejected = { type: 'refuse', code: 'OFFSET_OUT_OF_RANGE' }
+  expect(check(stage, { fetchOffset: 39, lastFetchedEpoch: 2 })).toMatchObject(rejected)
+  expect(check(stage, { fetchOffset: 41 })).toMatchObject(rejected)
   expect(check(stage, { fetchOffset: 40, lastFetchedEpoch: 2 })).toEqual({ type: 'serve' })
 })
 

@@ -25,7 +25,7 @@ test('authorized operations are returned only if the client requests them', () =
   const names = {
     idOf: () => undefined,
     nameOf: () => undefined,
-    refusalTo: (operation: AskedOperation) =>
+    rejectionTo: (operation: AskedOperation) =>
       operation === 'read' || operation === 'describe'
         ? undefined
         : ({ code: 'TOPIC_AUTHORIZATION_FAILED', message: '' } as const),

@@ -188,8 +188,8 @@ test('CreateTopics returns the same configs as DescribeConfigs', () => {
     value,
   ]
   expect(told.map(row)).toEqual(described(configs).map(row))
-  const refused = { ok: false, code: 'CLUSTER_AUTHORIZATION_FAILED', message: '' } as const
-  expect(createdConfigs(asked, { name: 't' }, refused)).toEqual({
+  const rejected = { ok: false, code: 'CLUSTER_AUTHORIZATION_FAILED', message: '' } as const
+  expect(createdConfigs(asked, { name: 't' }, rejected)).toEqual({
     configs: null,
     topicConfigErrorCode: 29,
   })

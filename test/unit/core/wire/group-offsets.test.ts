@@ -4,7 +4,7 @@ import {
   type CommitOffsetsRequest,
   type FetchOffsetsRequest,
 } from '../../../../src/core/api/group-offsets.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import {
   decideCommitOffsets,
   decideFetchOffsets,
@@ -18,7 +18,7 @@ const topics = {
   idOf: (name: string) => (name === 'a' ? topicIdOf('a') : undefined),
   nameOf: () => 'a',
 }
-const nothing = refuse('NOT_READY', '')
+const nothing = reject('NOT_READY', '')
 
 /** Returns the coordinator after a commit whose records were encoded, decoded and replayed. */
 function committed(committedOffset: number, retentionTimeMs: number): GroupClerk {

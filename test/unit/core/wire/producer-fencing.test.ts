@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { offset, partitionIndex } from '../../../../src/base/id.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { type ProducerIdentity } from '../../../../src/core/api/producer-ids.ts'
 import { transactionCodec } from '../../../../src/core/coordinator/transaction/transaction-codec.ts'
 import { type TransactionRecord } from '../../../../src/core/coordinator/transaction/transaction.ts'
@@ -40,7 +40,7 @@ function withOpenTransaction(version: number) {
     request: object,
     decide: (asked: never) => Decision<TransactionRecord, unknown>,
   ) => {
-    const [asked] = planned(api, request, refuse('NOT_READY', ''), { version })
+    const [asked] = planned(api, request, reject('NOT_READY', ''), { version })
     const full = { ...(asked as object), timeoutMs: 1000, newProducerId: ++lastProducerId } as never
     let outcome = apply(decide(full))
     if (outcome.ok && outcome.value === 'aborting') outcome = apply(decide(full))

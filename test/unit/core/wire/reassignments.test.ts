@@ -1,6 +1,6 @@
 /** Tests of AlterPartitionReassignments and ListPartitionReassignments. */
 import { expect, test } from 'vitest'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import {
   alterPartitionReassignments,
   listPartitionReassignments,
@@ -14,7 +14,7 @@ test('null replicas cancel a reassignment, and each partition has its own result
     { partitionIndex: 2, replicas: [-1] },
   ]
   const request = { allowReplicationFactorChange: false, topics: [{ name: 't', partitions }] }
-  const error = refuse('NO_REASSIGNMENT_IN_PROGRESS', 'no')
+  const error = reject('NO_REASSIGNMENT_IN_PROGRESS', 'no')
   const value = { partitions: [{}, { error }] }
   expect(planned(alterPartitionReassignments, request, { ok: true, value })).toMatchObject([
     {

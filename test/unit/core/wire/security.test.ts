@@ -1,6 +1,6 @@
 /** Tests of Kafka's ACL and SCRAM credential APIs. */
 import { expect, test } from 'vitest'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { createAcls, deleteAcls, describeAcls } from '../../../../src/core/wire/apis/acls.ts'
 import { alterUserScramCredentials } from '../../../../src/core/wire/apis/users.ts'
 import { planned } from './planned.ts'
@@ -35,10 +35,10 @@ test('DescribeAcls groups ACLs by resource, and translates ANY and MATCH filters
     response: { errorCode: 0, resources: [{ ...resource, acls: [entry, { operation: 4 }] }] },
   })
   const match = { ...every, patternTypeFilter: 2, resourceTypeFilter: 2, resourceNameFilter: 'o' }
-  const disabled = refuse('SECURITY_DISABLED', 'off')
-  const [filter, refused] = planned(describeAcls, match, disabled)
+  const disabled = reject('SECURITY_DISABLED', 'off')
+  const [filter, rejected] = planned(describeAcls, match, disabled)
   expect(filter).toEqual({ filter: { resourceType: 'topic', patternType: 'match', name: 'o' } })
-  expect(refused).toMatchObject({ response: { errorCode: 54, resources: [] } })
+  expect(rejected).toMatchObject({ response: { errorCode: 54, resources: [] } })
 })
 
 test('ACLs on unsupported resource types are rejected, and the others are created and deleted', () => {

@@ -1,7 +1,7 @@
 /** Tests of the transaction admin APIs that `kafka-transactions.sh` uses. */
 import { expect, test } from 'vitest'
 import { partitionIndex, type TopicId, topicId } from '../../../../src/base/id.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import {
   describeProducers,
   describeTransactions,
@@ -36,7 +36,7 @@ test('ListTransactions uses Kafka’s state names, and reports unknown state fil
 test('DescribeTransactions returns a transaction’s partitions, or an error for an unknown ID', () => {
   const topics = [{ topic: 'orders', partitions: [partitionIndex(3)] }]
   const transaction = { ...open, state: 'ongoing', timeoutMs: 60_000, startedAtMs: 5, topics }
-  const error = refuse('TRANSACTIONAL_ID_NOT_FOUND', 'no')
+  const error = reject('TRANSACTIONAL_ID_NOT_FOUND', 'no')
   const value = { transactions: [{ transactionalId: 'ledger', transaction }, { error }] }
   const request = { transactionalIds: ['ledger', 'other'] }
   expect(planned(describeTransactions, request, { ok: true, value })[1]).toMatchObject({

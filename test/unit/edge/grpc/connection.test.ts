@@ -1,7 +1,7 @@
 /** Clients and handlers get the right error when a gRPC connection cannot be established, breaks or is closed. */
 import { createServer } from 'node:net'
 import { expect, test } from 'vitest'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { GrpcTransport } from '../../../../src/edge/grpc/transport.ts'
 import {
   connect,
@@ -60,7 +60,7 @@ test('the next request reaches a restarted server without backoff', async () => 
 })
 
 test('a timeout that exceeds 32 bits of milliseconds does not fail the call', async () => {
-  const answers = { metadata: async () => Promise.resolve(refuse('NOT_READY', 'starting')) }
+  const answers = { metadata: async () => Promise.resolve(reject('NOT_READY', 'starting')) }
   await using both = await pair(answers)
   const asked = both.channel.request('metadata', { topics: 'all' }, { timeoutMs: 2 ** 31 + 1000 })
   expect(await asked).toMatchObject({ code: 'NOT_READY' })

@@ -44,7 +44,7 @@ interface Opened {
   readonly listener: Listener
   readonly port: number
   readonly principals: string[]
-  readonly refusals: unknown[]
+  readonly rejections: unknown[]
   readonly [Symbol.asyncDispose]: () => Promise<void>
 }
 
@@ -54,7 +54,7 @@ async function open(
   rules = 'DEFAULT',
 ): Promise<Opened> {
   const principals: string[] = []
-  const refusals: unknown[] = []
+  const rejections: unknown[] = []
   const shown = typeof own === 'string' ? certificates(own) : own
   const listener = await serve(
     {
@@ -68,14 +68,14 @@ async function open(
       tls: { certificates: shown, clientAuth, nameOf: present(readPrincipalRules(rules), rules) },
       telemetry: {
         log: (_, event, fields) => {
-          if (event === 'client-refused') refusals.push(fields?.['why'])
+          if (event === 'client-refused') rejections.push(fields?.['why'])
         },
       },
     },
   )
   const close = async (): Promise<void> => listener.close({ graceMs: 0 })
   const { port } = listener.endpoint
-  return { listener, port, principals, refusals, [Symbol.asyncDispose]: close }
+  return { listener, port, principals, rejections, [Symbol.asyncDispose]: close }
 }
 
 async function produce(port: number, tls?: CallerTls, host = '127.0.0.1'): Promise<unknown> {
@@ -115,7 +115,7 @@ test('principal mapping rules apply to client certificates, and an unmatched sub
   expect(await produce(opened.port, caller(alice))).toBe('taken')
   expect(opened.principals).toEqual(['User:ALICE'])
   expect(await produce(opened.port, caller(node))).not.toBe('taken')
-  expect(opened.refusals).toEqual([
+  expect(opened.rejections).toEqual([
     expect.stringMatching(/^no rule of ssl\.principal\.mapping\.rules/),
   ])
 })
@@ -156,7 +156,7 @@ test('a listener that requires client certificates accepts only those of its tru
   expect(await produce(requested.port, caller(mallory))).toContain(
     'may not trust the client certificate',
   )
-  expect(requested.refusals).toEqual([expect.stringContaining('its certificate is not trusted')])
+  expect(requested.rejections).toEqual([expect.stringContaining('its certificate is not trusted')])
 })
 
 test('a plaintext client is disconnected immediately, and the reason is logged', async () => {
@@ -167,7 +167,7 @@ test('a plaintext client is disconnected immediately, and the reason is logged',
   socket.resume()
   await once(socket, 'close')
   expect(socket.bytesRead).toBe(0)
-  expect(opened.refusals).toEqual(['it sent plaintext to a TLS listener'])
+  expect(opened.rejections).toEqual(['it sent plaintext to a TLS listener'])
 })
 
 test('new connections use a certificate that was replaced on disk', async () => {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:net'
 import { type ApiName, type Apis } from '../../../../src/core/api/apis.ts'
-import { type Outcome, refuse } from '../../../../src/core/api/error-code.ts'
+import { type Outcome, reject } from '../../../../src/core/api/error-code.ts'
 import { type Hello } from '../../../../src/core/api/hello.ts'
 import { type TopicNames } from '../../../../src/core/api/topic-names.ts'
 import { type RequestContext } from '../../../../src/core/api/request-context.ts'
@@ -71,7 +71,7 @@ export function handlerOf(answers: Answers): RequestHandler {
       context: RequestContext,
     ): Promise<Outcome<Apis[A]['response']>> => {
       const answer: Answers[A] = answers[api]
-      if (answer === undefined) return refuse('INVALID_REQUEST', `no handler for ${api}`)
+      if (answer === undefined) return reject('INVALID_REQUEST', `no handler for ${api}`)
       return answer(request, context)
     },
   }

@@ -222,11 +222,11 @@ test('a stream whose requests hang is paused, so further requests queue at the c
   await other.close()
   await channel.close()
   const faults = await Promise.all(requests)
-  const refused = faults.filter(
+  const rejected = faults.filter(
     (fault) => fault instanceof TransportFault && fault.code === 'overloaded',
   )
   // The handler holds 8 requests, the client buffers 32, and a few are in transit.
-  expect(refused.length).toBeGreaterThan(60 - 8 - 32 - 8)
+  expect(rejected.length).toBeGreaterThan(60 - 8 - 32 - 8)
   await listener.close({ graceMs: 0 })
 })
 

@@ -3,7 +3,7 @@
  */
 import { Client, credentials, Metadata, status } from '@grpc/grpc-js'
 import { expect, test } from 'vitest'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import {
   epoch,
   nodeId,
@@ -141,8 +141,8 @@ test.each([
 ])('if partitions %j of two reject a Publish, the outcome is %s', async (rejecting, outcome) => {
   await using house = await open({ leaders: [1, 1], rejecting })
   const records = ['a', 'b', 'c', 'd', 'e', 'f'].map((keyText) => ({ keyText }))
-  const { refusal } = await house.publish({ topic: 'flights', records })
-  expect(refusal).toMatchObject({ code: 'INVALID_RECORD', outcome })
+  const { refusal: rejection } = await house.publish({ topic: 'flights', records })
+  expect(rejection).toMatchObject({ code: 'INVALID_RECORD', outcome })
 })
 
 test.each([
@@ -157,7 +157,9 @@ test.each([
   const loginMsMax = (mechanism: string): number => (mechanism === 'OAUTHBEARER' ? mechanismMs : 0)
   await using house = await open({ leaders: [1], sasl: { logins, loginMsMax } })
   const items = await house.subscribe({ topic: 'flights' })
-  expect(items.map(({ refusal }) => refusal?.code)).toEqual(['SASL_AUTHENTICATION_FAILED'])
+  expect(items.map(({ refusal: rejection }) => rejection?.code)).toEqual([
+    'SASL_AUTHENTICATION_FAILED',
+  ])
   expect(items[0]?.refusal?.message).toContain('has expired: subscribe again')
 })
 
@@ -220,7 +222,7 @@ async function open(options: {
       const known = { name: 'flights', id: topic, partitions }
       const unknown = {
         name: 'nothing',
-        error: refuse('UNKNOWN_TOPIC_OR_PARTITION', 'There is no topic nothing.'),
+        error: reject('UNKNOWN_TOPIC_OR_PARTITION', 'There is no topic nothing.'),
         partitions: [],
       }
       const brokers = endpoints.map((endpoint, index) => ({
@@ -251,7 +253,7 @@ async function open(options: {
               return {
                 topicId,
                 partition,
-                error: refuse(isRejected ? 'INVALID_RECORD' : 'NOT_LEADER_OR_FOLLOWER', ''),
+                error: reject(isRejected ? 'INVALID_RECORD' : 'NOT_LEADER_OR_FOLLOWER', ''),
                 baseOffset: offset(0),
                 logStartOffset: offset(0),
               }
@@ -268,7 +270,7 @@ async function open(options: {
     fetch: async ({ partitions }, context) => {
       for (const wake of waiters.splice(0)) wake()
       const [entry] = partitions
-      if (entry === undefined) return refuse('INVALID_REQUEST', '')
+      if (entry === undefined) return reject('INVALID_REQUEST', '')
       const { topicId, partition, fetchOffset } = entry
       const log = logs[partition]
       for (let turn = 0; turn < 50 && log !== undefined && fetchOffset >= log.end; turn++) {

@@ -3,7 +3,7 @@ import { createServer } from 'node:net'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type ApiName, type Apis } from '../../../../src/core/api/apis.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { type Hello } from '../../../../src/core/api/hello.ts'
 import { type RequestContext } from '../../../../src/core/api/request-context.ts'
 import {
@@ -41,14 +41,14 @@ test.each(apiNames)('a %s request and its response cross the transport unchanged
 
 test('a rejection arrives as a value, on streams and on unary calls', async () => {
   await using both = await pair({
-    produce: async () => Promise.resolve(refuse('NOT_LEADER_OR_FOLLOWER', 'node 2 leads')),
-    metadata: async () => Promise.resolve(refuse('NOT_READY', 'starting')),
+    produce: async () => Promise.resolve(reject('NOT_LEADER_OR_FOLLOWER', 'node 2 leads')),
+    metadata: async () => Promise.resolve(reject('NOT_READY', 'starting')),
   })
   expect(await both.channel.request('produce', produceOf(1), soon)).toEqual(
-    refuse('NOT_LEADER_OR_FOLLOWER', 'node 2 leads'),
+    reject('NOT_LEADER_OR_FOLLOWER', 'node 2 leads'),
   )
   expect(await both.channel.request('metadata', { topics: 'all' }, soon)).toEqual(
-    refuse('NOT_READY', 'starting'),
+    reject('NOT_READY', 'starting'),
   )
 })
 
@@ -109,7 +109,7 @@ test("the request context has the caller's identity, the listener and the deadli
       },
       metadata: async (_, context) => {
         seen.push(context)
-        return Promise.resolve(refuse('NOT_READY', ''))
+        return Promise.resolve(reject('NOT_READY', ''))
       },
     },
     { hello: { ...clientHello, broker }, role: 'broker' },
@@ -266,12 +266,12 @@ test('concurrent 1 MiB frames with many partitions arrive intact in both directi
         records.every((byte) => byte === records[0]),
       )
       return Promise.resolve(
-        intact ? producedAt(request.partitions.length) : refuse('CORRUPT_MESSAGE', ''),
+        intact ? producedAt(request.partitions.length) : reject('CORRUPT_MESSAGE', ''),
       )
     },
     fetch: async () => {
       const [entry] = produceOf(1024 * 1024, 9).partitions
-      if (entry === undefined) return refuse('INVALID_REQUEST', '')
+      if (entry === undefined) return reject('INVALID_REQUEST', '')
       const { topicId, partition, records } = entry
       const zero = fc.sample(
         arbitraries.fetch.response.map(({ partitions }) => partitions[0]?.highWatermark),

@@ -26,7 +26,7 @@ const server = new WebServer({
   }),
   familyOf: async () => Promise.resolve(debugRoutes),
   reachOf: () => ({ requireOperator: async () => Promise.resolve(), secretInHeap: () => 'keys' }),
-  refusalOf: () => undefined,
+  rejectionOf: () => undefined,
 })
 const { port, close } = await openHealthServer({
   host: '127.0.0.1',

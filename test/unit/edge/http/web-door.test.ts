@@ -5,7 +5,7 @@ import { request as secureRequest } from 'node:https'
 import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { expect, test, vi } from 'vitest'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { readPlain } from '../../../../src/core/security/plain.ts'
 import { type AdmissionRules } from '../../../../src/core/web/admission.ts'
 import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
@@ -102,7 +102,7 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
         return Promise.resolve(
           password !== undefined && passwords.get(username) === password
             ? { ok: true, value: { bytes, principal: `User:${username}` } }
-            : refuse('SASL_AUTHENTICATION_FAILED', 'wrong'),
+            : reject('SASL_AUTHENTICATION_FAILED', 'wrong'),
         )
       },
     }),
@@ -124,7 +124,7 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
     familyOf: async (path) =>
       Promise.resolve(family(path.startsWith('/all') ? 'all' : path === '/page' ? 'page' : 'near')),
     reachOf: () => undefined,
-    refusalOf: () => undefined,
+    rejectionOf: () => undefined,
   })
   const { port, close } = await openHealthServer({
     host: '127.0.0.1',

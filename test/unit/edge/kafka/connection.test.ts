@@ -2,11 +2,11 @@
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { apiVersionsApi, metadataApi } from '../../../../src/core/wire/schemas/cluster.ts'
 import { fetchApi, produceApi } from '../../../../src/core/wire/schemas/log.ts'
 import { Frames } from '../../../../src/edge/kafka/frames.ts'
-import { Refusals } from '../../../../src/edge/listener/refusals.ts'
+import { RejectionLog } from '../../../../src/edge/listener/refusals.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import {
   type Answers,
@@ -124,7 +124,7 @@ test('a throttled client gets a throttle time and is unmuted afterwards, even if
   const answers: Answers = {
     produce: async () => {
       count += 1
-      return Promise.resolve(count === 1 ? refuse('THROTTLED', 'full') : producedAt(1))
+      return Promise.resolve(count === 1 ? reject('THROTTLED', 'full') : producedAt(1))
     },
   }
   const listener = await serve(answers, { topics, clock: early })
@@ -164,11 +164,11 @@ test('repeated rejections of one address are logged once, and later with their c
   let nowMs = 0
   const clock = { ...systemClock(), nowMs: () => nowMs }
   const telemetry = { log: (...line: unknown[]) => lines.push(line.slice(1)) }
-  const refusals = new Refusals({ clock, telemetry })
-  for (let port = 1; port <= 5; port++) refusals.add(`::1:${port}`, 'noise')
-  refusals.add('10.0.0.1:1', 'noise')
+  const rejections = new RejectionLog({ clock, telemetry })
+  for (let port = 1; port <= 5; port++) rejections.add(`::1:${port}`, 'noise')
+  rejections.add('10.0.0.1:1', 'noise')
   nowMs = 600_000
-  refusals.add('::1:6', 'noise')
+  rejections.add('::1:6', 'noise')
   expect(lines).toEqual([
     ['client-refused', { peer: '::1:1', why: 'noise' }],
     ['client-refused', { peer: '10.0.0.1:1', why: 'noise' }],
@@ -211,7 +211,7 @@ test('a fetch may return several MiB, but only 1 MiB while the node has many con
   const answers: Answers = {
     fetch: async ({ bytesMax }) => {
       asked.push(bytesMax / 1024 ** 2)
-      return Promise.resolve(refuse('INVALID_REQUEST', 'a test'))
+      return Promise.resolve(reject('INVALID_REQUEST', 'a test'))
     },
   }
   const listener = await serve(answers, { topics, heldBytesMax: 48 * 1024 ** 2 })
@@ -243,7 +243,7 @@ test('an empty topic list means all topics in Metadata v0, and none in v1', asyn
   const { listener, peer } = await open({
     metadata: async ({ topics: named }) => {
       asked.push(named)
-      return Promise.resolve(refuse('NOT_READY', 'starting'))
+      return Promise.resolve(reject('NOT_READY', 'starting'))
     },
   })
   peer.send(metadataApi, 0, 1, { topics: [], includeTopicAuthorizedOperations: false })

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
 import { concatBytes, utf8 } from '../../../../src/base/bytes.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { apiVersionsApi } from '../../../../src/core/wire/schemas/cluster.ts'
 import { produceApi } from '../../../../src/core/wire/schemas/log.ts'
 import {
@@ -33,7 +33,7 @@ const logins: Logins = {
                 ok: true,
                 value: { bytes: utf8('welcome'), principal: `User:${said}` },
               })
-            return Promise.resolve(refuse('SASL_AUTHENTICATION_FAILED', 'no'))
+            return Promise.resolve(reject('SASL_AUTHENTICATION_FAILED', 'no'))
           },
         }
       : undefined,

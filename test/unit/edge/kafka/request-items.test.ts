@@ -1,7 +1,7 @@
 /** The item limit of Kafka requests, for every list of every served API. */
 import { once } from 'node:events'
 import { expect, test, vi } from 'vitest'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { apiNames } from '../../../../src/core/api/operations.ts'
 import { itemCountMaxOf, requestItemCountMax } from '../../../../src/core/api/request-limits.ts'
 import { errorNumbers } from '../../../../src/core/wire/error-numbers.ts'
@@ -108,7 +108,7 @@ test('a large request waits for the item budget with those behind it, and other 
   const listener = await serve(
     {
       'list-groups': async ({ states: filter }) => {
-        if (filter === undefined) return refuse('NOT_READY', 'small')
+        if (filter === undefined) return reject('NOT_READY', 'small')
         startedCount += 1
         await done.promise
         return { ok: true, value: { groups: [] } }

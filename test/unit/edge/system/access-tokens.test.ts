@@ -58,16 +58,16 @@ test('cached keys stay valid while the issuer is down, and a new key is accepted
   expect([await check(fresh), await check(old)]).toEqual(['ann', 'SASL_AUTHENTICATION_FAILED'])
 })
 
-const refused = 'SASL_AUTHENTICATION_FAILED'
+const rejected = 'SASL_AUTHENTICATION_FAILED'
 
 // With the default settings, the token authenticates ann both times.
 test.each<[Partial<Settings>, first: string, later: string]>([
   [{}, 'ann', 'ann'],
-  [{ 'sasl.oauthbearer.expected.issuer': 'https://other.example' }, refused, refused],
-  [{ 'sasl.oauthbearer.expected.audience': ['others'] }, refused, refused],
+  [{ 'sasl.oauthbearer.expected.issuer': 'https://other.example' }, rejected, rejected],
+  [{ 'sasl.oauthbearer.expected.audience': ['others'] }, rejected, rejected],
   [{ 'sasl.oauthbearer.sub.claim.name': 'email' }, 'ann@example.com', 'ann@example.com'],
-  [{ 'sasl.oauthbearer.clock.skew.seconds': 0 }, refused, refused],
-  [{ 'sasl.oauthbearer.jwks.endpoint.refresh.ms': 1000 }, 'ann', refused],
+  [{ 'sasl.oauthbearer.clock.skew.seconds': 0 }, rejected, rejected],
+  [{ 'sasl.oauthbearer.jwks.endpoint.refresh.ms': 1000 }, 'ann', rejected],
 ])(
   'with %j a token that has just expired gives %s, and %s after its key is revoked',
   async (settings, ...ends) => {

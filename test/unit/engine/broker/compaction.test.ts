@@ -32,9 +32,9 @@ test('a compacted topic rejects records without a key and reports their indexes'
       baseOffset: offset(0),
       leaderEpoch: epoch(0),
     })
-    const refused = await stage.produce(1, id, { bytes })
-    expect(refused).toMatchObject({ error: { code: 'INVALID_RECORD' }, wrongRecords: [2, 4] })
-    expect(JSON.stringify(refused)).toContain('has no key in record 2')
+    const rejected = await stage.produce(1, id, { bytes })
+    expect(rejected).toMatchObject({ error: { code: 'INVALID_RECORD' }, wrongRecords: [2, 4] })
+    expect(JSON.stringify(rejected)).toContain('has no key in record 2')
     expect(await stage.produce(1, id, { bytes: keyedBatch(0, [['a', 'v']]) })).toMatchObject({
       baseOffset: 0,
     })

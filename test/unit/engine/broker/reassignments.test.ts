@@ -114,9 +114,9 @@ async function comesBackUnheard(policy: string, isFailed: boolean): Promise<void
     const [from, to] = [stage.node(controller).host, stage.node(away).host]
     links.cut(from, to)
     await ask(stage, leader, [leader, other])
-    const isRefused = (): boolean =>
+    const isRemoved = (): boolean =>
       stage.replica(leader, 't')?.state.leader()?.follower(nodeId(away)) === undefined
-    await stage.until(isRefused)
+    await stage.until(isRemoved)
     if (!isFailed) await alter(stage, leader, 't', { key: 'cleanup.policy', value: 'compact' })
     await ask(stage, leader, replicas)
     await stage.sleep(100)

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { apiNames, operationOf } from '../../../../src/core/api/operations.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
@@ -158,7 +158,7 @@ test.each(['before it happened', 'after it happened'] as const)(
         if (api !== change.api || isLost) return ask()
         if (when === 'after it happened') await ask()
         isLost = true
-        if (index % 2 === 0) return refuse('UNKNOWN_OUTCOME', 'The controller is another one.')
+        if (index % 2 === 0) return reject('UNKNOWN_OUTCOME', 'The controller is another one.')
         throw new TransportFault('disconnected', 'the broker is gone')
       })
       const end = await change.make(client.admin, name).then(

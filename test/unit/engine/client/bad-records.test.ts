@@ -11,7 +11,7 @@ import { type ProduceRequest, type ProduceResponse } from '../../../../src/core/
 import { forEachBatch } from '../../../../src/core/record/batch-header.ts'
 import { readRecords } from '../../../../src/core/record/batch-reader.ts'
 import { inflatedBytesMax } from '../../../../src/core/record/compression.ts'
-import { type ClaimRefusal } from '../../../../src/core/record/validate.ts'
+import { type BatchRejection } from '../../../../src/core/record/validate.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { SluiceError } from '../../../../src/engine/client/errors.ts'
 import { type ProducerRecord } from '../../../../src/engine/client/records.ts'
@@ -102,7 +102,7 @@ test.each(realCases)(
 )
 
 /** Returns an interceptor that acts as the leader and rejects every batch that contains the value. */
-function refusing(value: string, code: ErrorCode): Between {
+function rejecting(value: string, code: ErrorCode): Between {
   const isBad = (records: Uint8Array): boolean => {
     let isFound = false
     forEachBatch(records, (at) => {
@@ -124,7 +124,7 @@ function refusing(value: string, code: ErrorCode): Between {
 }
 
 /** All codes with which a broker rejects a batch. The type makes the compiler report a missing one. */
-const claimCodes: Readonly<Record<ClaimRefusal['code'], true>> = {
+const claimCodes: Readonly<Record<BatchRejection['code'], true>> = {
   CORRUPT_MESSAGE: true,
   INVALID_RECORD: true,
   INVALID_TIMESTAMP: true,
@@ -136,7 +136,7 @@ test.each(Object.keys(claimCodes) as (keyof typeof claimCodes)[])(
   'whichever record a broker rejects with %s, the other nine of its batch are stored',
   async (code) => {
     await using cluster = await startCluster(1)
-    await using client = clientBehind(cluster, refusing('bad', code))
+    await using client = clientBehind(cluster, rejecting('bad', code))
     await client.admin.createTopic('t', { partitions: 1 })
     const startMs = cluster.nowMs()
     for (let badIndex = 0; badIndex < 10; badIndex++) {

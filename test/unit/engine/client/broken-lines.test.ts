@@ -7,7 +7,7 @@ import { Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
 import { type GroupConsumer } from '../../../../src/engine/client/group/group-consumer.ts'
 import { type GroupEvent } from '../../../../src/engine/client/group/group-options.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
 import { Notifier } from '../../../../src/engine/runtime/bell.ts'
@@ -133,7 +133,7 @@ test.each(['partition', 'key'] as const)(
       async (api, ask) => {
         const isOut =
           api === 'consumer-group-heartbeat' && stoodStillMs > 6000 && events.length === 0
-        return isOut ? refuse('UNKNOWN_MEMBER_ID', 'its session has ended') : ask()
+        return isOut ? reject('UNKNOWN_MEMBER_ID', 'its session has ended') : ask()
       },
     )
     const events: string[] = []
@@ -230,7 +230,7 @@ async function goOnToOtherTopic(
   const client = clientBehind(cluster, async (api, ask) => {
     if (!isOut || (api !== 'commit-offsets' && api !== 'consumer-group-heartbeat')) return ask()
     if (api === 'consumer-group-heartbeat') await heard.wait()
-    return refuse('UNKNOWN_MEMBER_ID', 'its session has ended')
+    return reject('UNKNOWN_MEMBER_ID', 'its session has ended')
   })
   for (const name of ['a', 'b']) {
     await client.admin.createTopic(name, { partitions: 1 })

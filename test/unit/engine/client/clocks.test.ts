@@ -323,8 +323,8 @@ test('records are accepted while the clocks of all brokers are temporarily an ho
     setClocks(stage, -hourMs - minuteMs)
     await producer.send('orders', { value: 'two' })
     const farMs = stage.cluster.clock.wallMs() + 2 * hourMs
-    const refused = producer.send('orders', { value: 'far', timestampMs: farMs })
-    await expect(refused).rejects.toMatchObject({ code: 'INVALID_TIMESTAMP' })
+    const rejected = producer.send('orders', { value: 'far', timestampMs: farMs })
+    await expect(rejected).rejects.toMatchObject({ code: 'INVALID_TIMESTAMP' })
   })
 })
 

@@ -32,7 +32,7 @@ const newClient = (options: unknown): Client => new Client(options as object)
 test('options of other clients are rejected with their Sluice equivalents', async () => {
   await using real = new Client()
   const client = untyped(real)
-  const refused: readonly (readonly [() => unknown, string])[] = [
+  const rejected: readonly (readonly [() => unknown, string])[] = [
     [() => newClient({ brokers: ['a:1'] }), "brokers, use new Client({ bootstrap: 'host:7092"],
     [() => newClient('127.0.0.1:7092'), "an object, such as { bootstrap: '127.0.0.1:7092' }"],
     [() => client.consumer({ groupId: 'x' }), 'groupId, use client.consumer({ group })'],
@@ -48,7 +48,7 @@ test('options of other clients are rejected with their Sluice equivalents', asyn
     [() => client.producer({ acks: -1 }), "acks is -1, use acks: 'all'"],
     [() => client.producer({ lingreMs: 1 }), 'there is no option lingreMs, did you mean lingerMs?'],
   ]
-  for (const [call, words] of refused) expect(call).toThrow(words)
+  for (const [call, words] of rejected) expect(call).toThrow(words)
 })
 
 test('calls in the style of other clients are rejected, and none waits for a topic without a name', async () => {
@@ -76,7 +76,7 @@ test('arguments that would be ignored or misread are rejected with a correction'
   await real.admin.createTopic('t', { partitions: 1 })
   const member = client.consumer({ group: 'g' })
   const send = async (headers: unknown) => client.producer().send('t', { value: 'v', headers })
-  const refused: readonly (readonly [() => unknown, string])[] = [
+  const rejected: readonly (readonly [() => unknown, string])[] = [
     [() => member.subscribe(/t.*/g), 'not the pattern /t.*/g: client.admin.listTopics()'],
     [
       async () => client.consumer().subscribe('t', { from: 3n }).next(),
@@ -85,7 +85,7 @@ test('arguments that would be ignored or misread are rejected with a correction'
     [async () => send('ab'), 'headers must be { name: value }'],
     [async () => send([{ key: 'a', value: 'b' }]), 'a header in a list has no name'],
   ]
-  for (const [call, words] of refused)
+  for (const [call, words] of rejected)
     await expect(Promise.resolve().then(call)).rejects.toThrow(words)
 })
 
@@ -97,7 +97,7 @@ test('an ambiguous offset reset changes no offset', async () => {
   for (const value of ['a', 'b']) await client.producer().send('t', { value })
   await groups.resetOffsets('g', { offset: 1 }, { topic: 't' })
   const place = "must be 'earliest', 'latest', { offset }, { timestampMs } or { shift }"
-  const refused: readonly (readonly [unknown, object, string])[] = [
+  const rejected: readonly (readonly [unknown, object, string])[] = [
     ['start', {}, place],
     [0, {}, place],
     [{ timestamp: 5 }, {}, place],
@@ -110,7 +110,7 @@ test('an ambiguous offset reset changes no offset', async () => {
     ['latest', { validateOnly: true }, 'no option validateOnly'],
     ['latest', { dryrun: true }, 'no option dryrun, did you mean dryRun?'],
   ]
-  for (const [to, options, words] of refused)
+  for (const [to, options, words] of rejected)
     await expect(groups.resetOffsets('g', to as never, options)).rejects.toThrow(words)
   expect((await groups.describe('g')).partitions).toMatchObject([{ committed: 1 }])
   expect(await groups.resetOffsets('g', 'beginning')).toMatchObject([{ to: 0 }])

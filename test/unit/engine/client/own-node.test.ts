@@ -1,7 +1,7 @@
 /** Tests authorization in the transport that a node's built-in client uses to forward requests for a caller. */
 import { expect, test } from 'vitest'
 import { clusterId, nodeId, partitionIndex, topicId } from '../../../../src/base/id.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { transportWithin } from '../../../../src/engine/client/own-node.ts'
 import { type RequestHandler } from '../../../../src/engine/ports/request-handler.ts'
 import { type Channel, type Transport } from '../../../../src/engine/ports/transport.ts'
@@ -13,7 +13,7 @@ test('a request forwarded to another broker is authorized locally, with the ACLs
   const channel = {
     request: async (api: string) => {
       asked.push(api)
-      return Promise.resolve(refuse('NOT_READY', 'reached'))
+      return Promise.resolve(reject('NOT_READY', 'reached'))
     },
   } as unknown as Channel
   const others = { connect: () => channel } as unknown as Transport
@@ -28,7 +28,7 @@ test('a request forwarded to another broker is authorized locally, with the ACLs
       handle: async (api, request, context) =>
         context.principal === 'User:ann'
           ? handler.handle(api, request, context)
-          : refuse('TOPIC_AUTHORIZATION_FAILED', context.principal),
+          : reject('TOPIC_AUTHORIZATION_FAILED', context.principal),
     }),
   }
   const clock = { nowMs: () => 0 } as never

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { type SluiceError } from '../../../../src/engine/client/errors.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
@@ -226,7 +226,7 @@ test('a producer recovers from an abort at a coordinator of release 0.1.0, which
     const { current } = request as { current?: { producerEpoch: number } }
     if (api !== 'init-producer-id' || current?.producerEpoch !== 0) return ask()
     const message = 'The open transaction of “copier” was aborted, and its producer shut out. It took longer' // prettier-ignore
-    return refuse('PRODUCER_FENCED', message)
+    return reject('PRODUCER_FENCED', message)
   })
   const producer = client.producer(options)
   const aborted = producer.transaction(async (tx) => {

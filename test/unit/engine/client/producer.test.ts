@@ -417,8 +417,8 @@ test('an argument that is not a record, or not an array of records, is rejected 
   await using client = cluster.client()
   await client.admin.createTopic('plain')
   const producer = client.producer()
-  const refused = await errorOf(producer.send('plain', null as never))
-  expect(refused).toMatchObject({
+  const rejected = await errorOf(producer.send('plain', null as never))
+  expect(rejected).toMatchObject({
     code: 'INVALID_ARGUMENT',
     message: expect.stringContaining('an object') as unknown,
   })

@@ -10,7 +10,7 @@ import {
   type ErrorCode,
   errorCodes,
   type Outcome,
-  refuse,
+  reject,
 } from '../../../../src/core/api/error-code.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
@@ -158,7 +158,7 @@ const byPartition: readonly ApiName[] = [
 ]
 
 /** Returns the broker's response with an error in each entry. */
-function refuseEach(answer: Outcome<unknown>, code: ErrorCode): Outcome<unknown> {
+function rejectEach(answer: Outcome<unknown>, code: ErrorCode): Outcome<unknown> {
   if (!answer.ok) return answer
   const { partitions, ...others } = answer.value as { readonly partitions?: readonly object[] }
   const error = { code, message: words }
@@ -215,7 +215,7 @@ async function endOf(
   { name, api, code, isEach, use }: Case,
   timeUp: Promise<void>,
 ): Promise<string> {
-  let refusedAtMs = 0
+  let rejectedAtMs = 0
   let hear = (): void => undefined
   const told = new Promise<void>((resolve) => (hear = resolve))
   const logger = warningsTo(({ reason }) => {
@@ -225,15 +225,15 @@ async function endOf(
     cluster,
     async (asked, ask) => {
       if (asked !== api) return ask()
-      refusedAtMs ||= cluster.nowMs()
-      return isEach ? refuseEach(await ask(), code) : refuse(code, words)
+      rejectedAtMs ||= cluster.nowMs()
+      return isEach ? rejectEach(await ask(), code) : reject(code, words)
     },
     { logger },
   )
   const ended = use(client, `${name} ${api} ${code} ${isEach}`.replaceAll(' ', '-')).then(
     () => 'succeeds',
     (cause: unknown) =>
-      cluster.nowMs() - refusedAtMs > 1000 || !String(cause).includes(words)
+      cluster.nowMs() - rejectedAtMs > 1000 || !String(cause).includes(words)
         ? `ends late or without a reason: ${String(cause)}`
         : 'ends',
   )
@@ -276,7 +276,7 @@ test('a failed offset fetch is retried, and no record is skipped', async () => {
   let askedCount = 0
   const late = clientBehind(cluster, async (api, ask) => {
     if (api !== 'fetch-offsets' || ++askedCount > 2) return ask()
-    return refuseEach(await ask(), askedCount === 1 ? 'KAFKA_STORAGE_ERROR' : 'NOT_READY')
+    return rejectEach(await ask(), askedCount === 1 ? 'KAFKA_STORAGE_ERROR' : 'NOT_READY')
   })
   const reading = late.consumer({ group: 'g', from: 'latest' }).subscribe('t')
   expect(await reading.next()).toMatchObject({ value: { offset: 1 } })

@@ -4,7 +4,7 @@
  */
 import { expect, test } from 'vitest'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
-import { errorCodes, isRetriable, outcomeOf, refuse } from '../../../../src/core/api/error-code.ts'
+import { errorCodes, isRetriable, outcomeOf, reject } from '../../../../src/core/api/error-code.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type Between, clientBehind, startCluster, warningsTo } from './start-cluster.ts'
 
@@ -51,9 +51,9 @@ test.each(Object.entries(waits))(
         if (event === 'still-waiting') said.push(String(reason))
       })
       const untilMs = cluster.nowMs() + 8000
-      const refusing: Between = async (asked, ask) =>
-        asked === api && cluster.nowMs() < untilMs ? refuse(code, 'the reason of this test') : ask()
-      const client = clientBehind(cluster, refusing, { logger })
+      const rejecting: Between = async (asked, ask) =>
+        asked === api && cluster.nowMs() < untilMs ? reject(code, 'the reason of this test') : ask()
+      const client = clientBehind(cluster, rejecting, { logger })
       await wait(client)
       expect(said.filter((reason) => reason.includes('the reason of this test'))).toHaveLength(1)
       await client.close()

@@ -271,10 +271,10 @@ test('every destructive call rejects a selector that it would otherwise ignore, 
 })
 
 test('the reason of a dead-letter record lists each error of the cause chain once', () => {
-  const refused = new Error('connect ECONNREFUSED')
-  expect(reasonOf(new TypeError('fetch failed', { cause: refused }))).toBe(
+  const rejected = new Error('connect ECONNREFUSED')
+  expect(reasonOf(new TypeError('fetch failed', { cause: rejected }))).toBe(
     'fetch failed: connect ECONNREFUSED',
   )
-  refused.cause = new Error(`retry: ${refused.message}`, { cause: refused })
-  expect(reasonOf(refused.cause)).toBe('retry: connect ECONNREFUSED')
+  rejected.cause = new Error(`retry: ${rejected.message}`, { cause: rejected })
+  expect(reasonOf(rejected.cause)).toBe('retry: connect ECONNREFUSED')
 })

@@ -64,10 +64,10 @@ test.each(Object.entries(placesOfText))(
     const unit = fc.constantFrom('a', 'é', '\uFFFD', '😀', '\uD83D', '\uDE00', 'long '.repeat(10))
     const property = fc.property(fc.string({ unit, maxLength: 4 }), (text) => {
       let read: string | undefined
-      const refusal = codeOf(() => (read = readBack(text)))
-      if (refusal === 'none') expect(read).toBe(text)
+      const rejection = codeOf(() => (read = readBack(text)))
+      if (rejection === 'none') expect(read).toBe(text)
       else {
-        expect(refusal).toMatch(/^SERIALIZATION_FAILED.* contains a lone surrogate/)
+        expect(rejection).toMatch(/^SERIALIZATION_FAILED.* contains a lone surrogate/)
         expect(text).toMatch(/\p{Surrogate}/u)
       }
     })

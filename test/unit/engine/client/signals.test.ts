@@ -25,9 +25,9 @@ test('a record sent with an already aborted signal is not written', async () => 
   const record = { value: utf8('x') }
   await producer.send('given-up', record)
   const options = { signal: AbortSignal.abort() }
-  const refused = { code: 'CANCELLED', outcome: 'refused' }
-  await expect(producer.send('given-up', record, options)).rejects.toMatchObject(refused)
-  await expect(producer.sendMany('given-up', [record], options)).rejects.toMatchObject(refused)
+  const rejected = { code: 'CANCELLED', outcome: 'refused' }
+  await expect(producer.send('given-up', record, options)).rejects.toMatchObject(rejected)
+  await expect(producer.sendMany('given-up', [record], options)).rejects.toMatchObject(rejected)
   expect((await producer.send('given-up', record)).offset).toBe(1)
 })
 

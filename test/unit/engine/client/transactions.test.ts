@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
-import { refuse, type Refusal } from '../../../../src/core/api/error-code.ts'
+import { reject, type Rejection } from '../../../../src/core/api/error-code.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
@@ -19,7 +19,7 @@ const transactionalId = 'transfers'
 /** Wraps a transport. `change` returns a rejection to replace the broker's response, or undefined to keep it. */
 function onTheWayBack(
   transport: Transport,
-  change: (api: ApiName) => Refusal | undefined,
+  change: (api: ApiName) => Rejection | undefined,
 ): Transport {
   return wrapRequests(transport, (channel) => async (api, request, options) => {
     const answer = await channel.request(api, request, options)
@@ -206,20 +206,23 @@ test('a producer learns why its transaction was aborted: a timeout, an operator 
     const client = newClient()
     await client.admin.createTopic('debits', { partitions: 1 })
     const producer = client.producer({ transactionalId, transactionTimeoutMs: 2000 })
-    const expectRefusal = async (meanwhile: () => Promise<unknown>, why: string): Promise<void> => {
+    const expectRejection = async (
+      meanwhile: () => Promise<unknown>,
+      why: string,
+    ): Promise<void> => {
       const committing = producer.transaction(async (transaction) => {
         await transaction.send('debits', { value: 'lost' })
         await meanwhile()
       })
       const message = expect.stringContaining(why) as unknown
-      const refusal = { code: 'PRODUCER_FENCED', outcome: 'refused', message }
-      await expect(committing).rejects.toMatchObject(refusal)
+      const rejection = { code: 'PRODUCER_FENCED', outcome: 'refused', message }
+      await expect(committing).rejects.toMatchObject(rejection)
     }
     const { transactions } = client.admin
     const next = client.producer({ transactionalId })
-    await expectRefusal(async () => sleep(5000), 'took longer than its 2000 ms')
-    await expectRefusal(async () => transactions.abort(transactionalId), 'an operator aborted it')
-    await expectRefusal(
+    await expectRejection(async () => sleep(5000), 'took longer than its 2000 ms')
+    await expectRejection(async () => transactions.abort(transactionalId), 'an operator aborted it')
+    await expectRejection(
       async () => next.transaction(async (tx) => tx.send('debits', { value: 'next' })),
       'Another producer has “transfers”',
     )
@@ -286,7 +289,7 @@ test('records of a transaction that could not start are redelivered', async () =
   await onTestCluster(3, async ({ cluster, newClient }) => {
     const { transport } = cluster.clientPorts()
     let isAway = true
-    const refusing: Transport = {
+    const rejecting: Transport = {
       probe: async (...to) => transport.probe(...to),
       connect: (to) => {
         const channel = transport.connect(to)
@@ -295,7 +298,7 @@ test('records of a transaction that could not start are redelivered', async () =
           close: async () => channel.close(),
           request: async (api, request, options) =>
             isAway && api === 'init-producer-id'
-              ? refuse('COORDINATOR_LOAD_IN_PROGRESS', 'ask again')
+              ? reject('COORDINATOR_LOAD_IN_PROGRESS', 'ask again')
               : channel.request(api, request, options),
         }
       },
@@ -305,7 +308,7 @@ test('records of a transaction that could not start are redelivered', async () =
       await client.admin.createTopic(name, { partitions: 1 })
     const numbers = ['0', '1', '2']
     for (const value of numbers) await client.producer().send('orders', { value })
-    const producer = newClient({}, { transport: refusing }).producer({
+    const producer = newClient({}, { transport: rejecting }).producer({
       transactionalId,
       transactionTimeoutMs: 1000,
     })
@@ -333,7 +336,7 @@ test('a transaction fails after its partitions were lost, even if only a backgro
     const transport = onTheWayBack(cluster.clientPorts().transport, (api) => {
       if (isTold || api !== 'commit-offsets') return undefined
       isTold = true
-      return refuse('UNKNOWN_MEMBER_ID', 'join again')
+      return reject('UNKNOWN_MEMBER_ID', 'join again')
     })
     const client = newClient({}, { transport })
     await client.admin.createTopic('orders', { partitions: 1 })

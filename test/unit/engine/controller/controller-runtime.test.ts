@@ -67,12 +67,12 @@ test('no response is sent before the commit', async () => {
     const answers: string[] = []
     const created = stage.ask('create-topics', topic('t')).then(() => answers.push('created'))
     // A rejection that is based on an uncommitted record also waits for its commit.
-    const refused = stage.ask('create-topics', topic('t')).then(() => answers.push('refused'))
+    const rejected = stage.ask('create-topics', topic('t')).then(() => answers.push('refused'))
     await stage.pause(50)
     expect(answers).toEqual([])
     stage.log.isHeld = false
     stage.log.commit()
-    await Promise.all([created, refused])
+    await Promise.all([created, rejected])
     expect(answers).toEqual(['created', 'refused'])
   })
 })

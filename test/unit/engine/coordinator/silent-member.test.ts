@@ -1,7 +1,7 @@
 /** Tests a session that expires while the coordinator's log rejects writes, which delays the member's removal. */
 import { expect, test } from 'vitest'
 import { epoch, partitionIndex } from '../../../../src/base/id.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { type GroupConfig } from '../../../../src/core/config/group-settings.ts'
 import { type Groups } from '../../../../src/core/coordinator/group/groups.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
@@ -22,7 +22,7 @@ const context = { principal: 'User:u', listener: 'l', clientId: 'c', peer: 'h' }
 async function openService(
   ports: Ports,
   clerk: GroupClerk,
-  log: { readonly isRefusing: boolean },
+  log: { readonly isRejecting: boolean },
 ): Promise<GroupShardService> {
   const { clock, telemetry } = ports
   const background = new Lifecycle(telemetry)
@@ -34,9 +34,9 @@ async function openService(
       await Promise.resolve()
       return clerk.do(({ groups }) => {
         const decision = decide(groups)
-        const isRefused = log.isRefusing && decision.ok && decision.records.length > 0
-        return isRefused
-          ? refuse('NOT_ENOUGH_REPLICAS', 'The followers are unavailable.')
+        const isRejected = log.isRejecting && decision.ok && decision.records.length > 0
+        return isRejected
+          ? reject('NOT_ENOUGH_REPLICAS', 'The followers are unavailable.')
           : decision
       })
     },
@@ -61,7 +61,7 @@ async function openService(
 test('an expired member that sends a heartbeat before its removal is written stays in the group', async () => {
   await onBrokers(1, async (stage) => {
     const clerk = new GroupClerk()
-    const log = { isRefusing: false }
+    const log = { isRejecting: false }
     const service = await openService(stage.cluster.clientPorts(), clerk, log)
     const heartbeat = async (memberId: string, memberEpoch: number): Promise<number> => {
       const joining = memberEpoch === 0 && { rebalanceTimeoutMs: 60_000, topicNames: ['a'] }
@@ -75,11 +75,11 @@ test('an expired member that sends a heartbeat before its removal is written sta
     const members = () => [...(clerk.groups.group('g')?.members.keys() ?? [])]
     await heartbeat('dead', 0)
     const memberEpoch = await heartbeat('back', 0)
-    log.isRefusing = true
+    log.isRejecting = true
     await stage.sleep(sessionTimeoutMs + 500)
     expect(members()).toHaveLength(2)
     await heartbeat('back', memberEpoch)
-    log.isRefusing = false
+    log.isRejecting = false
     await stage.sleep(2000)
     expect(members()).toEqual(['back'])
   })

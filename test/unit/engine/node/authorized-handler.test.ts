@@ -100,8 +100,8 @@ test('a produce writes to the authorized partitions, and returns an error for ea
   expect(stage.asked).toEqual([{ acks: 'all', partitions: [place('orders')] }])
   const message =
     'User:ann lacks the permission write on the topic bills. To grant it, run: sluice acl add --principal User:ann --operation write --topic bills'
-  const refused = { ...place('bills'), error: { code: 'TOPIC_AUTHORIZATION_FAILED', message } }
-  expect(outcome).toMatchObject({ ok: true, value: { partitions: [refused, written, refused] } })
+  const rejected = { ...place('bills'), error: { code: 'TOPIC_AUTHORIZATION_FAILED', message } }
+  expect(outcome).toMatchObject({ ok: true, value: { partitions: [rejected, written, rejected] } })
 })
 
 test('a revoked permission applies to the next request', async () => {

@@ -74,7 +74,7 @@ test.each<[string, Partial<RequestContext>, readonly boolean[]]>([
 test('a Kafka request for a missing topic without permission is audited, although no handler sees it', () => {
   const { audit, authority, lines } = controller()
   const none = { idOf: () => undefined, nameOf: () => undefined }
-  const names = topicsSeenBy(none, authority, audit.refusedLookUp)(caller)
+  const names = topicsSeenBy(none, authority, audit.lookupDenied)(caller)
   expect(unknownTopic(names, { name: 'pay', topicId: noTopicId }).code).toBe(
     'TOPIC_AUTHORIZATION_FAILED',
   )

@@ -17,7 +17,7 @@ const sasl = {
  * Returns why a node with these settings does not start, or undefined if it does. `logged` receives the fields of its
  * log entries.
  */
-function refusalOf(changes: Partial<Settings>, said: unknown[] = []): string | undefined {
+function startError(changes: Partial<Settings>, said: unknown[] = []): string | undefined {
   try {
     const settings = settingsWith(changes)
     const log = (_level: string, _event: string, fields: unknown): void => void said.push(fields)
@@ -30,21 +30,21 @@ function refusalOf(changes: Partial<Settings>, said: unknown[] = []): string | u
 }
 
 test('a node whose requests other nodes would reject does not start, and reports what to change', () => {
-  expect(refusalOf({})).toBeUndefined()
-  expect(refusalOf(authorizer)).toMatch(/CLIENT \(PLAINTEXT\) they are User:ANONYMOUS: map it/)
-  expect(refusalOf({ ...authorizer, ...sasl })).toMatch(/add User:node to super.users/)
+  expect(startError({})).toBeUndefined()
+  expect(startError(authorizer)).toMatch(/CLIENT \(PLAINTEXT\) they are User:ANONYMOUS: map it/)
+  expect(startError({ ...authorizer, ...sasl })).toMatch(/add User:node to super.users/)
   const superUsers = { 'super.users': 'User:admin; User:node' }
-  expect(refusalOf({ ...authorizer, ...sasl, ...superUsers })).toBeUndefined()
+  expect(startError({ ...authorizer, ...sasl, ...superUsers })).toBeUndefined()
   const listed = (names: string): string | undefined =>
-    refusalOf({ ...authorizer, ...sasl, 'super.users': names })
+    startError({ ...authorizer, ...sasl, 'super.users': names })
   expect(listed('User:node,User:ops')).toMatch(/semicolons: User:node;User:ops\./)
   expect(listed('User:node;ops')).toMatch(/must be User:NAME .* not ops/)
   expect(listed('User:node; User:CN=ops,O=Example;')).toBeUndefined()
-  expect(refusalOf({ ...sasl, 'sasl.jaas.config': '' })).toMatch(
+  expect(startError({ ...sasl, 'sasl.jaas.config': '' })).toMatch(
     /set their credentials in sasl.jaas.config/,
   )
-  expect(refusalOf({ ...sasl, 'sasl.jaas.config': 'X required;' })).toMatch(/has no username/)
-  expect(refusalOf({ 'sasl.enabled.mechanisms': ['GSSAPI'] })).toMatch(/not 'GSSAPI'/)
+  expect(startError({ ...sasl, 'sasl.jaas.config': 'X required;' })).toMatch(/has no username/)
+  expect(startError({ 'sasl.enabled.mechanisms': ['GSSAPI'] })).toMatch(/not 'GSSAPI'/)
 })
 
 test.each([
@@ -61,7 +61,7 @@ test.each([
   (name, words) => {
     const said: unknown[] = []
     const settings = { ...authorizer, ...sasl, 'super.users': `User:node;${name}` }
-    expect(refusalOf(settings, said)).toBeUndefined()
+    expect(startError(settings, said)).toBeUndefined()
     const reason: unknown = expect.stringContaining(words ?? '')
     expect(said).toEqual(words === undefined ? [] : [{ name, reason }])
   },
@@ -69,5 +69,5 @@ test.each([
 
 test.each(['user:ops', 'Group:ops'])('the super user %s is rejected', (name) => {
   const settings = { ...authorizer, ...sasl, 'super.users': `User:node;${name}` }
-  expect(refusalOf(settings)).toContain('must be User:NAME')
+  expect(startError(settings)).toContain('must be User:NAME')
 })

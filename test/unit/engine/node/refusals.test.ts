@@ -1,7 +1,7 @@
 /** Tests that a node whose internal requests keep being rejected logs the peer's reason within seconds. */
 import { expect, test } from 'vitest'
 import { type ApiName } from '../../../../src/core/api/apis.ts'
-import { type ErrorCode, refuse } from '../../../../src/core/api/error-code.ts'
+import { type ErrorCode, reject } from '../../../../src/core/api/error-code.ts'
 import { ClusterClient } from '../../../../src/engine/client/client.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type BrokerStage, onBrokers } from '../broker/stage.ts'
@@ -60,13 +60,13 @@ test.each(
   Object.entries(loops).flatMap(([name, loop]) => codes.map((code) => ({ name, code, ...loop }))),
 )('$name: repeated rejections with $code are logged', async ({ api, code, begin, isEach }) => {
   let now: (() => number) | undefined
-  let refusedAtMs: number | undefined
+  let rejectedAtMs: number | undefined
   const between: Between = async (asked, ask, request) => {
     if (asked !== api || now === undefined) return ask()
     const { positions = [] } = request as { readonly positions?: readonly object[] }
     if (isEach && positions.length === 0) return ask()
-    refusedAtMs ??= now()
-    if (!isEach) return refuse(code, words)
+    rejectedAtMs ??= now()
+    if (!isEach) return reject(code, words)
     const error = { code, message: words }
     return {
       ok: true,
@@ -82,14 +82,14 @@ test.each(
       const client = new ClusterClient(stage.cluster.clientPorts(), { bootstrap })
       now = () => stage.nowMs()
       begin?.(stage, client)
-      await stage.until(() => refusedAtMs !== undefined)
+      await stage.until(() => rejectedAtMs !== undefined)
       const warnings = new Set<object>()
       const countAfter = async (ms: number): Promise<number> => {
         await stage.until(() => {
           for (const line of stage.cluster.telemetry.lines())
             if (line.level === 'warn' && String(line.fields['reason']).includes(words))
               warnings.add(line)
-          return stage.nowMs() >= (refusedAtMs ?? 0) + ms
+          return stage.nowMs() >= (rejectedAtMs ?? 0) + ms
         })
         return warnings.size
       }
@@ -119,16 +119,16 @@ const ofQuorum: readonly (readonly [code: ErrorCode | 'rejected', words: string 
 test.each(ofQuorum)(
   'a voter that is rejected with %s logs at most one warning',
   async (code, said) => {
-    let isRefusing = false
+    let isRejecting = false
     const between: Between = async (api, ask) => {
-      if (!isRefusing || api !== 'vote') return ask()
+      if (!isRejecting || api !== 'vote') return ask()
       if (code === 'rejected') throw new TransportFault(code, words)
       return { ok: true, value: { error: code, leader: { epoch: 0 }, isGranted: false } }
     }
     await onBrokers(
       3,
       async (stage) => {
-        isRefusing = true
+        isRejecting = true
         for (const id of [1, 2]) stage.cluster.stop(stage.node(id), 'kill')
         const warnings = new Set<object>()
         const after = async (ms: number): Promise<readonly object[]> => {

@@ -208,8 +208,8 @@ test('an auto-creation that is denied is audited', async () => {
   await onSecured(async ({ bob, lines }) => {
     await bob('metadata', { topics: ['open', 'looked-up'], createsNothing: true })
     await bob('metadata', { topics: ['open', 'used'] })
-    const refusal = { principal: 'User:bob', isAllowed: false, operation: 'create' }
-    expect(lines).toMatchObject([{ ...refusal, resource: 'topic used' }])
+    const rejection = { principal: 'User:bob', isAllowed: false, operation: 'create' }
+    expect(lines).toMatchObject([{ ...rejection, resource: 'topic used' }])
   })
 })
 

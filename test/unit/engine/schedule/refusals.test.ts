@@ -37,19 +37,19 @@ test('an undeliverable record is rejected on send with the reason, and does not 
       ['nowhere', { delayMs: 1 }, 'UNKNOWN_TOPIC_OR_PARTITION', 'nowhere'],
     ]
     await producer.send('jobs', { value: 'first', delayMs: 0 })
-    const refusals = cases.map(async ([topic, fields], index) => {
+    const rejections = cases.map(async ([topic, fields], index) => {
       const good = producer.send('jobs', { value: `${index}`, delayMs: 1 })
       const record = { value: 'bad', ...fields } as ProducerRecord<string, string>
-      const refusal = await producer.send(topic, record).catch((cause: unknown) => cause)
+      const rejection = await producer.send(topic, record).catch((cause: unknown) => cause)
       await good
-      return refusal
+      return rejection
     })
     const expected = cases.map(([, , code, words]) => ({
       code,
       outcome: 'refused',
       message: expect.stringContaining(words) as unknown,
     }))
-    expect(await Promise.all(refusals)).toMatchObject(expected)
+    expect(await Promise.all(rejections)).toMatchObject(expected)
     await sleep(200)
     expect(values()).toHaveLength(1 + cases.length)
   })
@@ -175,17 +175,17 @@ test('other principals need permissions on the target topic to list, cancel or e
           async (tx) => (await tx.send('jobs', { value: 'x', delayMs: dayMs })).scheduleId,
         )
       const [first, second] = [await send(), await send()]
-      const refused = { code: 'TOPIC_AUTHORIZATION_FAILED' }
+      const denied = { code: 'TOPIC_AUTHORIZATION_FAILED' }
       expect(await eve.admin.scheduled.counts()).toEqual([])
       expect(await bob.admin.scheduled.counts()).toHaveLength(1)
       // IDs are easy to guess, so the error must not name a topic that the caller may not know of.
       const guessed = await eve.admin.scheduled.cancel(first).catch((cause: unknown) => cause)
-      expect(guessed).toMatchObject(refused)
+      expect(guessed).toMatchObject(denied)
       expect(String(guessed)).not.toContain('jobs')
-      await expect(bob.admin.scheduled.list('jobs')).rejects.toMatchObject(refused)
-      await expect(bob.admin.scheduled.cancel(first)).rejects.toMatchObject(refused)
-      await expect(bob.admin.scheduled.deliverNow(first)).rejects.toMatchObject(refused)
-      await expect(ops.admin.scheduled.deliverNow(first)).rejects.toMatchObject(refused)
+      await expect(bob.admin.scheduled.list('jobs')).rejects.toMatchObject(denied)
+      await expect(bob.admin.scheduled.cancel(first)).rejects.toMatchObject(denied)
+      await expect(bob.admin.scheduled.deliverNow(first)).rejects.toMatchObject(denied)
+      await expect(ops.admin.scheduled.deliverNow(first)).rejects.toMatchObject(denied)
       expect(await ann.admin.scheduled.cancel(first)).toBe(true)
       expect(await ops.admin.scheduled.cancel(second)).toBe(true)
     },

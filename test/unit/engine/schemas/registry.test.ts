@@ -123,13 +123,13 @@ test('_schemas must have one partition and stay compacted', async () => {
   await admin.deleteTopic('_schemas')
   await admin.schemas.takeOver()
   await admin.schemas.register('a', recordOf())
-  const refused = failing('INVALID_TOPIC_EXCEPTION', 'stores the schemas')
-  await expect(admin.deleteTopic('_schemas')).rejects.toMatchObject(refused)
-  await expect(admin.createPartitions('_schemas', 2)).rejects.toMatchObject(refused)
+  const rejected = failing('INVALID_TOPIC_EXCEPTION', 'stores the schemas')
+  await expect(admin.deleteTopic('_schemas')).rejects.toMatchObject(rejected)
+  await expect(admin.createPartitions('_schemas', 2)).rejects.toMatchObject(rejected)
   const resource = { type: 'topic', name: '_schemas' } as const
   for (const policy of ['delete', 'compact,delete', undefined])
     await expect(admin.alterConfig(resource, { 'cleanup.policy': policy })).rejects.toMatchObject(
-      refused,
+      rejected,
     )
   await expect(
     admin.alterConfig(resource, { 'sluice.schema.takeover': undefined }),

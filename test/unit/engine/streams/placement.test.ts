@@ -3,7 +3,7 @@
  * brokers.
  */
 import { expect, test } from 'vitest'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { type Client } from '../../../../src/app/sdk/client.ts'
 import { type ClientPorts } from '../../../../src/engine/client/cluster-view.ts'
 import { StreamsApp } from '../../../../src/engine/streams/streams-app.ts'
@@ -128,7 +128,7 @@ test('processes form a consumer group with an older process until all of them ha
 /** Responds like a broker that does not support the streams protocol. */
 const likeOldBrokers: Between = async (api, ask) =>
   api === 'streams-group-heartbeat'
-    ? refuse('UNSUPPORTED_VERSION', 'the broker does not support this API')
+    ? reject('UNSUPPORTED_VERSION', 'the broker does not support this API')
     : ask()
 
 test('with older brokers, the processes form a consumer group', async () => {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { windows } from '../../../../src/core/topology/builder/windows.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { serde } from '../../../../src/engine/client/serde.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
@@ -136,7 +136,7 @@ test('a process that is fenced while writing changelog records writes no more of
     const answer = await Promise.race([ask(), changed.until(() => phase === 'writing')])
     if (answer !== true && answer !== false) return answer
     enter('given up')
-    return refuse('UNKNOWN_MEMBER_ID', 'the session has ended')
+    return reject('UNKNOWN_MEMBER_ID', 'the session has ended')
   })
   const app = new StreamsApp(line, topology, { applicationId: 'shop' })
   await app.start()
@@ -239,7 +239,7 @@ test('a process that is stopping after an error sends nothing once it is fenced'
     }
     if (api !== 'streams-group-heartbeat' || phase !== 'failed') return ask()
     phase = 'given up'
-    return refuse('UNKNOWN_MEMBER_ID', 'the session has ended')
+    return reject('UNKNOWN_MEMBER_ID', 'the session has ended')
   })
   const builder = new StreamsBuilder()
   const failAtTwo = (value: number): void => {
@@ -317,7 +317,7 @@ test('a process that is fenced while releasing its last task never commits the o
     if (api !== 'streams-group-heartbeat') return ask()
     if (phase === 'handing over') {
       phase = 'given up'
-      return refuse('UNKNOWN_MEMBER_ID', 'the session has ended')
+      return reject('UNKNOWN_MEMBER_ID', 'the session has ended')
     }
     if (phase === 'given up') phase = 'back'
     changed.notify()

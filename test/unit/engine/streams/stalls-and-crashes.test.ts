@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { Client } from '../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../src/app/testkit/index.ts'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { type KStream } from '../../../../src/core/topology/builder/faces.ts'
 import { StreamsBuilder } from '../../../../src/core/topology/builder/streams-builder.ts'
 import { windows } from '../../../../src/core/topology/builder/windows.ts'
@@ -49,7 +49,7 @@ test.each(['a punctuator', 'the start of a processor'])(
     const changed = new Notifier()
     const zombie = clientBehind(cluster, async (api, ask) => {
       if (api === 'streams-group-heartbeat') await changed.until(() => !isCutOff)
-      return api === 'list-offsets' ? refuse('LEADER_NOT_AVAILABLE', 'no leader') : ask()
+      return api === 'list-offsets' ? reject('LEADER_NOT_AVAILABLE', 'no leader') : ask()
     })
     const newest = follow(client)
     const options = { ...app, guarantee: 'exactly-once', commitIntervalMs: 10_000 } as const
@@ -224,7 +224,7 @@ test.each([
     if (at < 0) return ask()
     partitions.splice(at, 1)
     if (partitions.length > 0) await ask()
-    return refuse('TOPIC_AUTHORIZATION_FAILED', 'denied')
+    return reject('TOPIC_AUTHORIZATION_FAILED', 'denied')
   }
   const earlier = new StreamsApp(client, topology, app)
   await earlier.start()

@@ -1,6 +1,6 @@
 /** `TransactionalWriter` recovers from a transaction that fails to begin. */
 import { expect, test } from 'vitest'
-import { refuse } from '../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../src/core/api/error-code.ts'
 import { topic } from '../../../../src/engine/client/topic-handle.ts'
 import {
   TransactionalWriter,
@@ -13,9 +13,9 @@ test.each(['offsets', 'records'])(
   'after a transaction fails to begin with its %s, the next one commits',
   async (first) => {
     await using cluster = await startCluster(1)
-    let isRefused = false
+    let isRejected = false
     const client = clientBehind(cluster, async (api, ask) =>
-      isRefused && api === 'init-producer-id' ? refuse('INVALID_REQUEST', 'not now') : ask(),
+      isRejected && api === 'init-producer-id' ? reject('INVALID_REQUEST', 'not now') : ask(),
     )
     for (const name of ['in', 'out']) await client.admin.createTopic(name, { partitions: 1 })
     await client.producer().send('in', { value: 'v' })
@@ -24,10 +24,10 @@ test.each(['offsets', 'records'])(
     const writer = new TransactionalWriter(client.producer({ transactionalId: 'x' }))
     const write = async (): Promise<void> =>
       writer.sendMany(topic('out'), [{ value: new Uint8Array(1) }])
-    isRefused = true
+    isRejected = true
     const failing = first === 'offsets' ? writer.commit(consumer) : write()
     await expect(failing).rejects.toThrow(TransactionUndone)
-    isRefused = false
+    isRejected = false
     await write()
     await writer.commit(consumer)
     const reader = client.consumer({ from: 'earliest', isolation: 'committed' })

@@ -1,7 +1,7 @@
 /** Tests the retry policy for a broker's requests to a partition leader. */
 import { expect, test } from 'vitest'
 import { type NodeId, nodeId } from '../../../../src/base/id.ts'
-import { type ErrorCode, refuse } from '../../../../src/core/api/error-code.ts'
+import { type ErrorCode, reject } from '../../../../src/core/api/error-code.ts'
 import { systemEntropy } from '../../../../src/edge/system/system-entropy.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { Notifier } from '../../../../src/engine/runtime/bell.ts'
@@ -33,7 +33,7 @@ function setUp(respond: (to: NodeId) => ErrorCode | undefined) {
     send: async (to, _, { signal }) => {
       sent.push({ to, atMs: nowMs, signal })
       const code = respond(to)
-      return code === undefined ? new Promise(() => undefined) : refuse(code, code)
+      return code === undefined ? new Promise(() => undefined) : reject(code, code)
     },
   })
   const advanceTo = async (untilMs: number) => {
@@ -107,7 +107,7 @@ test.each([undefined, 'NOT_COORDINATOR'] as const)(
     const { result, sent, closing, advanceTo } = setUp(() => code)
     await advanceTo(1)
     closing.abort()
-    expect(await result).toEqual(code === undefined ? undefined : refuse(code, code))
+    expect(await result).toEqual(code === undefined ? undefined : reject(code, code))
     expect(sent).toHaveLength(1)
   },
 )

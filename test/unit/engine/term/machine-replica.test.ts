@@ -66,7 +66,7 @@ class HandReplica implements ReplicaLog {
       epoch: epoch(2),
       isLed: () => this.led !== undefined,
       isCertain: () => true,
-      refusal: () => undefined,
+      rejection: () => undefined,
       propose: () => {
         throw new Error('nothing is appended here')
       },

@@ -1,7 +1,7 @@
 /** Tests `LeaderTerm`: batching, read ordering, deadlines and unknown outcomes. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../src/base/id.ts'
-import { type Outcome, refuse } from '../../../../src/core/api/error-code.ts'
+import { type Outcome, reject } from '../../../../src/core/api/error-code.ts'
 import { decided, type KeyedRecord } from '../../../../src/core/term/machine.ts'
 import { openSimHost } from '../../../../src/edge/system/sim-host.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
@@ -15,14 +15,14 @@ import { SimScheduler } from '../../../../src/sim/sim-scheduler.ts'
 class HandLog implements LedLog {
   readonly epoch = epoch(1)
   readonly batches: (readonly KeyedRecord[])[] = []
-  isRefusing = false
+  isRejecting = false
   #end = 0
   readonly #settle: ((isCommitted: boolean) => void)[] = []
 
   readonly isLed = (): boolean => true
   readonly isCertain = (): boolean => true
-  readonly refusal = (): ReturnType<LedLog['refusal']> =>
-    this.isRefusing ? refuse('COORDINATOR_NOT_AVAILABLE', 'too few replicas') : undefined
+  readonly rejection = (): ReturnType<LedLog['rejection']> =>
+    this.isRejecting ? reject('COORDINATOR_NOT_AVAILABLE', 'too few replicas') : undefined
 
   readonly propose: LedLog['propose'] = ({ records }) => {
     const baseOffset = offset(this.#end)
@@ -60,7 +60,7 @@ async function onStage(work: (stage: Stage) => Promise<void>): Promise<void> {
     replay: (numbers) => {
       for (const number of numbers) sum += number
     },
-    ended: () => refuse('NOT_COORDINATOR', 'over'),
+    ended: () => reject('NOT_COORDINATOR', 'over'),
   })
   await sim.run(async () =>
     work({
@@ -110,7 +110,7 @@ test('a read waits until the records that it depends on are committed', async ()
 
 test('with too few in-sync replicas, writes are rejected without effect and reads continue', async () => {
   await onStage(async ({ log, add, read }) => {
-    log.isRefusing = true
+    log.isRejecting = true
     expect(await add(7)).toMatchObject({ ok: false, code: 'COORDINATOR_NOT_AVAILABLE' })
     expect(await read()).toEqual({ ok: true, value: 0 })
     expect(log.batches).toEqual([])

@@ -45,7 +45,7 @@ test('a cluster without a store accepts a tiered topic and keeps its records loc
 test('conflicting configs are rejected for both new and existing topics', async () => {
   await onTiers(1, async (stage) => {
     await stage.create([1])
-    const refused = [
+    const rejected = [
       [{ 'cleanup.policy': 'compact' }, /does not support compacted topics/],
       [{ 'cleanup.policy': 'compact,delete' }, /does not support compacted topics/],
       [{ 'local.retention.ms': '2000', 'retention.ms': '1000' }, /local\.retention\.ms \(2000\)/],
@@ -54,7 +54,7 @@ test('conflicting configs are rejected for both new and existing topics', async 
         /local\.retention\.bytes \(-1\)/,
       ],
     ] as const
-    for (const [config, said] of refused) {
+    for (const [config, said] of rejected) {
       await expect(stage.create([1], config, 'new')).rejects.toThrow(said)
       await expect(stage.alter(config)).rejects.toThrow(said)
     }

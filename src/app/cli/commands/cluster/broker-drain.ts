@@ -158,8 +158,8 @@ async function empty(
   const wholeCount = countOn(before, meant)
   for (;;) {
     const cluster = await admin.describeCluster({ topics: 'all' })
-    const [refused] = await beginMoves(client, planAway(cluster, meant))
-    if (refused !== undefined) throw new CommandError('FAILED', refused.message)
+    const [rejected] = await beginMoves(client, planAway(cluster, meant))
+    if (rejected !== undefined) throw new CommandError('FAILED', rejected.message)
     const leftCount = countOn(cluster, meant)
     // Metadata that does not show the cordon yet may also lack the newest topic.
     const isKnown = meant.every((one) =>

@@ -91,10 +91,11 @@ async function migrate(
 ): Promise<void> {
   const shell = Shell.of(command)
   const { sourceAccessOf } = await import('../../source-options.ts')
-  const { parseChoice, refuseImpossible } = await import('../../../../core/mirror/names.ts')
+  const { parseChoice, rejectUnmatchable: rejectImpossible } =
+    await import('../../../../core/mirror/names.ts')
   const { checkMigrate } = await import('../../../doctor/check-migrate.ts')
   const { gatherSource, gatherTarget } = await import('../../../doctor/gather-migrate.ts')
-  const chosen = refuseImpossible(options) ?? parseChoice({ ...options, groups: '.*' })
+  const chosen = rejectImpossible(options) ?? parseChoice({ ...options, groups: '.*' })
   if (!chosen.ok) throw new CommandError('USAGE', chosen.message)
   const source = await gatherSource(sourceAccessOf(options, shell), chosen)
   if (source instanceof Error)

@@ -248,9 +248,9 @@ async function sendAll(
   let count = 0
   for await (const { number, record } of records) {
     if (stop.aborted) return
-    if (record instanceof SluiceError) refuse(run, number, record)
+    if (record instanceof SluiceError) failRecord(run, number, record)
     else if (record.key === undefined && (await run.rules()).isCompacted)
-      refuse(run, number, keyless(run))
+      failRecord(run, number, keyless(run))
     else send(run, number, record)
     count += 1
     if (report.inFlightCount >= inFlightCountMax) await settled(run, inFlightCountMax / 2)
@@ -276,7 +276,7 @@ async function settled({ report, stop }: ProduceCommand, countMax: number): Prom
 }
 
 /** Counts an invalid record as failed. The other records are still sent. */
-function refuse({ report }: ProduceCommand, number: number, problem: SluiceError): void {
+function failRecord({ report }: ProduceCommand, number: number, problem: SluiceError): void {
   report.sent()
   report.failed(problem, { line: number, latencyMs: 0 })
 }

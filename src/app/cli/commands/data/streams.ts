@@ -148,7 +148,7 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
   const hasFolder = folder !== undefined && (await isState(folder))
   const { topics, offsets, subjects } = await withClient(shell, async (client) => {
     const found = await find(client, id)
-    refuseRunning(id, found.group)
+    requireStopped(id, found.group)
     const read = new Set(found.group.partitions.map(({ topic }) => topic))
     const inputs = [...read].filter((topic) => !found.topics.includes(topic))
     const resets = await Promise.all(
@@ -210,7 +210,7 @@ async function resetSubjects(
   return subjects
 }
 
-function refuseRunning(id: string, { members }: GroupDetail): void {
+function requireStopped(id: string, { members }: GroupDetail): void {
   const [first] = members
   if (first === undefined) return
   const more = members.length === 1 ? '' : ` and ${members.length - 1} more`

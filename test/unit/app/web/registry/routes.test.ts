@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { registry, type RegistryReach } from '../../../../../src/app/web/registry/routes.ts'
 import { present } from '../../../../../src/base/assert.ts'
 import { matchPath } from '../../../../../src/core/web/path-pattern.ts'
-import { HttpRefusal } from '../../../../../src/edge/http/routes.ts'
+import { HttpError } from '../../../../../src/edge/http/routes.ts'
 import { startCluster } from '../../../engine/client/start-cluster.ts'
 import { recordOf } from '../../../engine/schemas/stage.ts'
 
@@ -51,7 +51,7 @@ async function talk(
             ? JSON.parse(JSON.stringify(given.json))
             : 'bytes' in given && given.bytes,
         (cause: unknown) =>
-          cause instanceof HttpRefusal ? `${cause.status} ${cause.code} ${cause.message}` : cause,
+          cause instanceof HttpError ? `${cause.status} ${cause.code} ${cause.message}` : cause,
       )
     if (expected instanceof RegExp) expect(answer, line).toMatch(expected)
     else expect(answer, line).toEqual(expected)

@@ -80,7 +80,7 @@ test('with five voters, check quorum needs fetches from two others', () => {
 
 test('the leader resends BeginQuorumEpoch to a voter that does not fetch', () => {
   const node = leader()
-  node.step({ type: 'no-answer', requestId: 5, isRefused: true }, 200)
+  node.step({ type: 'no-answer', requestId: 5, isRejected: true }, 200)
   ask(node, fetchRequest({ from: 3, at: 2, epoch: 1 }), 200)
   expect(node.step({ type: 'tick' }, 450).sends.map((send) => send.to)).toMatchObject([
     { nodeId: 2 },

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { epoch } from '../../../../../src/base/id.ts'
 import { ask, startNode, voteRequest } from '../quorum-under-test.ts'
 
-function refusal(of: number): {
+function rejection(of: number): {
   api: 'vote'
   leader: { epoch: ReturnType<typeof epoch> }
   isGranted: false
@@ -14,9 +14,9 @@ function refusal(of: number): {
 test('a lost pre-vote keeps the epoch and is retried after a backoff', () => {
   const node = startNode(1)
   node.step({ type: 'tick' }, 125)
-  node.step({ type: 'response', requestId: 1, response: refusal(0) }, 130)
+  node.step({ type: 'response', requestId: 1, response: rejection(0) }, 130)
   expect(node.status().role).toBe('prospective')
-  node.step({ type: 'response', requestId: 2, response: refusal(0) }, 131)
+  node.step({ type: 'response', requestId: 2, response: rejection(0) }, 131)
   expect(node.status()).toMatchObject({ role: 'unattached', leader: { epoch: 0 } })
   expect(node.nextDeadlineMs()).toBe(131 + 50 + 125)
 })
@@ -32,7 +32,7 @@ test('a prospective node can vote for another candidate', () => {
 test('a failed pre-vote request is retried after a backoff', () => {
   const node = startNode(1)
   node.step({ type: 'tick' }, 125)
-  node.step({ type: 'no-answer', requestId: 2, isRefused: true }, 130)
+  node.step({ type: 'no-answer', requestId: 2, isRejected: true }, 130)
   expect(node.step({ type: 'tick' }, 179).sends).toEqual([])
   expect(node.step({ type: 'tick' }, 180).sends).toHaveLength(1)
 })

@@ -16,7 +16,7 @@ test('a resigned leader notifies every voter, and is done once each request comp
   const response = { api: 'end-quorum-epoch' as const, leader: { epoch: epoch(1) } }
   node.step({ type: 'response', requestId: 7, response }, 201)
   expect(node.isResigning()).toBe(true)
-  node.step({ type: 'no-answer', requestId: 8, isRefused: true }, 202)
+  node.step({ type: 'no-answer', requestId: 8, isRejected: true }, 202)
   expect(node.isResigning()).toBe(false)
 })
 

@@ -7,7 +7,7 @@ test('an observer never starts an election, and retries leader discovery after a
   const observer = startNode(9)
   const first = observer.step({ type: 'tick' }, 0).sends
   expect(first.map((send) => send.to)).toEqual([{ type: 'bootstrap' }])
-  observer.step({ type: 'no-answer', requestId: 1, isRefused: true }, 5)
+  observer.step({ type: 'no-answer', requestId: 1, isRejected: true }, 5)
   expect(observer.step({ type: 'tick' }, 49).sends).toEqual([])
   expect(observer.step({ type: 'tick' }, 50).sends).toHaveLength(1)
   observer.step({ type: 'tick' }, 60_000)

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Client } from '../../../../../src/app/sdk/client.ts'
 import { type SendMessage, serde, topic } from '../../../../../src/app/sdk/index.ts'
 import { epoch, offset } from '../../../../../src/base/id.ts'
-import { refuse } from '../../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../../src/core/api/error-code.ts'
 import { type ShareFetchResponse } from '../../../../../src/core/api/share-groups.ts'
 import { batchHeaderBytes } from '../../../../../src/core/record/batch-header.ts'
 import { encodeBatch } from '../../../../../src/core/record/batch-writer.ts'
@@ -60,7 +60,7 @@ test('a worker that started at the end misses nothing when its topic is recreate
   await using worker = clientBehind(
     cluster,
     async (api, ask) =>
-      isCutOff && api === 'share-fetch' ? refuse('BROKER_NOT_AVAILABLE', 'cut off') : ask(),
+      isCutOff && api === 'share-fetch' ? reject('BROKER_NOT_AVAILABLE', 'cut off') : ask(),
     quietly,
   )
   const seen: string[] = []
@@ -132,7 +132,7 @@ test('a worker that waits for the schema registry holds no records, so they lose
   await using waiting = clientBehind(
     cluster,
     async (api, ask) =>
-      isAway && api === 'get-schema' ? refuse('COORDINATOR_NOT_AVAILABLE', 'no registry') : ask(),
+      isAway && api === 'get-schema' ? reject('COORDINATOR_NOT_AVAILABLE', 'no registry') : ask(),
     { logger: warningsTo((...line) => warnings.push(JSON.stringify(line))) },
   )
   const seen: string[] = []

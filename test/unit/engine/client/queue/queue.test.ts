@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import { type Client } from '../../../../../src/app/sdk/client.ts'
 import { type TestCluster } from '../../../../../src/app/testkit/index.ts'
 import { textOf } from '../../../../../src/base/bytes.ts'
-import { refuse } from '../../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../../src/core/api/error-code.ts'
 import { SluiceError } from '../../../../../src/engine/client/errors.ts'
 import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
@@ -39,7 +39,7 @@ function mortal(cluster: TestCluster): { readonly client: Client; readonly die: 
     cluster,
     async (_api, ask) => {
       const answer = isDead ? undefined : await ask()
-      return answer === undefined || isDead ? refuse('BROKER_NOT_AVAILABLE', 'gone') : answer
+      return answer === undefined || isDead ? reject('BROKER_NOT_AVAILABLE', 'gone') : answer
     },
     { logger: warningsTo(() => undefined) },
   )
@@ -340,7 +340,7 @@ test('a worker that was silent past its lock is notified, and a record that it s
   await using client = clientBehind(
     cluster,
     async (api, ask) =>
-      isCutOff && api === 'share-fetch' ? refuse('BROKER_NOT_AVAILABLE', 'cut off') : ask(),
+      isCutOff && api === 'share-fetch' ? reject('BROKER_NOT_AVAILABLE', 'cut off') : ask(),
     { logger: warningsTo((...line) => warnings.push(JSON.stringify(line))) },
   )
   await fill(client, ['one'])

@@ -3,7 +3,7 @@
  * written.
  */
 import { expect, test } from 'vitest'
-import { refuse } from '../../../../../src/core/api/error-code.ts'
+import { reject } from '../../../../../src/core/api/error-code.ts'
 import { clientBehind, startCluster, warningsTo } from '../start-cluster.ts'
 import { fill, group, jobs, numbers } from './jobs.ts'
 
@@ -83,7 +83,7 @@ test.each([
     if (isDead) death.abort()
     else await cluster.kill(await cluster.leaderOf(who.replace('the leader of ', '')))
   }
-  const gone = refuse('BROKER_NOT_AVAILABLE', 'gone')
+  const gone = reject('BROKER_NOT_AVAILABLE', 'gone')
   await using first = clientBehind(
     cluster,
     async (api, ask) => {
