@@ -42,7 +42,7 @@ const help = `Sets up a node on this host and starts it in the background.
   --dry-run        print the plan without applying it`
 
 const readyMsMax = 120_000
-const answerMsMax = 10_000
+const requestTimeoutMs = 10_000
 /** A node counts as running if it fetched from the quorum this recently. Running nodes fetch several times a second. */
 const aliveMsMax = 5000
 const defaultPort = 7092
@@ -278,7 +278,7 @@ async function meet(seed: Address, asker: Asker): Promise<Met> {
 /** Connects to the seed and returns the local address of the connection. */
 async function reach(seed: Address): Promise<string> {
   return new Promise<string>((resolvePromise, reject) => {
-    const socket = createConnection({ ...seed, timeout: answerMsMax })
+    const socket = createConnection({ ...seed, timeout: requestTimeoutMs })
     socket.once('connect', () => {
       resolvePromise(socket.localAddress ?? '')
       socket.destroy()
@@ -321,7 +321,7 @@ async function ask(
       features: [],
     },
   })
-  const limit = { timeoutMs: answerMsMax }
+  const limit = { timeoutMs: requestTimeoutMs }
   try {
     const described = await channel.request('describe-quorum', {}, limit)
     const found = channel.peer()?.clusterId

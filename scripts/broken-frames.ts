@@ -32,10 +32,10 @@ async function main(): Promise<number> {
     console.log(line)
   })
   for (const problem of verdict.problems) console.log(problem)
-  const { frameCount, answeredCount, neighbourCount, heapMib, problems } = verdict
+  const { frameCount, responseCount, neighbourCount, heapMib, problems } = verdict
   const [before, after] = heapMib.map((mib) => mib.toFixed(1))
   console.log(
-    `broken frames, seed ${seed}: ${frameCount} sent, ${answeredCount} responses, ` +
+    `broken frames, seed ${seed}: ${frameCount} sent, ${responseCount} responses, ` +
       `${neighbourCount} records produced and consumed by another client, heap ${before} to ${after} MiB: ` +
       (problems.length === 0 ? 'no problems' : `${problems.length} problems`),
   )

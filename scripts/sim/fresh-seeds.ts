@@ -6,7 +6,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { availableParallelism } from 'node:os'
 import { type Scenario } from '../../src/sim/scenarios.ts'
-import { type SeedAnswer, type SeedTask } from './seed-worker.ts'
+import { type SeedReport, type SeedTask } from './seed-worker.ts'
 
 export interface FreshOptions {
   readonly scenarios: readonly Scenario[]
@@ -71,18 +71,18 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
       share.begunCount += 1
       worker ??= fork(new URL('seed-worker.ts', import.meta.url), { execArgv })
       const beganAtMs = performance.now()
-      const answer = await ask(worker, { scenario, seed })
+      const report = await ask(worker, { scenario, seed })
       if (worker.signalCode === 'SIGINT') return // Ctrl-C also reaches the workers.
       share.ms += performance.now() - beganAtMs
       share.endedCount += 1
-      share.eventCount += answer.eventCount
+      share.eventCount += report.eventCount
       const doneCount = sum(({ endedCount }) => endedCount)
       if (doneCount % progressSeedCount === 0) print(`sim: ${doneCount} seeds so far`)
       if (worker.exitCode !== null || worker.signalCode !== null) worker = undefined
-      if (answer.broken.length === 0) continue
+      if (report.broken.length === 0) continue
       share.brokenCount += 1
-      print(`${scenario} ${seed} breaks ${answer.broken.join('\n  ')}`)
-      const rule = answer.broken[0]?.split(':')[0] ?? ''
+      print(`${scenario} ${seed} breaks ${report.broken.join('\n  ')}`)
+      const rule = report.broken[0]?.split(':')[0] ?? ''
       replays.push(`${rule}, replay: npm run sim -- --scenario ${scenario} --seed ${seed}`)
     }
     worker?.disconnect()
@@ -103,13 +103,13 @@ function told(brokenCount: number): string {
 }
 
 /** Runs one seed in a worker. A worker that exits, or that is killed because its seed hangs, counts as a failure. */
-async function ask(worker: ChildProcess, task: SeedTask): Promise<SeedAnswer> {
+async function ask(worker: ChildProcess, task: SeedTask): Promise<SeedReport> {
   return new Promise((resolve) => {
     const limit = setTimeout(() => worker.kill('SIGKILL'), seedMsMax)
-    const done = (answer: SeedAnswer): void => {
+    const done = (report: SeedReport): void => {
       clearTimeout(limit)
       worker.off('message', done).off('exit', ended)
-      resolve(answer)
+      resolve(report)
     }
     const ended = (code: number | null, signal: string | null): void => {
       const how = signal ?? `status ${String(code)}`

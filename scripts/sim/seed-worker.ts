@@ -8,7 +8,7 @@ export interface SeedTask {
   readonly seed: number
 }
 
-export interface SeedAnswer {
+export interface SeedReport {
   readonly eventCount: number
   /** The violations, each as `INVARIANT: message`. Empty if the seed passed. */
   readonly broken: readonly string[]
@@ -19,8 +19,8 @@ const host = openSimHost()
 Error.stackTraceLimit = 0
 
 process.on('message', (task: SeedTask) => {
-  answerOf(task).then(
-    (answer) => process.send?.(answer),
+  runTask(task).then(
+    (report) => process.send?.(report),
     (cause: unknown) => {
       console.error(cause)
       process.exit(1)
@@ -28,7 +28,7 @@ process.on('message', (task: SeedTask) => {
   )
 })
 
-async function answerOf({ scenario, seed }: SeedTask): Promise<SeedAnswer> {
+async function runTask({ scenario, seed }: SeedTask): Promise<SeedReport> {
   const runSeed = await scenarios[scenario]()
   const verdict = await runSeeds(runSeed, { firstSeed: seed, seedCount: 1 }, host)
   const violations = verdict.broken?.violations ?? []

@@ -19,7 +19,7 @@ import { Why } from './pages/why.tsx'
 import { Choice, Head, Note } from './parts/basics.tsx'
 import { Changes } from './parts/change.tsx'
 import { link, place } from './place.ts'
-import { useAnswer } from './use-answer.ts'
+import { useQuery } from './use-answer.ts'
 
 /** The pages in menu order, keyed by the first segment of their route. Each receives the remaining segments. */
 const pages: Readonly<Record<string, (name?: string, tab?: string) => VNode>> = {
@@ -111,7 +111,7 @@ function Frame({ known }: { readonly known: NodeView }): VNode {
 
 /** Warns on every page that the metadata may be stale. */
 function Outdated(): VNode | null {
-  if (useAnswer('GET /node').value?.hasController !== false) return null
+  if (useQuery('GET /node').value?.hasController !== false) return null
   return (
     <Note tone="bad">
       No controller is active. This page shows the last known state, which may be stale.

@@ -5,7 +5,7 @@ import type { EndpointName, Gives } from '../core/web/endpoints.ts'
 import { type ApiError, apiErrorOf, askForPart, type Question } from './api.ts'
 
 /** After a transient failure, `error` is set and `value` keeps the last successful response. */
-export interface Answer<T> {
+export interface QueryResult<T> {
   readonly value?: T | undefined
   /** When `value` was received. */
   readonly atMs?: number | undefined
@@ -27,13 +27,13 @@ document.addEventListener('visibilitychange', () => {
  * Fetches now, and again `everyMs` after each response; 0 fetches only once. A 403 stops the polling, because every
  * denial is written to the audit log.
  */
-export function useAnswer<E extends EndpointName>(
+export function useQuery<E extends EndpointName>(
   endpoint: E,
   question: Question<E> = {},
   everyMs = 2000,
-): Answer<Gives<E>> {
+): QueryResult<Gives<E>> {
   const key = JSON.stringify([endpoint, question])
-  const [known, setKnown] = useState<Answer<Gives<E>> & { readonly key: string }>({ key })
+  const [known, setKnown] = useState<QueryResult<Gives<E>> & { readonly key: string }>({ key })
   useEffect(() => {
     const abort = new AbortController()
     let timer: number | undefined

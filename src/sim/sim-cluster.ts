@@ -81,7 +81,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
     shape: NodesShape,
     watch: {
       readonly violate: (violation: Violation) => void
-      readonly onAnswer: (served: ServedRequest) => void
+      readonly onResponse: (served: ServedRequest) => void
       readonly onLine?: (line: SimLogLine) => void
       readonly onStarted?: StartedNode
       readonly portsOf?: PortsOfNode
@@ -109,7 +109,7 @@ export class SimCluster<T extends Timeline = SimScheduler> {
       (host, cause) => {
         this.#defect(host, cause)
       },
-      watch.onAnswer,
+      watch.onResponse,
     )
     this.network.links.delays = shape.delays
     const ids = simEntropy(scheduler.random.fork('ids'))

@@ -40,7 +40,7 @@ export interface ConnectionSurroundings {
   /** Called when a request handler throws. The network filters out expected faults. */
   readonly onDefect: (host: string, cause: unknown) => void
   /** Called when a server has produced a response, before the response is sent. */
-  readonly onAnswer: (served: ServedRequest) => void
+  readonly onResponse: (served: ServedRequest) => void
   /** Folds an event into the trace hash. */
   readonly trace: (fact: string) => void
 }
@@ -87,7 +87,7 @@ export class SimConnection {
   #isServerBroken = false
   #requestCount = 0
   /** The server's response to the Hello, once it has arrived. */
-  answer: HelloAnswer | undefined
+  helloResponse: HelloAnswer | undefined
 
   constructor(
     around: ConnectionSurroundings,
@@ -141,7 +141,7 @@ export class SimConnection {
   accept(server: BoundListener): void {
     this.#server = server
     server.connections.add(this)
-    const answer: HelloAnswer = {
+    const response: HelloAnswer = {
       clusterId: server.options.clusterId,
       nodeId: server.options.nodeId,
       protocol: 1,
@@ -153,7 +153,7 @@ export class SimConnection {
         // The connection may have broken while the client was paused.
         if (!this.isConnecting) return
         this.#state = 'open'
-        this.answer = answer
+        this.helloResponse = response
         for (const { send } of [...this.#pending.values()]) send()
       })
     })
@@ -285,16 +285,16 @@ export class SimConnection {
       : Promise.resolve(reject('INVALID_REQUEST', `${api} is not served here`))
     outcome.then(
       (value) => {
-        this.#answer(server, message, value)
+        this.#respond(server, message, value)
       },
       (cause: unknown) => {
         this.#around.onDefect(server.host, cause)
-        this.#answer(server, message, reject('UNKNOWN_SERVER_ERROR', 'the node failed'))
+        this.#respond(server, message, reject('UNKNOWN_SERVER_ERROR', 'the node failed'))
       },
     )
   }
 
-  #answer(
+  #respond(
     server: BoundListener,
     message: {
       readonly id: number
@@ -305,7 +305,7 @@ export class SimConnection {
   ): void {
     if (!server.process.isAlive) return
     const { api, request } = message
-    this.#around.onAnswer({ host: server.host, api, request, outcome })
+    this.#around.onResponse({ host: server.host, api, request, outcome })
     if (!this.#serving.delete(message.id) || this.#isServerBroken) return
     const copy = messageCopy(outcome)
     if (this.#around.isReset()) {

@@ -48,7 +48,7 @@ export class SimNetwork {
   constructor(
     scheduler: Timeline,
     onDefect: (host: string, cause: unknown) => void,
-    onAnswer: (served: ServedRequest) => void = () => undefined,
+    onResponse: (served: ServedRequest) => void = () => undefined,
   ) {
     this.#scheduler = scheduler
     this.#random = scheduler.random.fork('network')
@@ -66,7 +66,7 @@ export class SimNetwork {
         if (!(cause instanceof StorageFault) && !(cause instanceof TransportFault))
           onDefect(host, cause)
       },
-      onAnswer,
+      onResponse,
       trace: (fact) => {
         scheduler.trace(fact)
       },
@@ -132,18 +132,18 @@ export class SimNetwork {
   ): Channel {
     let connection: SimConnection | undefined
     let isClosed = false
-    const answered = (): SimConnection['answer'] => connection?.answer
-    let peer: SimConnection['answer']
+    const helloResponse = (): SimConnection['helloResponse'] => connection?.helloResponse
+    let peer: SimConnection['helloResponse']
     return {
       request: async (api, request, how) => {
         if (isClosed) throw new TransportFault('closed', 'the channel is closed')
         if (how.signal?.aborted === true)
           throw new TransportFault('cancelled', 'aborted before sending')
-        peer = answered() ?? peer
+        peer = helloResponse() ?? peer
         if (connection?.isUsable !== true) connection = this.#connect(from, options)
         return connection.request(api, request, how)
       },
-      peer: () => answered() ?? peer,
+      peer: () => helloResponse() ?? peer,
       close: async () => {
         isClosed = true
         const closing = connection

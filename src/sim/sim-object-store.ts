@@ -113,19 +113,19 @@ export class SimObjectStore {
       `${request.operation} of ${request.key} in ${url}: ${fault ?? ''}`,
     )
     return new Promise((resolve, reject) => {
-      const answer = (outcome: T | ObjectStoreFault): void => {
+      const respond = (outcome: T | ObjectStoreFault): void => {
         process.after(delayMs(fault === 'slow'), () => {
           if (outcome instanceof ObjectStoreFault) reject(outcome)
           else resolve(outcome)
         })
       }
-      if (fault === 'refused' || fault === 'late') answer(failed)
+      if (fault === 'refused' || fault === 'late') respond(failed)
       if (fault === 'refused' || fault === 'hung') return
       this.pendingCount += 1
       this.#timeline.after(delayMs(fault === 'slow' || fault === 'late'), () => {
         this.pendingCount -= 1
         const outcome = act(fault === 'garbled')
-        if (fault !== 'late') answer(fault === 'unanswered' ? failed : outcome)
+        if (fault !== 'late') respond(fault === 'unanswered' ? failed : outcome)
       })
     })
   }

@@ -38,7 +38,7 @@ class TrivialHandler implements RequestHandler {
     api: A,
     request: Apis[A]['request'],
   ): Promise<Outcome<Apis[A]['response']>> {
-    const answers: Partial<Record<ApiName, (request: never) => unknown>> = {
+    const responders: Partial<Record<ApiName, (request: never) => unknown>> = {
       produce: (produce: Apis['produce']['request']) => ({
         partitions: produce.partitions.map(({ topicId: id, partition }) => ({
           topicId: id,
@@ -58,9 +58,9 @@ class TrivialHandler implements RequestHandler {
         })),
       }),
     }
-    const answer = answers[api]
-    if (answer === undefined) return Promise.resolve(reject('INVALID_REQUEST', api))
-    const value = answer(request as never) as Apis[A]['response']
+    const reply = responders[api]
+    if (reply === undefined) return Promise.resolve(reject('INVALID_REQUEST', api))
+    const value = reply(request as never) as Apis[A]['response']
     return Promise.resolve({ ok: true, value })
   }
 }
@@ -98,9 +98,9 @@ async function serve(): Promise<void> {
 }
 
 async function ask<T>(child: ChildProcess, message: string): Promise<T> {
-  const answer = once(child, 'message')
+  const reply = once(child, 'message')
   child.send(message)
-  const [value] = (await answer) as [T]
+  const [value] = (await reply) as [T]
   return value
 }
 

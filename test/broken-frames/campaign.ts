@@ -35,7 +35,7 @@ export interface CampaignOptions {
 /** The result of a campaign. */
 export interface Verdict {
   readonly frameCount: number
-  readonly answeredCount: number
+  readonly responseCount: number
   readonly neighbourCount: number
   /** The broker's heap usage after the first round and after the last, measured after garbage collection. */
   readonly heapMib: readonly [number, number]
@@ -51,7 +51,7 @@ const senderCount = 8
 const problemCountMax = 20
 /** How long to wait for a response to a malformed frame before sending the next frame. */
 const patienceMs = 300
-const answerMsMax = 60_000
+const responseTimeoutMs = 60_000
 /** Requests that may get no response: a Produce with acks=0, and requests that wait for other group members. */
 const waiting = new Set(['Produce', 'JoinGroup', 'SyncGroup'])
 /** These mutations change the header, so the broker may respond in another version or for another API. */
@@ -78,23 +78,23 @@ export async function sendBrokenFrames(
     await neighbour.createTopics(brokenTopics)
     await campaign.sendRound(options.stride ?? 1)
     firstHeapMib ??= await heapMibOf(node?.http ?? '')
-    say(`round ${round}: ${campaign.frameCount} frames, ${campaign.answeredCount} responses`)
+    say(`round ${round}: ${campaign.frameCount} frames, ${campaign.responseCount} responses`)
   }
   const heapMib = [firstHeapMib ?? 0, await heapMibOf(node?.http ?? '')] as const
   const log = readFileSync(logFileOf(node?.dir ?? ''), 'utf8')
-  const { frameCount, answeredCount, problems } = campaign
+  const { frameCount, responseCount, problems } = campaign
   if (problems.length > 0) problems.push(...warningsIn(log))
   problems.push(...errorsIn(log))
   if (heapMib[1] - heapMib[0] > growthMibMax) problems.push(`the heap grew to ${heapMib[1]} MiB`)
   if (log.split(rejectionEvent).length !== 2)
     problems.push('the log does not report the rejected client exactly once')
-  return { frameCount, answeredCount, neighbourCount: neighbour.count, heapMib, problems }
+  return { frameCount, responseCount, neighbourCount: neighbour.count, heapMib, problems }
 }
 
 class Campaign {
   readonly problems: string[] = []
   frameCount = 0
-  answeredCount = 0
+  responseCount = 0
   readonly #port: number
   readonly #neighbour: Neighbour
   readonly #random: Random
@@ -144,9 +144,9 @@ class Campaign {
     for (const frame of frames) {
       if (this.problems.length >= problemCountMax) break
       const isSound = frame.breakage === 'none' && !waiting.has(frame.api.schema.name)
-      const reaction = await sender.send(frame, isSound ? answerMsMax : patienceMs)
+      const reaction = await sender.send(frame, isSound ? responseTimeoutMs : patienceMs)
       if (isSound && reaction === 'silent') this.#report('no response', frame)
-      if (typeof reaction !== 'string') this.answeredCount += 1
+      if (typeof reaction !== 'string') this.responseCount += 1
       this.#check(frame, reaction)
     }
     sender.close()
@@ -160,7 +160,7 @@ class Campaign {
       return
     }
     try {
-      this.#requests.learn(answerIn(frame, reaction))
+      this.#requests.learn(decodeResponse(frame, reaction))
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
       this.#report(`a malformed response: ${cause.message}`, frame)
@@ -176,12 +176,12 @@ class Campaign {
   }
 }
 
-function answerIn({ api: { schema }, version }: Asked, bytes: Uint8Array): unknown {
+function decodeResponse({ api: { schema }, version }: Asked, bytes: Uint8Array): unknown {
   const from = new WireReader(bytes, 4)
   if (schema.key !== apiVersionsApi.key && isFlexible(schema, version)) from.uvarint()
-  const answer = codecOf(schema, schema.response, version).read(from)
+  const response = codecOf(schema, schema.response, version).read(from)
   if (from.remaining > 0) throw new MalformedBytesError(`${from.remaining} trailing bytes`)
-  return answer
+  return response
 }
 
 function hexOf(bytes: Uint8Array): string {

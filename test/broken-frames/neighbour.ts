@@ -43,7 +43,7 @@ export class Neighbour implements AsyncDisposable {
       configs: [],
     }))
     this.#peer.send(createTopicsApi, 5, 1, { topics, timeoutMs: waitMsMax, validateOnly: false })
-    await this.#answered(this.#peer.read(createTopicsApi, 5))
+    await this.#awaitResponse(this.#peer.read(createTopicsApi, 5))
   }
 
   /** Produces a record and fetches it back. Throws if a response is wrong or missing. */
@@ -56,7 +56,7 @@ export class Neighbour implements AsyncDisposable {
     })
     const topicData = [{ name, topicId: noId, partitionData: [{ index: 0, records }] }]
     this.#peer.send(produceApi, 9, 2, { acks: -1, timeoutMs: waitMsMax, topicData })
-    const produced = await this.#answered(this.#peer.read(produceApi, 9))
+    const produced = await this.#awaitResponse(this.#peer.read(produceApi, 9))
     const [written] = produced.responses[0]?.partitionResponses ?? []
     if (written?.errorCode !== 0 || written.baseOffset !== this.#count)
       throw new Error(`unexpected produce response for ${value}: ${JSON.stringify(written)}`)
@@ -68,7 +68,7 @@ export class Neighbour implements AsyncDisposable {
       topics,
       forgottenTopicsData: [],
     })
-    const fetched = await this.#answered(this.#peer.read(fetchApi, 11))
+    const fetched = await this.#awaitResponse(this.#peer.read(fetchApi, 11))
     const bytes = fetched.responses[0]?.partitions[0]?.records
     if (!Buffer.from(bytes ?? []).includes(value)) throw new Error(`${value} was not read back`)
     this.#count += 1
@@ -78,7 +78,7 @@ export class Neighbour implements AsyncDisposable {
     await this.#peer[Symbol.asyncDispose]()
   }
 
-  async #answered<T>(answer: Promise<T>): Promise<T> {
+  async #awaitResponse<T>(response: Promise<T>): Promise<T> {
     const { socket } = this.#peer
     let fail: (why: string) => void = () => undefined
     const failed = new Promise<never>((_, reject) => {
@@ -92,7 +92,7 @@ export class Neighbour implements AsyncDisposable {
     socket.once('close', closed)
     const timer = setTimeout(fail, waitMsMax, `got no response for ${waitMsMax} ms`)
     try {
-      return await Promise.race([answer, failed])
+      return await Promise.race([response, failed])
     } finally {
       clearTimeout(timer)
       socket.off('close', closed)

@@ -47,7 +47,7 @@ const learnedCountMax = 16
 
 export class Requests {
   readonly #random: Random
-  readonly #answered = new Map<string, unknown[]>()
+  readonly #learnedValues = new Map<string, unknown[]>()
 
   constructor(random: Random) {
     this.#random = random
@@ -61,13 +61,13 @@ export class Requests {
   }
 
   /** Remembers the IDs and epochs in a response. */
-  learn(answer: unknown): void {
-    if (typeof answer !== 'object' || answer === null || answer instanceof Uint8Array) return
-    for (const [name, value] of Object.entries(answer)) {
+  learn(response: unknown): void {
+    if (typeof response !== 'object' || response === null || response instanceof Uint8Array) return
+    for (const [name, value] of Object.entries(response)) {
       if (!learned.has(name) || typeof value === 'object') this.learn(value)
       else {
-        const known = this.#answered.get(name) ?? []
-        this.#answered.set(name, [...known.slice(1 - learnedCountMax), value])
+        const known = this.#learnedValues.get(name) ?? []
+        this.#learnedValues.set(name, [...known.slice(1 - learnedCountMax), value])
       }
     }
   }
@@ -80,7 +80,7 @@ export class Requests {
     if ('each' in field) return list(() => this.make(field.each, isWild))
     if ('fields' in field) return this.make(field.fields, isWild)
     const [type] = field
-    const known = this.#answered.get(name)
+    const known = this.#learnedValues.get(name)
     if (known !== undefined && random.chance(0.7)) return this.#oneOf(known)
     if (!type.startsWith('[]')) return this.#scalar(name, type as ScalarName, isWild)
     return list(() => this.#scalar(name, type.slice(2) as ScalarName, isWild))

@@ -48,9 +48,9 @@ export class Sender {
     socket.on('data', (piece) => {
       arrived = concatBytes([arrived, piece])
       if (arrived.length < 4 || arrived.length < 4 + int32At(arrived, 0)) return
-      const answer = arrived.subarray(4)
+      const response = arrived.subarray(4)
       arrived = new Uint8Array()
-      if (this.#socket === socket) this.#tell(answer)
+      if (this.#socket === socket) this.#tell(response)
     })
     socket.once('close', () => {
       if (this.#socket === socket) this.#tell('closed')

@@ -19,11 +19,11 @@ export interface Standing {
 }
 
 const timeoutMs = 5000
-const answerMsMax = 60_000
+const responseMsMax = 60_000
 
 /** Retries until a broker responds. */
 export async function standing(client: Client, until: Until): Promise<Standing> {
-  return until('a broker describes the cluster', answerMsMax, async () => {
+  return until('a broker describes the cluster', responseMsMax, async () => {
     const { controllerId, topics } = await client.admin.describeCluster({
       topics: 'all',
       timeoutMs,

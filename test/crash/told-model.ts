@@ -92,7 +92,7 @@ export class ToldModel implements ActorModel {
     this.#do({ type: 'start', offset })
   }
 
-  isAnswered(): void {
+  confirmChange(): void {
     this.#do({ type: 'answered' })
   }
 
@@ -149,7 +149,7 @@ export function perform(model: LogModel, event: ModelEvent): void {
       model.isModeKnown = event.isModeKnown
       break
     case 'answered':
-      model.isAnswered()
+      model.confirmChange()
       break
     case 'newest':
       model.keepOnlyNewest()

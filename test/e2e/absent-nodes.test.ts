@@ -19,14 +19,14 @@ import { clientBehind, warningsTo } from '../unit/engine/client/start-cluster.ts
  * The expected result of a command: it names broker 3, is rejected until all nodes are upgraded, succeeds because the
  * state does not affect it, or is not run (`-`).
  */
-type Answer = 'names' | 'refused' | 'done' | '-'
+type Expected = 'names' | 'refused' | 'done' | '-'
 
 /**
  * Each command, with its expected result when broker 3 may run an old version, is out of sync, or is down. Together the
  * commands leave the cluster unchanged.
  */
 // prettier-ignore
-const steps: readonly (readonly [line: string, old: Answer, behind: Answer, down: Answer])[] = [
+const steps: readonly (readonly [line: string, old: Expected, behind: Expected, down: Expected])[] = [
   ['elect preferred --topic all',                      'done',    'names', 'names'],
   ['broker safe-to-stop 2',                            'done',    'names', 'names'],
   ['doctor --timeout 1s',                              'done',    'names', 'names'],
@@ -197,10 +197,10 @@ async function expectSteps(column: 1 | 2 | 3): Promise<void> {
     refused: /^status 1\n[^]*sluice features upgrade$/m,
     done: /^status 0\n/,
   }
-  for (const { 0: line, [column]: answer } of steps) {
-    if (answer === '-') continue
+  for (const { 0: line, [column]: expected } of steps) {
+    if (expected === '-') continue
     await untilBrokersKnow(client, column === 3 ? 3 : undefined)
-    await expectSaid(line, said[answer])
+    await expectSaid(line, said[expected])
   }
 }
 

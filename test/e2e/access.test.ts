@@ -400,8 +400,8 @@ test('a Kafka client is denied a topic that it may not describe, whether or not 
     partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1 }],
   }))
   peer.send(listOffsetsApi, 5, 3, { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 })
-  const answered = await peer.read(listOffsetsApi, 5)
-  const codes = answered.topics.map(({ partitions: [partition] }) => partition?.errorCode)
+  const response = await peer.read(listOffsetsApi, 5)
+  const codes = response.topics.map(({ partitions: [partition] }) => partition?.errorCode)
   expect(codes).toEqual([29, 29]) // TOPIC_AUTHORIZATION_FAILED
 })
 

@@ -96,9 +96,9 @@ async function send(
   return outcome.ok ? outcome.value.partitions : []
 }
 
-function expectSentences(topic: string, answers: readonly PartitionProduced[]): void {
+function expectSentences(topic: string, results: readonly PartitionProduced[]): void {
   const sentence = new RegExp(`^${topic}-0: batch \\d+ \\(at byte \\d+\\) .+[:;] .+`)
-  for (const { error } of answers) if (error) expect(error.message).toMatch(sentence)
+  for (const { error } of results) if (error) expect(error.message).toMatch(sentence)
 }
 
 test('batches with a bad CRC, count, offset, codec or attribute are rejected individually, and the rest are stored', async () => {
@@ -106,7 +106,7 @@ test('batches with a bad CRC, count, offset, codec or attribute are rejected ind
   const two = batchOf(['one', 'two'])
   const wrongCrc = sound.slice()
   wrongCrc[wrongCrc.length - 2] = 0x7f
-  const answers = await send('headers', ['max.message.bytes=2000'], [
+  const results = await send('headers', ['max.message.bytes=2000'], [
     batchOf(['before']),
     wrongCrc,
     withBytes(two, 57, [0, 0, 0, 1]), // one record that spans two offsets
@@ -121,7 +121,7 @@ test('batches with a bad CRC, count, offset, codec or attribute are rejected ind
     utf8('GET / HTTP/1.1\r\nHost: somebody.example\r\nAccept: */*\r\n\r\nnot a batch'),
     batchOf(['after']),
   ]) // prettier-ignore
-  expect(answers.map(({ error }) => error?.code)).toEqual([
+  expect(results.map(({ error }) => error?.code)).toEqual([
     undefined,
     'CORRUPT_MESSAGE',
     'INVALID_RECORD',
@@ -136,7 +136,7 @@ test('batches with a bad CRC, count, offset, codec or attribute are rejected ind
     'CORRUPT_MESSAGE',
     undefined,
   ])
-  expectSentences('headers', answers)
+  expectSentences('headers', results)
   expect(await onCluster('consume', 'headers')).toBe('before\nafter\n')
 })
 
@@ -147,9 +147,9 @@ test('decompression bombs of every codec are rejected, whether or not the topic 
   const rejected = bombs.map(() => 'MESSAGE_TOO_LARGE')
 
   const opened = ['compression.type=none', 'max.message.bytes=10000000']
-  const answers = await send('bombs', opened, [...bombs, large, after])
-  expect(answers.map(({ error }) => error?.code)).toEqual([...rejected, rejected[0], undefined])
-  expectSentences('bombs', answers)
+  const results = await send('bombs', opened, [...bombs, large, after])
+  expect(results.map(({ error }) => error?.code)).toEqual([...rejected, rejected[0], undefined])
+  expectSentences('bombs', results)
   expect(await onCluster('consume', 'bombs')).toBe('after\n')
 
   const kept = await send('kept', ['max.message.bytes=10000000'], [...bombs, large, after])
@@ -164,21 +164,21 @@ test('malformed records are rejected when the topic recompresses batches', async
   const records = two.slice(header.batchHeaderBytes)
   const overlapping = records.slice()
   overlapping.copyWithin(records.length / 2, 0, records.length / 2)
-  const answers = await send('records', ['compression.type=zstd'], [
+  const results = await send('records', ['compression.type=zstd'], [
     withRecords(two, overlapping),
     withRecords(two, records.subarray(0, records.length / 2)),
     withRecords(two, utf8('no records at all')),
     header.repackBatch(two, 0, { codec: 'lz4', records: utf8('not lz4') }),
     two,
   ]) // prettier-ignore
-  expect(answers.map(({ error }) => error?.code)).toEqual([
+  expect(results.map(({ error }) => error?.code)).toEqual([
     'INVALID_RECORD',
     'INVALID_RECORD',
     'INVALID_RECORD',
     'CORRUPT_MESSAGE',
     undefined,
   ])
-  expectSentences('records', answers)
+  expectSentences('records', results)
   expect(await onCluster('consume', 'records')).toBe('one\ntwo\n')
 })
 
@@ -191,12 +191,12 @@ test('a record with a timestamp that is too old is detected anywhere in its batc
     }))
     return encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
   }
-  const answers = await send('recent', ['message.timestamp.before.max.ms=3600000'], [
+  const results = await send('recent', ['message.timestamp.before.max.ms=3600000'], [
     batch(nowMs, nowMs - 7_200_000, nowMs),
     await packedWith('zstd', batch(nowMs, nowMs - 7_200_000, nowMs)),
     batch(nowMs, nowMs - 1000, nowMs),
   ]) // prettier-ignore
-  const codes = answers.map(({ error }) => error?.code)
+  const codes = results.map(({ error }) => error?.code)
   expect(codes).toEqual(['INVALID_TIMESTAMP', 'INVALID_TIMESTAMP', undefined])
-  expectSentences('recent', answers)
+  expectSentences('recent', results)
 })

@@ -438,8 +438,8 @@ test('why lists the events of a topic in order, also as JSON', async () => {
 
 test('the HTTP port reports liveness and readiness', async () => {
   const [node] = running.status.nodes
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     ['livez', 'readyz', 'nothing'].map(async (path) => fetch(`http://${node?.http ?? ''}/${path}`)),
   )
-  expect(answers.map(({ status }) => status)).toEqual([200, 200, 404])
+  expect(responses.map(({ status }) => status)).toEqual([200, 200, 404])
 })

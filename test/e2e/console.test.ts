@@ -456,8 +456,8 @@ test('settings can hide records and forbid changes; behind a proxy, the printed 
       method,
       headers: { ...headers, 'x-forwarded-for': '192.0.2.1' },
     })
-    onward.on('response', (answer) =>
-      answer.pipe(response.writeHead(answer.statusCode ?? 500, answer.headers)),
+    onward.on('response', (reply) =>
+      reply.pipe(response.writeHead(reply.statusCode ?? 500, reply.headers)),
     )
     asked.pipe(onward.on('error', () => response.destroy()))
   })

@@ -29,17 +29,17 @@ function clusterAt(host: string, port: number): Server {
   return createServer((socket) => {
     socket.on('error', () => undefined)
     socket.on('data', (request) => {
-      const answer = new WireWriter()
-      answer.int32(int32At(request, 8))
-      codecOf(metadataApi, metadataApi.response, 2).write(answer, {
+      const response = new WireWriter()
+      response.int32(int32At(request, 8))
+      codecOf(metadataApi, metadataApi.response, 2).write(response, {
         brokers: [{ nodeId: 7, host, port }],
         clusterId: 'elsewhere',
         topics: [],
         errorCode: 0,
       })
       const length = new WireWriter()
-      length.int32(answer.length)
-      socket.write(Buffer.concat([...length.finish(), ...answer.finish()]))
+      length.int32(response.length)
+      socket.write(Buffer.concat([...length.finish(), ...response.finish()]))
     })
   })
 }
@@ -53,13 +53,13 @@ function kafkaWith(...keys: readonly number[]): Server {
         socket.destroy()
         return
       }
-      const answer = new WireWriter()
-      answer.int32(int32At(request, 8))
+      const response = new WireWriter()
+      response.int32(int32At(request, 8))
       const apiKeys = keys.map((apiKey) => ({ apiKey, minVersion: 0, maxVersion: 4 }))
-      codecOf(apiVersionsApi, apiVersionsApi.response, 0).write(answer, { errorCode: 0, apiKeys })
+      codecOf(apiVersionsApi, apiVersionsApi.response, 0).write(response, { errorCode: 0, apiKeys })
       const length = new WireWriter()
-      length.int32(answer.length)
-      socket.write(Buffer.concat([...length.finish(), ...answer.finish()]))
+      length.int32(response.length)
+      socket.write(Buffer.concat([...length.finish(), ...response.finish()]))
     })
   })
 }

@@ -103,8 +103,8 @@ test('the HTTP port identifies callers by certificate, and rejects all others', 
   const ask = async (path: string, cert?: string): Promise<unknown> =>
     new Promise((resolve, reject) => {
       const options = { ca: authority.text, cert, key: cert, agent: false }
-      get(`https://${place}${path}`, options, (answer) => {
-        resolve(json(answer))
+      get(`https://${place}${path}`, options, (response) => {
+        resolve(json(response))
       }).on('error', reject)
     })
   expect(await ask('/node', text(alice))).toMatchObject({ principal: 'User:CN=alice' })

@@ -181,16 +181,16 @@ test('a compacted topic is readable from either end, and unusual records are ret
 })
 
 test('no HTTP response contains a password from a setting, a user or an invalid request', async () => {
-  const answerTo = async (
+  const responseTo = async (
     line: string,
     init: RequestInit = {},
   ): Promise<readonly [number, string]> => {
     const [method = '', path = ''] = line.split(' ')
-    const answer = await fetch(`http://${running.status.nodes[0]?.http ?? ''}${path}`, {
+    const response = await fetch(`http://${running.status.nodes[0]?.http ?? ''}${path}`, {
       method,
       ...init,
     })
-    return [answer.status, JSON.stringify([...answer.headers]) + (await answer.text())]
+    return [response.status, JSON.stringify([...response.headers]) + (await response.text())]
   }
   const user = 'PUT /api/v1/users/ann'
   const bodies = [
@@ -208,13 +208,13 @@ test('no HTTP response contains a password from a setting, a user or an invalid 
     mark,
   ]
   const reads = Object.keys(endpoints).filter((name) => name.startsWith('GET'))
-  const requests: readonly Parameters<typeof answerTo>[] = [
-    ...bodies.flatMap((body): Parameters<typeof answerTo>[] => [
+  const requests: readonly Parameters<typeof responseTo>[] = [
+    ...bodies.flatMap((body): Parameters<typeof responseTo>[] => [
       [user, { body }],
       [`${user}?dryRun=true`, { body }],
     ]),
     [`${user}?password=${mark}`],
-    ...logins.map((authorization): Parameters<typeof answerTo> => [
+    ...logins.map((authorization): Parameters<typeof responseTo> => [
       'POST /api/v1/session',
       { headers: { authorization } },
     ]),
@@ -224,7 +224,7 @@ test('no HTTP response contains a password from a setting, a user or an invalid 
     ]),
   ]
   for (const request of requests) {
-    const [status, text] = await answerTo(...request)
+    const [status, text] = await responseTo(...request)
     expect([request, status < 500, text.includes(mark)]).toEqual([request, true, false])
   }
   expect(await api.ask('GET /users')).toMatchObject([{ name: 'ann' }])
@@ -239,7 +239,7 @@ test.runIf(spawnSync('curl', ['--version']).status === 0)(
           .replace('127.0.0.1:7080', running.status.nodes[0]?.http ?? '')
           .replaceAll('orders', 'guide'),
     )
-    const answers: string[] = []
+    const responses: string[] = []
     for (const call of calls) {
       // One call tails the topic indefinitely, so stop each call after its first line of JSON.
       const curl = spawn('sh', ['-c', `${address}; exec ${call}`], {
@@ -247,7 +247,7 @@ test.runIf(spawnSync('curl', ['--version']).status === 0)(
       })
       for await (const line of createInterface(curl.stdout)) {
         if (!line.includes('{')) continue
-        answers.push(line)
+        responses.push(line)
         break
       }
       curl.kill()
@@ -259,6 +259,6 @@ test.runIf(spawnSync('curl', ['--version']).status === 0)(
       '"value":"tea"',
       '"isDone":false',
     ]
-    expect(answers).toEqual(parts.map((part): unknown => expect.stringContaining(part)))
+    expect(responses).toEqual(parts.map((part): unknown => expect.stringContaining(part)))
   },
 )

@@ -91,7 +91,7 @@ test('a controller rejoins the quorum with an empty disk, and the last surviving
   const [doctor, state, metrics] = await Promise.all([
     api.ask('GET /doctor'),
     api.ask('GET /quorum'),
-    fetch(`http://${http}/metrics`).then(async (answer) => answer.text()),
+    fetch(`http://${http}/metrics`).then(async (response) => response.text()),
   ])
   expect(doctor.findings.filter(({ ok }) => ok)).toEqual([])
   expect([doctor.ok, state.leaderId]).toEqual([false, null])

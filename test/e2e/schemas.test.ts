@@ -70,11 +70,11 @@ test('schemas are added, checked and shown, and their records are produced and c
   expect((await run('consume orders --format json --group g --max 1')).stdout).toBe(line)
 
   const http = `http://${cluster.status.nodes[0]?.http}`
-  const answer = await fetch(`${http}/subjects/shop%2Fa/versions`, {
+  const response = await fetch(`${http}/subjects/shop%2Fa/versions`, {
     method: 'POST',
     body: JSON.stringify({ schema: order('') }),
   })
-  expect([answer.headers.get('content-type'), await answer.json()]).toEqual([
+  expect([response.headers.get('content-type'), await response.json()]).toEqual([
     'application/vnd.schemaregistry.v1+json',
     { id: 1 },
   ])

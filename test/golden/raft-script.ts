@@ -31,9 +31,9 @@ import { type ReplicaKey, type SnapshotId } from '../../src/core/api/quorum.ts'
 import { type RaftEvent } from '../../src/core/raft/event.ts'
 import { Raft } from '../../src/core/raft/raft.ts'
 import {
-  type ChangeAnswer,
+  type VoterChangeResponse,
   type LogOperation,
-  type RaftAnswer,
+  type OutboundResponse,
   type RaftSend,
   type Ready,
 } from '../../src/core/raft/ready.ts'
@@ -175,7 +175,7 @@ export class RaftScript {
       case 'ask':
         return this.#ask(number, words)
       case 'answer':
-        return this.#answer(number, words)
+        return this.#responseEvent(number, words)
       default:
         throw new Error(`not a command: ${words.join(' ')}`)
     }
@@ -251,7 +251,7 @@ export class RaftScript {
     }
   }
 
-  #answer(requestId: number, words: readonly string[]): RaftEvent {
+  #responseEvent(requestId: number, words: readonly string[]): RaftEvent {
     const leaderId = after(words, 'leader')
     const leader = {
       epoch: epoch(Number(after(words, 'epoch'))),
@@ -322,10 +322,10 @@ export class RaftScript {
     return [
       ...save,
       ...ready.log.map((operation) => this.#showOperation(operation)),
-      ...ready.answers.map(showAnswer),
+      ...ready.responses.map(showResponse),
       ...ready.sends.map(showSend),
       ...committed,
-      ...ready.changeAnswers.map(showChange),
+      ...ready.changeResponses.map(showChange),
     ]
   }
 
@@ -351,31 +351,31 @@ export class RaftScript {
   }
 }
 
-function showAnswer(answer: RaftAnswer): string {
-  const { leaderId } = answer.leader
-  const led = `epoch ${answer.leader.epoch}${leaderId === undefined ? '' : ` leader ${leaderId}`}`
-  const error = answer.error === undefined ? '' : ` ${answer.error}`
-  const head = `answer ${answer.requestId}${error}`
-  if (answer.api === 'vote') return `${head} ${answer.isGranted ? 'granted' : 'refused'} ${led}`
-  if (answer.api === 'fetch-snapshot') {
-    const { read: piece } = answer
+function showResponse(response: OutboundResponse): string {
+  const { leaderId } = response.leader
+  const led = `epoch ${response.leader.epoch}${leaderId === undefined ? '' : ` leader ${leaderId}`}`
+  const error = response.error === undefined ? '' : ` ${response.error}`
+  const head = `answer ${response.requestId}${error}`
+  if (response.api === 'vote') return `${head} ${response.isGranted ? 'granted' : 'refused'} ${led}`
+  if (response.api === 'fetch-snapshot') {
+    const { read: piece } = response
     const from = piece && ` snapshot ${showSnapshot(piece.snapshot)} from byte ${piece.position}`
     return `${head} ${led}${from ?? ''}`
   }
-  if (answer.api !== 'quorum-fetch') return `${head} ${led}`
-  const { read, diverging, snapshot } = answer
+  if (response.api !== 'quorum-fetch') return `${head} ${led}`
+  const { read, diverging, snapshot } = response
   const entries = read === undefined ? '' : ` entries ${read.from} to ${read.upTo}`
   const parts =
     diverging === undefined ? '' : ` diverging ${diverging.epoch}:${diverging.endOffset}`
   const begins = snapshot === undefined ? '' : ` begin with snapshot ${showSnapshot(snapshot)}`
-  return `${head} ${led} hw ${answer.highWatermark}${entries}${parts}${begins}`
+  return `${head} ${led} hw ${response.highWatermark}${entries}${parts}${begins}`
 }
 
 function showSnapshot({ epoch: last, endOffset }: SnapshotId): string {
   return `${last}:${endOffset}`
 }
 
-function showChange({ requestId, outcome }: ChangeAnswer): string {
+function showChange({ requestId, outcome }: VoterChangeResponse): string {
   const result = outcome.ok
     ? `voters ${idsOf(outcome.value.voters)}`
     : `${outcome.code}: ${outcome.message}`

@@ -203,7 +203,7 @@ const rows: readonly (readonly [command: string, prints: RegExp])[] = [
 let cluster: TemporaryCluster
 let client: Client
 let jvm: ChildProcessWithoutNullStreams
-let answers: AsyncIterator<string, undefined>
+let results: AsyncIterator<string, undefined>
 
 /** Runs a tool, and returns its exit status and its output. */
 async function run(command: string): Promise<{ readonly status: number; readonly text: string }> {
@@ -214,7 +214,7 @@ async function run(command: string): Promise<{ readonly status: number; readonly
   const main =
     name === 'configs' ? 'kafka.admin.ConfigCommand' : `org.apache.kafka.tools.${classes[name]}`
   jvm.stdin.write(`${[btoa('1\ta\n2\tb\n3\tc\n'), main, ...args].join('\t')}\n`)
-  const [status, printed = ''] = (await answers.next()).value?.split(' ') ?? []
+  const [status, printed = ''] = (await results.next()).value?.split(' ') ?? []
   return { status: Number(status), text: Buffer.from(printed, 'base64').toString().trim() }
 }
 
@@ -253,7 +253,7 @@ describe.skipIf(!isWanted)(
       const quiet = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Dlog4j2.level=OFF']
       jvm = spawn('java', [...quiet, '-cp', classPath, program])
       jvm.stderr.resume()
-      answers = createInterface(jvm.stdout)[Symbol.asyncIterator]()
+      results = createInterface(jvm.stdout)[Symbol.asyncIterator]()
     }, 1_000_000)
 
     afterAll(async () => {

@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
-import { answerFrame, type KafkaState } from '../../src/sim/mirror/kafka-answers.ts'
+import { handleFrame, type KafkaState } from '../../src/sim/mirror/kafka-answers.ts'
 import { SourceLog } from '../../src/sim/mirror/source-log.ts'
 
 export async function openKafkaSource(
@@ -48,20 +48,20 @@ export async function openKafkaSource(
 function serve(socket: Socket, kafka: KafkaState): void {
   let bytes = Buffer.alloc(0)
   let parked: NodeJS.Timeout | undefined
-  const answer = (frame: Uint8Array, mayWait: boolean): void => {
-    const answered = answerFrame(kafka, { brokerId: 1, frame, mayWait })
-    if (typeof answered === 'number') {
-      parked = setTimeout(answer, answered, frame, false)
+  const respond = (frame: Uint8Array, mayWait: boolean): void => {
+    const response = handleFrame(kafka, { brokerId: 1, frame, mayWait })
+    if (typeof response === 'number') {
+      parked = setTimeout(respond, response, frame, false)
       return
     }
     const size = Buffer.alloc(4)
-    size.writeInt32BE(answered.length)
-    socket.write(Buffer.concat([size, answered]))
+    size.writeInt32BE(response.length)
+    socket.write(Buffer.concat([size, response]))
   }
   socket.on('data', (piece: Buffer) => {
     bytes = Buffer.concat([bytes, piece])
     if (bytes.length < 4 || bytes.length < 4 + bytes.readInt32BE()) return
-    answer(bytes.subarray(4), true)
+    respond(bytes.subarray(4), true)
     bytes = Buffer.alloc(0)
   })
   socket.on('error', () => undefined) // a mirror resets its connections when it stops

@@ -175,23 +175,23 @@ function pass(
   }
   // The signature covers the Host header, so forward it unchanged.
   const { method, url: path, headers } = incoming
-  const onward = request({ host, port, method, path, headers, agent: false }, (answer) => {
+  const onward = request({ host, port, method, path, headers, agent: false }, (response) => {
     if (fault === 'reset') outgoing.destroy()
-    else if (fault === 'unconditional' && answer.statusCode === 412)
+    else if (fault === 'unconditional' && response.statusCode === 412)
       outgoing.writeHead(200, { etag: '"other"' }).end()
-    else outgoing.writeHead(answer.statusCode ?? 500, answer.headers)
-    if (outgoing.destroyed || outgoing.writableEnded) answer.resume()
-    else if (fault !== 'cut') answer.pipe(outgoing)
+    else outgoing.writeHead(response.statusCode ?? 500, response.headers)
+    if (outgoing.destroyed || outgoing.writableEnded) response.resume()
+    else if (fault !== 'cut') response.pipe(outgoing)
     else {
       const breakOff = (): void => {
         outgoing.destroy()
       }
-      answer.once('data', (chunk: Buffer) =>
+      response.once('data', (chunk: Buffer) =>
         outgoing.write(chunk.subarray(0, chunk.length >> 1), breakOff),
       )
-      answer.on('end', () => setImmediate(breakOff))
+      response.on('end', () => setImmediate(breakOff))
     }
-    answer.on('error', () => outgoing.destroy())
+    response.on('error', () => outgoing.destroy())
   })
   onward.on('error', () => outgoing.destroy())
   incoming.on('error', () => onward.destroy())

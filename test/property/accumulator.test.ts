@@ -99,7 +99,7 @@ class Model {
   run(one: Step): void {
     if (one.type === 'put') this.#put(one.partition, one.bytes)
     else if (one.type === 'send') this.send(one.broker, one.isPressed)
-    else if (one.type === 'answer') this.answer(one)
+    else if (one.type === 'answer') this.respond(one)
     else if (one.type === 'pass') this.#nowMs += one.ms
     else {
       this.leaders[one.partition] = one.broker === undefined ? undefined : brokers[one.broker]
@@ -112,7 +112,7 @@ class Model {
     if (frame !== undefined) this.#frames.push(frame)
   }
 
-  answer(how: {
+  respond(how: {
     readonly ok: boolean
     readonly isUnknown: boolean
     readonly isTooLarge: boolean
@@ -139,7 +139,7 @@ class Model {
     for (let round = 0; round < 2000 && this.accumulator.unsettledCount > 0; round++) {
       this.#nowMs += 10
       for (const broker of [0, 1]) this.send(broker, true)
-      this.answer({ ok: true, isUnknown: false, isTooLarge: false })
+      this.respond({ ok: true, isUnknown: false, isTooLarge: false })
     }
   }
 
@@ -240,7 +240,7 @@ class NumberedModel {
     this.greatestFrameCount = Math.max(this.greatestFrameCount, this.#frames.length)
   }
 
-  answer(pick: number, isHeard: boolean): void {
+  respond(pick: number, isHeard: boolean): void {
     const [sent] = this.#frames.splice(pick % Math.max(1, this.#frames.length), 1)
     if (sent === undefined) return
     this.accumulator.finishFrame(sent.frame)
@@ -267,7 +267,7 @@ class NumberedModel {
     for (let round = 0; round < 2000 && this.accumulator.unsettledCount > 0; round++) {
       this.#nowMs += 10
       this.send('arrives')
-      this.answer(0, true)
+      this.respond(0, true)
     }
   }
 
@@ -295,7 +295,7 @@ test('an idempotent producer writes records once and in order, despite lost requ
       for (const { type, n } of acts) {
         if (type === 'put') model.append(n)
         else if (type === 'send') model.send(n === 0 ? 'lost' : 'arrives')
-        else if (type === 'answer') model.answer(n, n % 3 !== 0)
+        else if (type === 'answer') model.respond(n, n % 3 !== 0)
         else {
           model.pass(n)
           model.giveUpOldest()

@@ -30,7 +30,7 @@ class Member {
   owned: TopicPartitions = noPartitions
   #assigned: TopicPartitions = noPartitions
   #reported: TopicPartitions = noPartitions
-  #hasLostAnswer = true
+  #hasLostResponse = true
 
   constructor(id: string, topicNames: readonly string[], assignor: string | undefined) {
     this.id = id
@@ -43,11 +43,11 @@ class Member {
     this.owned = this.#assigned
   }
 
-  heartbeat(clerk: GroupClerk, isAnswerLost: boolean): void {
+  heartbeat(clerk: GroupClerk, isResponseLost: boolean): void {
     // Assigned partitions that the member may take at any moment are reported as owned, because it would not learn of
     // their revocation in time.
     const kept = joined(this.owned, without(this.#assigned, this.owned))
-    const isFull = this.#hasLostAnswer || this.epoch === 0
+    const isFull = this.#hasLostResponse || this.epoch === 0
     const outcome = clerk.do((view) =>
       decideConsumerGroupHeartbeat(
         view,
@@ -62,8 +62,8 @@ class Member {
         { clientId: 'c', host: 'h', newMemberId: 'unused' },
       ),
     )
-    this.#hasLostAnswer = isAnswerLost
-    if (isAnswerLost) return
+    this.#hasLostResponse = isResponseLost
+    if (isResponseLost) return
     this.#reported = kept
     if (outcome.ok) {
       const { memberEpoch, assignment } = outcome.value

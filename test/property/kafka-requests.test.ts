@@ -87,7 +87,7 @@ function respondTo(
     },
     sessions: new FetchSessions(),
     shareSessions: new ShareSessions(),
-    answerBytesMax: 1 << 20,
+    responseBytesMax: 1 << 20,
     digests: systemPasswords,
     wallMs: () => 0,
     served: [],

@@ -77,7 +77,7 @@ class Member {
     for (const task of tasksIn(this.owned)) this.#stores.set(taskName(task), 20_000)
   }
 
-  heartbeat(clerk: GroupClerk, isAnswerLost: boolean): void {
+  heartbeat(clerk: GroupClerk, isResponseLost: boolean): void {
     // Assigned tasks that the member may take at any moment are reported as owned, because it would not learn of their
     // revocation in time.
     const kept = fromTaskSets(merged(toTaskSets(this.owned), toTaskSets(this.#assigned)))
@@ -98,8 +98,8 @@ class Member {
     }
     clerk.storeReports.note(request)
     const outcome = clerk.do((view) => decideStreamsGroupHeartbeat(view, request, caller))
-    this.#reported = isAnswerLost ? undefined : kept
-    if (isAnswerLost) return
+    this.#reported = isResponseLost ? undefined : kept
+    if (isResponseLost) return
     if (outcome.ok) {
       const { memberEpoch, assignment } = outcome.value
       this.epoch = memberEpoch

@@ -19,7 +19,7 @@ import { awaitWhole, onCluster, type Scene } from './scene.ts'
 const page = new URL('../../docs/security/securing-a-running-cluster.md', import.meta.url)
 const password = 'top-secret'
 const program = 'billing'
-const answerMsMax = 60_000
+const timeoutMs = 60_000
 
 /** A node's configuration before the first round, and its actual ports, keyed by the ports that the guide uses. */
 interface Machine {
@@ -181,7 +181,7 @@ async function grant({ tell }: Walk, locked: Way): Promise<void> {
     })),
   ])
   await using trial = quietClient(locked.client, 'trial')
-  await until('the program is denied', answerMsMax, async () => {
+  await until('the program is denied', timeoutMs, async () => {
     const failure: unknown = await trial
       .producer()
       .send(loadTopic, { value: '' })
@@ -197,7 +197,7 @@ async function grant({ tell }: Walk, locked: Way): Promise<void> {
     commandOf(thisBuild, ['acl', 'suggest', ...locked.options])
   await until(
     'the ACL is suggested',
-    answerMsMax,
+    timeoutMs,
     async () => (await suggested()).includes(`sluice ${wanted}\n`) || undefined,
   )
   await commandOf(thisBuild, [...wanted.split(' '), ...locked.options])

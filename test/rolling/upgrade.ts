@@ -26,7 +26,7 @@ export interface UpgradeWalk {
 
 type Walk = UpgradeWalk & Scene
 
-const answerMsMax = 60_000
+const timeoutMs = 60_000
 const newest = { 'metadata.version': metadataVersionMax }
 
 /** Runs the scenario, and returns the number of records. */
@@ -114,7 +114,7 @@ async function roll(
 }
 
 async function activeController({ admin }: Client, stoppedId?: number): Promise<number> {
-  return until('a controller is active', answerMsMax, async () => {
+  return until('a controller is active', timeoutMs, async () => {
     const { leaderId } = await admin.describeQuorum()
     return leaderId === stoppedId ? undefined : leaderId
   })

@@ -79,7 +79,7 @@ function longestWithoutLeader(seed: number, delayMsMean: number): number {
       open.set(incomingId, (response) => {
         arrive(() => {
           finish(() => {
-            from.answered(requestId, response)
+            from.onResponse(requestId, response)
           })
         })
       })
@@ -92,7 +92,7 @@ function longestWithoutLeader(seed: number, delayMsMean: number): number {
     },
     nextBatchId: () => ++count,
     acknowledged: () => undefined,
-    changeAnswered: () => undefined,
+    onVoterChangeResult: () => undefined,
   }
   const voters = new VoterSet(
     [1, 2, 3].map((id) => ({ ...keyOf(id), endpoints: [endpointOf(id)] })),

@@ -96,15 +96,15 @@ test('crash during a truncation: it is atomic, and durable once acknowledged', a
       await writer.append(40, 400)
       await world.pass(100)
       await writer.append(5, 400)
-      const answered = { is: false }
+      const acknowledged = { is: false }
       const cutting = writer.log.truncateTo(offset(step % 2 === 0 ? 43 : 17)).then(() => {
-        answered.is = true
+        acknowledged.is = true
       })
       await Promise.race([cutting, passOutside(world, step * 0.3)])
       world.powerOff()
       const log = await makeLog(await world.open(), 0)
       const count = await prefixOf(log, writer.batches)
-      expect(answered.is ? [step % 2 === 0 ? 43 : 17] : [43, 17, 45]).toContain(count)
+      expect(acknowledged.is ? [step % 2 === 0 ? 43 : 17] : [43, 17, 45]).toContain(count)
     })
   }
 })
@@ -114,14 +114,14 @@ test('crash during a log restart: the log is unchanged, or empty at the new star
     await inWorld(`restart ${step}`, async (world) => {
       const writer = new Writer(await makeLog(await world.open(), 0))
       await writer.append(40, 400)
-      const answered = { is: false }
+      const acknowledged = { is: false }
       const moving = writer.log.restartAt(offset(100)).then(() => {
-        answered.is = true
+        acknowledged.is = true
       })
       await Promise.race([moving, passOutside(world, step * 0.3)])
       world.powerOff()
       const log = await makeLog(await world.open(), 0)
-      if (!answered.is && log.startOffset() === 0)
+      if (!acknowledged.is && log.startOffset() === 0)
         expect(await prefixOf(log, writer.batches)).toBe(40)
       else expect([log.startOffset(), log.endOffset()]).toEqual([100, 100])
     })
@@ -168,7 +168,9 @@ test('a journal group that is torn, or whose files are not all durable, is disca
         const before = writers.map((writer) => writer.batches.length)
         const appended = writers.map(async (writer, index) => writer.append(1, sizes[index] ?? 1))
         await Promise.race([...appended, passOutside(world, 0.02 + step * 0.005)])
-        const isAnswered = writers.some((writer, index) => writer.ackedCount > (before[index] ?? 0))
+        const isAcknowledged = writers.some(
+          (writer, index) => writer.ackedCount > (before[index] ?? 0),
+        )
         world.powerOff()
         const again = await world.open()
         const counts = await Promise.all(
@@ -178,7 +180,7 @@ test('a journal group that is torn, or whose files are not all durable, is disca
         )
         const gained = counts.map((count, index) => count - (before[index] ?? 0))
         expect(new Set(gained).size).toBe(1)
-        if (isAnswered) expect(gained[0]).toBe(1)
+        if (isAcknowledged) expect(gained[0]).toBe(1)
         if (gained[0] === 0) cutCount += 1
       },
       { settings: noSettle },

@@ -8,7 +8,7 @@ export function tell(shell: Shell, all: readonly Finding[]): void {
   const findings = [...new Map(all.map((finding) => [finding.message, finding])).values()]
   const isOk = findings.every((finding) => finding.isOk)
   const lines = findings.map((finding) => `${finding.isOk ? 'ok ' : 'BAD'}  ${finding.message}`)
-  shell.answer(
+  shell.printResult(
     {
       ok: isOk,
       findings: findings.map(({ isOk: ok, check, message }) => ({ check, ok, message })),

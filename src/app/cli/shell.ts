@@ -86,14 +86,14 @@ export class Shell {
   }
 
   /** Prints the result: `json` with `--json`, otherwise `text` unless it is empty. */
-  answer(json: unknown, text: string): void {
+  printResult(json: unknown, text: string): void {
     if (this.options.json) process.stdout.write(`${JSON.stringify(json)}\n`)
     else if (text !== '') process.stdout.write(`${visible(text)}\n`)
   }
 
   /** Prints the result: `json` with `--json`, otherwise the table. */
-  async answerTable(json: unknown, table: Table): Promise<void> {
-    if (this.options.json) this.answer(json, '')
+  async printTable(json: unknown, table: Table): Promise<void> {
+    if (this.options.json) this.printResult(json, '')
     else process.stdout.write(`${await printTable(table)}\n`)
   }
 

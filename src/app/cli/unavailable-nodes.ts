@@ -20,14 +20,14 @@ const askAfterFailureMs = 2000
  */
 export async function withState<T>(shell: Shell, work: (client: Client) => Promise<T>): Promise<T> {
   return withClient(shell, async (client) => {
-    const answer = await work(client).catch(async (cause: unknown) => {
+    const result = await work(client).catch(async (cause: unknown) => {
       if (await isFailureWithoutController(client, cause))
         warnOfNoController(shell, 'leaders on failed brokers cannot fail over')
       throw cause
     })
     const { controllerId } = await client.admin.describeCluster()
     if (controllerId === undefined) warnOfNoController(shell, 'this result may be stale')
-    return answer
+    return result
   })
 }
 

@@ -62,7 +62,7 @@ export type Trouble =
 const metadataVersion = 2
 const correlationId = 0x5175
 /** Far more than the response of a cluster with a thousand brokers. */
-const answerBytesMax = 1 << 20
+const responseBytesMax = 1 << 20
 
 /** Probes the server at `address`, over TLS if `tls` is given. */
 export async function askPort(
@@ -84,8 +84,8 @@ export async function askPort(
   })
   const heard = await exchange(address, request, { timeoutMs, tls })
   if ('type' in heard) return heard
-  const answer = bodyOf(heard.bytes)
-  if (answer !== undefined) return clusterOf(answer)
+  const response = bodyOf(heard.bytes)
+  if (response !== undefined) return clusterOf(response)
   if (heard.bytes.length > 0) return recognise(heard.bytes)
   return whoSaidNothing(address, heard, { timeoutMs, tls })
 }
@@ -125,7 +125,7 @@ async function exchange(
       to.on('data', (piece) => {
         bytes = Buffer.concat([bytes, piece])
         const isDone = isForeign(bytes) || bodyOf(bytes) !== undefined
-        if (isDone || bytes.length > answerBytesMax) end({ bytes, isEnded: false })
+        if (isDone || bytes.length > responseBytesMax) end({ bytes, isEnded: false })
       })
       to.write(request)
     }
@@ -162,18 +162,19 @@ async function whoSaidNothing(address: Address, heard: Heard, how: How): Promise
     return { type: 'tls', text: 'a TLS handshake' }
   if (!heard.isEnded) return { type: 'silent', text: `no response within ${timeoutMs} ms` }
   const versions = await exchange(address, writeRequest(apiVersionsApi.key, 0), how)
-  const answer = 'bytes' in versions ? bodyOf(versions.bytes) : undefined
-  if (answer === undefined)
+  const response = 'bytes' in versions ? bodyOf(versions.bytes) : undefined
+  if (response === undefined)
     return { type: 'stranger', text: 'it closes the connection without a response' }
-  if (servesClients(answer)) return { type: 'sasl', text: 'it closes unauthenticated connections' }
+  if (servesClients(response))
+    return { type: 'sasl', text: 'it closes unauthenticated connections' }
   return { type: 'controller', text: 'it has no metadata for clients' }
 }
 
 /** Whether an ApiVersions response lists the Metadata API. */
-function servesClients(answer: Uint8Array): boolean {
+function servesClients(response: Uint8Array): boolean {
   const codec = codecOf(apiVersionsApi, apiVersionsApi.response, 0)
   try {
-    const { apiKeys } = codec.read(new WireReader(answer))
+    const { apiKeys } = codec.read(new WireReader(response))
     return apiKeys.some(({ apiKey }) => apiKey === metadataApi.key)
   } catch (cause) {
     if (!(cause instanceof MalformedBytesError)) throw cause

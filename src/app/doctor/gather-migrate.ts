@@ -79,12 +79,14 @@ async function ask(source: SourceCluster, chosen: Chosen): Promise<SourceFacts> 
   const layout = await source.layout()
   const names = [...layout.topics.keys()].filter(chosen.topics)
   const surveyed = await survey(layout, chosen, true)
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     [...layout.brokers].map(async ([id, address]) =>
       orFault(askBroker(source.link(address), id, layout)),
     ),
   )
-  const brokers = answers.flatMap((answer) => (answer instanceof TransportFault ? [] : answer))
+  const brokers = responses.flatMap((response) =>
+    response instanceof TransportFault ? [] : response,
+  )
   const sizes = new Map(brokers.flatMap((broker) => broker.sizes ?? []))
   const partitions = names.flatMap((name) => layout.topics.get(name)?.partitions ?? [])
   const rights = await askRights(layout.link)
@@ -93,8 +95,8 @@ async function ask(source: SourceCluster, chosen: Chosen): Promise<SourceFacts> 
     surveyed,
     partitions,
     brokerCount: layout.brokers.size,
-    unreached: answers.flatMap((answer) =>
-      answer instanceof TransportFault ? answer.message : [],
+    unreached: responses.flatMap((response) =>
+      response instanceof TransportFault ? response.message : [],
     ),
     bytes: brokers.every((broker) => broker.sizes !== undefined)
       ? partitions.reduce((sum, place) => sum + (sizes.get(nameOf(place)) ?? 0), 0)

@@ -86,7 +86,7 @@ async function verifyRing(
     await file.file.close()
   const groupCount = groups.length
   if (!isHoled) return { groupCount, findings: broken }
-  const name = `${directory}/${mode}-* groups ${mark.floor} to ${mark.answered}`
+  const name = `${directory}/${mode}-* groups ${mark.floor} to ${mark.acknowledged}`
   const missing: Finding = { what: 'journal', name, problem: 'acknowledged groups are missing' }
   return { groupCount, findings: [missing, ...broken] }
 }

@@ -17,7 +17,7 @@ import { isUnreachable } from './failure.ts'
 const atOnceMax = 32
 
 /** The responses from which the tree is built. */
-export interface ClusterAnswers {
+export interface ClusterResponses {
   readonly metadata: MetadataResponse
   readonly quorum: DescribeQuorumResponse
   readonly features: readonly FeatureDescription[]
@@ -74,7 +74,7 @@ export async function readLiveTree(
   return liveTree({ metadata, quorum, features, configs: new Map([...configs, ...owned]) })
 }
 
-function liveTree({ metadata, quorum, features, configs }: ClusterAnswers): MetadataNode {
+function liveTree({ metadata, quorum, features, configs }: ClusterResponses): MetadataNode {
   const { brokers, topics } = metadata
   const settings = (type: string): readonly MetadataNode[] =>
     [...configs]

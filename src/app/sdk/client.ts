@@ -187,7 +187,7 @@ function hostPorts(
       telemetry,
       callerTls: () => tls,
       callerLogin: () => login,
-      ...(options.forceGarbageCollection === true && { onAnswer: noteReceived }),
+      ...(options.forceGarbageCollection === true && { onResponse: noteReceived }),
     }),
     compressor: nativeCompressor(),
     stores: lazyStores,

@@ -190,7 +190,7 @@ class BrokerProcess {
       if (report.type === 'ready') settle(undefined)
       else if (report.type === 'refused') rejection = report
       else if (report.type === 'serving') this.whyNot = report.whyNot
-      else if (report.type === 'metrics') for (const answer of this.#scrapes) answer(report.metrics)
+      else if (report.type === 'metrics') for (const finish of this.#scrapes) finish(report.metrics)
     })
     const how = once(this.#child, 'close').then(
       ([status, signal]: readonly unknown[]) =>
@@ -215,13 +215,13 @@ class BrokerProcess {
   async metrics(): Promise<readonly Metric[]> {
     if (!this.#child.connected) return []
     return new Promise((resolve) => {
-      const answer = (metrics: readonly Metric[]): void => {
+      const finish = (metrics: readonly Metric[]): void => {
         clearTimeout(late)
-        this.#scrapes.delete(answer)
+        this.#scrapes.delete(finish)
         resolve(metrics)
       }
-      const late = setTimeout(answer, metricsMsMax, [])
-      this.#scrapes.add(answer)
+      const late = setTimeout(finish, metricsMsMax, [])
+      this.#scrapes.add(finish)
       this.tell({ type: 'metrics' })
     })
   }

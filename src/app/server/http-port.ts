@@ -58,7 +58,7 @@ export class HttpPort {
             await Promise.all([http.#started.node.metrics(), further?.metrics() ?? []])
           ).flat()
         },
-        handler: async (request, response) => http.#answer(request, response),
+        handler: async (request, response) => http.#handle(request, response),
         tls: () => http.#started && httpProtection(http.#started).tls,
       })
       return http
@@ -104,14 +104,14 @@ export class HttpPort {
     await (await this.#web)?.close()
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const started = this.#started
     if (started === undefined) {
       response.writeHead(503, { 'content-type': 'text/plain; charset=utf-8', 'retry-after': '1' })
       response.end(`not ready: ${starting}\n`)
       return
     }
-    await (await this.#webOf(started)).answer(request, response)
+    await (await this.#webOf(started)).handle(request, response)
   }
 
   async #webOf(started: SystemNode): Promise<Web> {

@@ -75,7 +75,7 @@ export function runThread(module: TopologyModule, data: ThreadData): void {
       return (view[method] as (...given: readonly never[]) => Promise<unknown>)(...args)
     },
   }
-  const answer = async ({ id, method, args }: PendingCall): Promise<void> => {
+  const handleCall = async ({ id, method, args }: PendingCall): Promise<void> => {
     try {
       tell({ id, value: await methods[method]?.(...args) })
     } catch (cause) {
@@ -83,7 +83,7 @@ export function runThread(module: TopologyModule, data: ThreadData): void {
     }
   }
   parentPort?.on('message', (call: PendingCall) => {
-    answer(call).catch(() => undefined) // `handleCall` reports every failure in its response
+    handleCall(call).catch(() => undefined) // `handleCall` reports every failure in its response
   })
 }
 

@@ -66,7 +66,7 @@ export class TestCluster {
     this.#time = time
     this.#cluster = new SimCluster<Timeline>(time.timeline, shape, {
       violate: ({ message }) => this.#defects.push(message),
-      onAnswer: () => undefined,
+      onResponse: () => undefined,
       portsOf: (node, process, simulated) => {
         const clock = { ...simulated.clock, wallMs: () => time.wallMs() }
         const ports = { ...simulated, clock, compressor: this.#compressor }

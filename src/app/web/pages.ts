@@ -6,7 +6,7 @@ import { readdir, readFile, stat } from 'node:fs/promises'
 import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { HttpError, type RouteFamily, type WebAnswer } from '../../edge/http/routes.ts'
+import { HttpError, type RouteFamily, type WebResponse } from '../../edge/http/routes.ts'
 import { type Reach } from './reach.ts'
 
 /** The source file and its bundle are at the same depth. */
@@ -29,7 +29,7 @@ export const pages: RouteFamily<Reach> = {
     {
       method: 'GET',
       path: '/',
-      answer: async () => {
+      handle: async () => {
         building ??= buildIfOld().finally(() => {
           building = undefined
         })
@@ -40,7 +40,7 @@ export const pages: RouteFamily<Reach> = {
     {
       method: 'GET',
       path: '/assets/{name}',
-      answer: async ({ params: { name = '' } }) => {
+      handle: async ({ params: { name = '' } }) => {
         if (!/^console-[\da-f]+\.(js|css)$/.test(name)) throw missing(name)
         // The file name contains a content hash.
         return {
@@ -52,7 +52,7 @@ export const pages: RouteFamily<Reach> = {
   ],
 }
 
-async function fileOf(name: string): Promise<WebAnswer> {
+async function fileOf(name: string): Promise<WebResponse> {
   const bytes = await readFile(join(folder, name)).catch(async () => Promise.reject(missing(name)))
   return { bytes, type: types[extname(name)] ?? '' }
 }

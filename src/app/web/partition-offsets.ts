@@ -56,11 +56,11 @@ export async function offsetsAt(
       const call = { api: 'list-offsets', request: { isolation, partitions } } as const
       if (outcome?.ok !== false) outcome = await reach.askBroker(leader, call, brokerMsMax)
       for (const [at, [index]] of some.entries()) {
-        const answer = outcome.ok ? outcome.value.partitions[at] : undefined
+        const result = outcome.ok ? outcome.value.partitions[at] : undefined
         if (!outcome.ok) outcomes[index] = outcome
-        else if (answer?.error !== undefined) outcomes[index] = { ok: false, ...answer.error }
-        else if (answer !== undefined)
-          outcomes[index] = { ok: true, value: answer.offset ?? answer.highWatermark }
+        else if (result?.error !== undefined) outcomes[index] = { ok: false, ...result.error }
+        else if (result !== undefined)
+          outcomes[index] = { ok: true, value: result.offset ?? result.highWatermark }
       }
     }
   })

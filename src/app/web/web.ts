@@ -15,7 +15,7 @@ import { NodeReach, Reach } from './reach.ts'
 import { Surveyor } from './survey/surveyor.ts'
 
 export interface Web {
-  readonly answer: (request: IncomingMessage, response: ServerResponse) => Promise<void>
+  readonly handle: (request: IncomingMessage, response: ServerResponse) => Promise<void>
   readonly close: () => Promise<void>
 }
 
@@ -40,7 +40,7 @@ export function openWeb(started: SystemNode, { takeKey, secretInHeap }: WebOptio
     onDenied: shared.listen.onHttpDenied,
   })
   return {
-    answer: async (request, response) => server.answer(request, response),
+    handle: async (request, response) => server.handle(request, response),
     close: async () => shared.close(),
   }
 }

@@ -4,7 +4,7 @@ import type { Takes } from '../../core/web/endpoints.ts'
 import { Badge, Head, Loaded, Section } from '../parts/basics.tsx'
 import { ChangeButton } from '../parts/change.tsx'
 import { type Column, Table } from '../parts/table.tsx'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { count, size, visible } from '../words.ts'
 
 type Acl = Takes<'POST /acls'>
@@ -43,7 +43,7 @@ export function Access(): VNode {
 }
 
 function Users(): VNode {
-  const answer = useAnswer('GET /users', {}, 5000)
+  const result = useQuery('GET /users', {}, 5000)
   const endpoint = 'PUT /users/{user}'
   const add = (
     <ChangeButton
@@ -54,8 +54,8 @@ function Users(): VNode {
     />
   )
   return (
-    <Section title="Users" aside={answer.value && add}>
-      <Loaded answer={answer}>
+    <Section title="Users" aside={result.value && add}>
+      <Loaded result={result}>
         {(rows) => (
           <Table
             label="Users"
@@ -100,7 +100,7 @@ function Users(): VNode {
 }
 
 function Rights(): VNode {
-  const answer = useAnswer('GET /acls', {}, 5000)
+  const result = useQuery('GET /acls', {}, 5000)
   const add = (
     <ChangeButton
       title="Add ACL"
@@ -126,8 +126,8 @@ function Rights(): VNode {
     />
   )
   return (
-    <Section title="ACLs" aside={answer.value && add}>
-      <Loaded answer={answer}>
+    <Section title="ACLs" aside={result.value && add}>
+      <Loaded result={result}>
         {(rows) => (
           <Table
             label="ACLs"
@@ -182,7 +182,7 @@ const rightColumns: readonly Column<Acl>[] = [
 ]
 
 function Quotas(): VNode {
-  const answer = useAnswer('GET /quotas', {}, 5000)
+  const result = useQuery('GET /quotas', {}, 5000)
   const owners = { user: 'user', clientId: 'client ID', ip: 'IP address' }
   const add = (
     <ChangeButton
@@ -202,8 +202,8 @@ function Quotas(): VNode {
     />
   )
   return (
-    <Section title="Quotas" aside={answer.value && add}>
-      <Loaded answer={answer}>
+    <Section title="Quotas" aside={result.value && add}>
+      <Loaded result={result}>
         {(all) => (
           <Table
             label="Quotas"

@@ -7,7 +7,7 @@ import { History } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { Topology } from '../parts/topology.tsx'
 import { link, recordLink } from '../place.ts'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { count, counted, duration, visible } from '../words.ts'
 import { Standing, State } from './groups.tsx'
 import { sharedColumns } from './queues.tsx'
@@ -17,8 +17,8 @@ import { Timeline } from './why.tsx'
 const stillMsMin = 12_000
 
 export function Group({ name }: { readonly name: string }): VNode {
-  const answer = useAnswer('GET /groups/{group}', { name }, 1500)
-  const known = answer.value
+  const result = useQuery('GET /groups/{group}', { name }, 1500)
+  const known = result.value
   const facts = known && [
     <State {...known} />,
     `${known.type} group`,
@@ -30,7 +30,7 @@ export function Group({ name }: { readonly name: string }): VNode {
       <Head above="Groups" title={name} facts={facts}>
         {known && <Buttons group={known} />}
       </Head>
-      <Loaded answer={answer}>
+      <Loaded result={result}>
         {(group) => (
           <>
             {group.standstill && (

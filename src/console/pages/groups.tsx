@@ -7,12 +7,12 @@ import { Sparkline } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { NoneYet, Unheard } from '../parts/unheard.tsx'
 import { link, recordLink } from '../place.ts'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { count, counted, sum } from '../words.ts'
 
 export function Groups(): VNode {
-  const answer = useAnswer('GET /groups')
-  const all = answer.value
+  const result = useQuery('GET /groups')
+  const all = result.value
   const facts = all && [
     counted(all.length, 'group'),
     `${counted(sum(all.map(({ lag }) => lag)), 'record')} behind`,
@@ -24,7 +24,7 @@ export function Groups(): VNode {
       <div class="toolbar">
         <Finder label="Find a group by name or topic" />
       </div>
-      <Loaded answer={answer}>
+      <Loaded result={result}>
         {(rows) => (
           <GroupTable
             rows={rows

@@ -6,16 +6,16 @@ import { History } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { Unheard } from '../parts/unheard.tsx'
 import { link } from '../place.ts'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { count, counted, size, sum } from '../words.ts'
 import { GroupTable, Standing } from './groups.tsx'
 
 const shownCountMax = 5
 
 export function Overview(): VNode {
-  const doctor = useAnswer('GET /doctor', {}, 4000)
-  const brokers = useAnswer('GET /brokers')
-  const groups = useAnswer('GET /groups')
+  const doctor = useQuery('GET /doctor', {}, 4000)
+  const brokers = useQuery('GET /brokers')
+  const groups = useQuery('GET /groups')
   const behind =
     groups.value
       ?.filter(({ lag, standstill }) => lag > 0 || standstill !== null)
@@ -31,7 +31,7 @@ export function Overview(): VNode {
     <>
       <Head title="Overview" facts={facts} />
       <section aria-label="Health" class="notes">
-        <Loaded answer={doctor}>
+        <Loaded result={doctor}>
           {({ findings }) =>
             findings
               .filter(({ ok }) => !ok)
@@ -53,7 +53,7 @@ export function Overview(): VNode {
       </section>
       <History of={{}} />
       <Section title="Brokers">
-        <Loaded answer={brokers}>
+        <Loaded result={brokers}>
           {(rows) => (
             <Table
               label="Brokers"

@@ -10,7 +10,7 @@ import { type Column, Table } from '../parts/table.tsx'
 import { NoneYet, Unheard } from '../parts/unheard.tsx'
 import { link } from '../place.ts'
 import { Glimpse } from '../records/record-detail.tsx'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { count, counted, duration, time, visible } from '../words.ts'
 
 /** The columns for a share group, or for one partition of it. */
@@ -52,7 +52,7 @@ export function Queues({ name }: { readonly name: string | undefined }): VNode {
 }
 
 function AllQueues(): VNode {
-  const [later, topics] = [useAnswer('GET /queues'), useAnswer('GET /topics')]
+  const [later, topics] = [useQuery('GET /queues'), useQuery('GET /topics')]
   const named = (name: string): VNode => (
     <a class="name" href={link(['queues', name])}>
       {name}
@@ -66,7 +66,7 @@ function AllQueues(): VNode {
         <Workers />
       </Section>
       <Section title="Scheduled records">
-        <Loaded answer={later}>
+        <Loaded result={later}>
           {(rows) => (
             <Table
               label="Scheduled records"
@@ -87,7 +87,7 @@ function AllQueues(): VNode {
         </Loaded>
       </Section>
       <Section title="Dead-letter topics">
-        <Loaded answer={topics}>
+        <Loaded result={topics}>
           {(rows) => (
             <Table
               label="Dead-letter topics"
@@ -107,7 +107,7 @@ function AllQueues(): VNode {
 
 function Workers(): VNode {
   return (
-    <Loaded answer={useAnswer('GET /groups')}>
+    <Loaded result={useQuery('GET /groups')}>
       {(groups) => (
         <Table
           label="Share groups"
@@ -141,9 +141,9 @@ function Workers(): VNode {
 }
 
 export function Queue({ name }: { readonly name: string }): VNode {
-  const answer = useAnswer('GET /topics/{topic}/queue', { name }, 0)
+  const result = useQuery('GET /topics/{topic}/queue', { name }, 0)
   return (
-    <Loaded answer={answer}>
+    <Loaded result={result}>
       {({ waiting, dead }) => (
         <>
           {dead.count > 0 && <Dead name={name} dead={dead} />}

@@ -5,7 +5,7 @@ import type { QuorumView } from '../../core/web/views.ts'
 import { node } from '../api.ts'
 import { Badge, Head, Loaded, Note, Section } from '../parts/basics.tsx'
 import { Table } from '../parts/table.tsx'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { count, counted, duration, visible } from '../words.ts'
 import { Timeline } from './why.tsx'
 
@@ -14,8 +14,8 @@ const lateMs = 3000
 const childCountMax = 200
 
 export function Quorum(): VNode {
-  const answer = useAnswer('GET /quorum')
-  const known = answer.value
+  const result = useQuery('GET /quorum')
+  const known = result.value
   const { roles = [], brokerHosts = [], nodeId } = node.value ?? {}
   const facts = known && [
     `epoch ${count(known.epoch)}`,
@@ -28,7 +28,7 @@ export function Quorum(): VNode {
   return (
     <>
       <Head title="Quorum" facts={facts} />
-      <Loaded answer={answer}>{(quorum) => <Replicas quorum={quorum} />}</Loaded>
+      <Loaded result={result}>{(quorum) => <Replicas quorum={quorum} />}</Loaded>
       {roles.includes('broker') ? (
         <div class="beside">
           <Section title="Elections">
@@ -123,10 +123,10 @@ function Replicas({
 
 /** One node of the metadata tree. Its children are fetched when they are expanded. */
 function Branch({ path }: { readonly path: string }): VNode {
-  const answer = useAnswer('GET /metadata', { asked: { path } }, 0)
+  const result = useQuery('GET /metadata', { asked: { path } }, 0)
   const shownCount = useSignal(childCountMax)
   return (
-    <Loaded answer={answer}>
+    <Loaded result={result}>
       {({ value, children }) => (
         <>
           {children.length === 0 && Object.keys(value ?? {}).length === 0 && (

@@ -3,18 +3,18 @@ import type { VNode } from 'preact'
 import { Head, Loaded, Named, Section } from '../parts/basics.tsx'
 import { Topology } from '../parts/topology.tsx'
 import { NoneYet, Unheard } from '../parts/unheard.tsx'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { counted } from '../words.ts'
 import { Members } from './group.tsx'
 import { State } from './groups.tsx'
 
 export function Streams(): VNode {
-  const answer = useAnswer('GET /streams')
+  const result = useQuery('GET /streams')
   return (
     <>
-      <Head title="Streams" facts={answer.value && [counted(answer.value.length, 'application')]} />
+      <Head title="Streams" facts={result.value && [counted(result.value.length, 'application')]} />
       <Unheard />
-      <Loaded answer={answer}>
+      <Loaded result={result}>
         {(applications) =>
           applications.length === 0 ? (
             <p class="empty">

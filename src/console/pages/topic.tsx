@@ -9,7 +9,7 @@ import { History } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { link } from '../place.ts'
 import { RecordsTab } from '../records/records.tsx'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { count, counted, duration, rate, size } from '../words.ts'
 import { Queue } from './queues.tsx'
 import { Readers } from './topics.tsx'
@@ -30,8 +30,8 @@ export function Topic({
   readonly name: string
   readonly tab: string | undefined
 }): VNode {
-  const answer = useAnswer('GET /topics/{topic}', { name })
-  const topic = answer.value
+  const result = useQuery('GET /topics/{topic}', { name })
+  const topic = result.value
   const shown = Object.entries(tabs).filter(
     ([key]) => !['records', 'queue'].includes(key) || node.value?.showsRecords === true,
   )
@@ -51,7 +51,7 @@ export function Topic({
       <Head above="Topics" title={name} facts={facts}>
         {topic?.isInternal === false && <Buttons name={name} />}
       </Head>
-      <Loaded answer={answer}>
+      <Loaded result={result}>
         {(known) => (
           <>
             <nav class="tabs" aria-label="Topic sections">
@@ -222,13 +222,13 @@ const sources: Readonly<Record<string, string>> = {
 }
 
 function Settings({ name }: { readonly name: string }): VNode {
-  const answer = useAnswer('GET /topics/{topic}/config', { name })
+  const result = useQuery('GET /topics/{topic}/config', { name })
   return (
     <>
       <div class="toolbar">
         <Finder label="Find a setting" />
       </div>
-      <Loaded answer={answer}>
+      <Loaded result={result}>
         {(rows) => (
           <Table
             label="Settings"

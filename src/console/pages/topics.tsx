@@ -6,13 +6,13 @@ import { ChangeButton, numberField, pairsIn } from '../parts/change.tsx'
 import { Sparkline } from '../parts/charts.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { link, place } from '../place.ts'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { count, counted, rate, short, size, sum } from '../words.ts'
 
 export function Topics(): VNode {
   const internal = place.value.query['internal'] === 'on'
-  const answer = useAnswer('GET /topics', { asked: { internal } })
-  const all = answer.value
+  const result = useQuery('GET /topics', { asked: { internal } })
+  const all = result.value
   const facts = all && [
     counted(all.length, 'topic'),
     counted(sum(all.map(({ partitions }) => partitions)), 'partition'),
@@ -45,7 +45,7 @@ export function Topics(): VNode {
         <Finder label="Find a topic" />
         <Toggle name="internal" label="Internal topics" />
       </div>
-      <Loaded answer={answer}>
+      <Loaded result={result}>
         {(rows) => (
           <Table
             label="Topics"

@@ -5,12 +5,12 @@ import { Badge, Finder, Head, isFound, Loaded, Note } from '../parts/basics.tsx'
 import { ChangeButton } from '../parts/change.tsx'
 import { type Column, Table } from '../parts/table.tsx'
 import { link } from '../place.ts'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { count, counted, duration, visible } from '../words.ts'
 
 export function Transactions(): VNode {
-  const answer = useAnswer('GET /transactions')
-  const { value: all, unheardBrokers = [] } = answer
+  const result = useQuery('GET /transactions')
+  const { value: all, unheardBrokers = [] } = result
   const hangingCount = all?.filter(({ isHanging }) => isHanging).length ?? 0
   const facts = all && [
     `${count(all.filter(({ state }) => state === 'ongoing').length)} open`,
@@ -33,7 +33,7 @@ export function Transactions(): VNode {
       <div class="toolbar">
         <Finder label="Find a transactional ID" />
       </div>
-      <Loaded answer={answer}>
+      <Loaded result={result}>
         {(rows) => (
           <Table
             label="Transactions"

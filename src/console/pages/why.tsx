@@ -5,7 +5,7 @@ import type { Takes } from '../../core/web/endpoints.ts'
 import type { EventView } from '../../core/web/views.ts'
 import { Finder, Head, isFound, Loaded, Note, Sentence } from '../parts/basics.tsx'
 import { link, place } from '../place.ts'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { clock, time, visible } from '../words.ts'
 
 type Subject = Takes<'GET /why'>
@@ -33,10 +33,10 @@ export function Why(): VNode {
 }
 
 export function Timeline({ of }: { readonly of: Subject }): VNode {
-  const answer = useAnswer('GET /why', { asked: of }, 10_000)
+  const result = useQuery('GET /why', { asked: of }, 10_000)
   const shownCount = useSignal(30)
   return (
-    <Loaded answer={answer}>
+    <Loaded result={result}>
       {({ events, leftOut }) => {
         const found = events.filter(({ what, why, type, name }) =>
           isFound(what, why ?? '', `${type} ${name}`),

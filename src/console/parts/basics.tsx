@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals'
 import type { ComponentChildren, VNode } from 'preact'
 import { useEffect } from 'preact/hooks'
 import { adjust, link, place } from '../place.ts'
-import type { Answer } from '../use-answer.ts'
+import type { QueryResult } from '../use-answer.ts'
 import { clock, visible } from '../words.ts'
 
 export type Tone = 'good' | 'warn' | 'bad' | 'plain'
@@ -62,13 +62,13 @@ export function Section({
 
 /** Renders a query's value once it has loaded, with a note if the latest request failed. */
 export function Loaded<T>({
-  answer,
+  result,
   children,
 }: {
-  readonly answer: Answer<T>
+  readonly result: QueryResult<T>
   readonly children: (value: T) => ComponentChildren
 }): VNode {
-  const { value, error, atMs } = answer
+  const { value, error, atMs } = result
   return (
     <>
       {error !== undefined && (

@@ -4,7 +4,7 @@ import type { VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import UPlot from 'uplot'
 import type { HistoryView } from '../../core/web/views.ts'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { clock, count, short } from '../words.ts'
 import { Choice, Loaded, Section } from './basics.tsx'
 
@@ -25,7 +25,7 @@ export function History({
 }: {
   readonly of: { readonly topic?: string; readonly group?: string }
 }): VNode {
-  const answer = useAnswer('GET /history', { asked: { ...of, range: range.value } }, 3000)
+  const result = useQuery('GET /history', { asked: { ...of, range: range.value } }, 3000)
   const options = { recent: '15 minutes', day: 'Day' }
   const aside = (
     <Choice
@@ -37,7 +37,7 @@ export function History({
   )
   return (
     <Section title="History" aside={aside}>
-      <Loaded answer={answer}>
+      <Loaded result={result}>
         {(history) => (
           <div class="charts">
             {(['rate', 'lag'] as const).map(

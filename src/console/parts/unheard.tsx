@@ -1,10 +1,10 @@
 /** Notes for pages that list groups, shown when the status poll lacks the groups of unresponsive brokers. */
 import type { ComponentChildren, VNode } from 'preact'
-import { useAnswer } from '../use-answer.ts'
+import { useQuery } from '../use-answer.ts'
 import { Note } from './basics.tsx'
 
 function useUnheardBrokers(): readonly number[] {
-  return useAnswer('GET /node').value?.unheardBrokers ?? []
+  return useQuery('GET /node').value?.unheardBrokers ?? []
 }
 
 /** Names the unresponsive brokers. Renders nothing if there are none. */

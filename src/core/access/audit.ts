@@ -23,7 +23,7 @@ export interface AuditEvent {
 }
 
 /** A request with its outcome and its caller. */
-export interface AnsweredRequest<A extends ApiName = ApiName> {
+export interface CompletedRequest<A extends ApiName = ApiName> {
   readonly api: A
   readonly request: Apis[A]['request']
   readonly outcome: Outcome<Apis[A]['response']>
@@ -39,19 +39,19 @@ const authorizationErrors: ReadonlySet<ErrorCode> = new Set([
   'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
 ])
 
-type Caller = Pick<AnsweredRequest, 'principal' | 'peer'>
+type Caller = Pick<CompletedRequest, 'principal' | 'peer'>
 
 /** Returns the audit events of a request. `authorizer` is undefined if authorization is disabled. */
 export function auditEvents<A extends ApiName>(
-  answered: AnsweredRequest<A>,
+  completed: CompletedRequest<A>,
   authorizer: Authorizer | undefined,
 ): readonly AuditEvent[] {
-  const { api, request, outcome, nameOf } = answered
+  const { api, request, outcome, nameOf } = completed
   if (!outcome.ok) return authorizationErrors.has(outcome.code) ? [deniedEvent(outcome)] : []
   const deeds = deedsOf(api, { request, response: outcome.value, nameOf })
   return [
     ...deniedItemEvents(outcome.value),
-    ...deeds.map((deed) => allowed(deed, answered, authorizer)),
+    ...deeds.map((deed) => allowed(deed, completed, authorizer)),
   ]
 }
 
@@ -67,9 +67,9 @@ export function topicMade(
 }
 
 /** Returns an event for each item in the response's arrays that has an authorization error. */
-function deniedItemEvents(answer: object): readonly AuditEvent[] {
+function deniedItemEvents(response: object): readonly AuditEvent[] {
   const events: AuditEvent[] = []
-  for (const list of Object.values(answer) as readonly unknown[]) {
+  for (const list of Object.values(response) as readonly unknown[]) {
     if (!Array.isArray(list)) continue
     for (const { error } of list as readonly { readonly error?: ItemError }[])
       if (error !== undefined && authorizationErrors.has(error.code))

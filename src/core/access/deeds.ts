@@ -19,13 +19,13 @@ export interface Deed {
 }
 
 /** A request whose response has no top-level error. */
-interface Answered<A extends ApiName> {
+interface SuccessfulRequest<A extends ApiName> {
   readonly request: Apis[A]['request']
   readonly response: Apis[A]['response']
   readonly nameOf: (topicId: TopicId) => string | undefined
 }
 
-type DeedsOf<A extends ApiName> = (answered: Answered<A>) => readonly Deed[]
+type DeedsOf<A extends ApiName> = (completed: SuccessfulRequest<A>) => readonly Deed[]
 
 interface Item {
   readonly error?: ItemError
@@ -51,8 +51,8 @@ function onGroup(operation: AskedOperation, name: string, detail?: string): Deed
 }
 
 /** Returns the request items that succeeded. `results` is in the same order as the items. */
-function done<T>(asked: readonly T[], answers: readonly Item[]): readonly T[] {
-  return asked.slice(0, answers.length).filter((_, index) => answers[index]?.error === undefined)
+function done<T>(asked: readonly T[], results: readonly Item[]): readonly T[] {
+  return asked.slice(0, results.length).filter((_, index) => results[index]?.error === undefined)
 }
 
 interface MovedOffset {
@@ -71,7 +71,9 @@ function onOffsets(
   {
     request,
     nameOf,
-  }: Pick<Answered<ApiName>, 'nameOf'> & { readonly request: { readonly groupId: string } },
+  }: Pick<SuccessfulRequest<ApiName>, 'nameOf'> & {
+    readonly request: { readonly groupId: string }
+  },
 ): readonly Deed[] {
   const words = moved.map(({ topicId, partition, offset }) => {
     const to = offset === undefined ? 'removed' : `to ${offset}`
@@ -112,24 +114,28 @@ const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
       .map(({ instanceId = '' }) => onGroup('read', request.groupId, `${instanceId} removed`)),
   // An offset reset is a commit by a non-member. Kafka consumers with manually assigned partitions send the same
   // request.
-  'commit-offsets': (answered) => {
-    const { member, transaction, partitions } = answered.request
+  'commit-offsets': (completed) => {
+    const { member, transaction, partitions } = completed.request
     if (member !== undefined || transaction !== undefined) return []
-    return onOffsets('read', done(partitions, answered.response.partitions), answered)
+    return onOffsets('read', done(partitions, completed.response.partitions), completed)
   },
-  'delete-offsets': (answered) =>
-    onOffsets('delete', done(answered.request.partitions, answered.response.partitions), answered),
+  'delete-offsets': (completed) =>
+    onOffsets(
+      'delete',
+      done(completed.request.partitions, completed.response.partitions),
+      completed,
+    ),
   'delete-groups': ({ request, response }) =>
     done(request.groupIds, response.groups).map((name) => onGroup('delete', name)),
 
   'share-group-heartbeat': everyday,
   'share-fetch': everyday,
-  'alter-share-offsets': (answered) => {
-    const moved = done(answered.request.partitions, answered.response.partitions).map(
+  'alter-share-offsets': (completed) => {
+    const moved = done(completed.request.partitions, completed.response.partitions).map(
       ({ startOffset: offset, ...place }) => ({ ...place, offset }),
     )
     const isSet = moved.some(({ offset }) => offset !== undefined)
-    return onOffsets(isSet ? 'read' : 'delete', moved, answered)
+    return onOffsets(isSet ? 'read' : 'delete', moved, completed)
   },
   'claim-share-state': amongNodes,
   'save-share-state': amongNodes,
@@ -259,9 +265,12 @@ const deeds: { readonly [A in ChangingApi]: DeedsOf<A> } = {
   'allocate-producer-ids': amongNodes,
 }
 
-export function deedsOf<A extends ApiName>(api: A, answered: Answered<A>): readonly Deed[] {
+export function deedsOf<A extends ApiName>(
+  api: A,
+  completed: SuccessfulRequest<A>,
+): readonly Deed[] {
   const rows: { readonly [B in ApiName]?: DeedsOf<B> } = deeds
-  return rows[api]?.(answered) ?? []
+  return rows[api]?.(completed) ?? []
 }
 
 /** Formats an ACL, such as `User:ann allow read topic orders`. */

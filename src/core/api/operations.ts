@@ -8,7 +8,7 @@ import { type ApiName, type Apis } from './apis.ts'
 import { schemaOperations } from './schemas.ts'
 
 /** The role of the node that handles an operation. */
-export type Answerer = BrokerRole | ControllerRole
+export type HandlerRole = BrokerRole | ControllerRole
 
 type BrokerRole =
   | 'partition-leader'
@@ -36,7 +36,7 @@ export type ServiceName =
 export interface Operation<A extends ApiName = ApiName> {
   readonly service: ServiceName
   /** A function if the role depends on the request. */
-  readonly answeredBy: Answerer | ((request: Apis[A]['request']) => BrokerRole)
+  readonly answeredBy: HandlerRole | ((request: Apis[A]['request']) => BrokerRole)
   /**
    * Clients may send the request to any broker, which forwards it to the controller. Other controller operations are
    * served only on controller listeners.
@@ -235,20 +235,20 @@ type ApisWith<Columns> = {
 }[ApiName]
 
 /** Operations that one of these roles handles. */
-export type AnsweredBy<Role extends Answerer> = ApisWith<{ readonly answeredBy: Role }>
+export type HandledBy<Role extends HandlerRole> = ApisWith<{ readonly handledBy: Role }>
 
 /** Operations that are not read-only. */
 export type ChangingApi = Exclude<ApiName, ApisWith<{ readonly isRead: true }>>
 
 /** Operations that brokers handle without forwarding them to a controller. */
-export type BrokerApi = Exclude<ApiName, AnsweredBy<ControllerRole>>
+export type BrokerApi = Exclude<ApiName, HandledBy<ControllerRole>>
 
 /**
  * Operations that are not routed to a partition leader: any broker handles or forwards them, or a coordinator handles
  * them.
  */
 export type AnyBrokerApi =
-  | Exclude<BrokerApi, AnsweredBy<'partition-leader'>>
+  | Exclude<BrokerApi, HandledBy<'partition-leader'>>
   | ApisWith<{ readonly viaBrokers: true }>
 
 export const apiNames = Object.keys(operations) as readonly ApiName[]
@@ -258,16 +258,16 @@ export function operationOf<A extends ApiName>(api: A): Operation<A> {
 }
 
 /** Returns the operations that one of these controller roles handles. */
-export function apisAnsweredBy<Role extends ControllerRole>(
+export function apisHandledBy<Role extends ControllerRole>(
   ...roles: readonly Role[]
-): readonly AnsweredBy<Role>[] {
-  const isTheirs = (api: ApiName): api is AnsweredBy<Role> =>
+): readonly HandledBy<Role>[] {
+  const isTheirs = (api: ApiName): api is HandledBy<Role> =>
     roles.some((role) => role === operations[api].answeredBy)
   return apiNames.filter(isTheirs)
 }
 
 /** Returns the operations that broker listeners serve: those that brokers handle or forward. */
 export function apisOfBrokers(): readonly ApiName[] {
-  const others = new Set<ApiName>(apisAnsweredBy('active-controller', 'quorum-leader', 'voter'))
+  const others = new Set<ApiName>(apisHandledBy('active-controller', 'quorum-leader', 'voter'))
   return apiNames.filter((api) => !others.has(api) || operationOf(api).viaBrokers === true)
 }

@@ -47,15 +47,15 @@ export class MetadataCache {
    * Applies the parts of a response that are not older than the cached data. Returns false, and changes nothing, if the
    * response is from another cluster.
    */
-  learn(answer: MetadataResponse): boolean {
-    if (this.#clusterId !== undefined && this.#clusterId !== answer.clusterId) return false
-    this.#clusterId = answer.clusterId
-    const at = answer.metadataOffset
+  learn(response: MetadataResponse): boolean {
+    if (this.#clusterId !== undefined && this.#clusterId !== response.clusterId) return false
+    this.#clusterId = response.clusterId
+    const at = response.metadataOffset
     if (at >= this.#brokers.at) {
-      this.#brokers = { at, value: answer.brokers }
-      this.#controllerId = answer.controllerId
+      this.#brokers = { at, value: response.brokers }
+      this.#controllerId = response.controllerId
     }
-    for (const topic of answer.topics) {
+    for (const topic of response.topics) {
       if (at < (this.#topics.get(topic.name)?.at ?? -1)) continue
       const partitions = topic.partitions.toSorted((a, b) => a.partition - b.partition)
       this.#topics.set(topic.name, { at, value: { ...topic, partitions } })

@@ -6,7 +6,7 @@
  */
 import { type BrokerEpoch, type ClusterId, type NodeId } from '../../base/id.ts'
 import { type Apis } from '../api/apis.ts'
-import { type AnsweredBy } from '../api/operations.ts'
+import { type HandledBy } from '../api/operations.ts'
 import { type ConfigViewer } from '../config/effective-config.ts'
 import { applyRecords, type LogPosition } from '../metadata/delta/apply.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
@@ -34,7 +34,7 @@ import { decideCreateTopics } from './topics/create.ts'
 import { decideTakeOverSchemas } from './topics/take-over-schemas.ts'
 
 /** The APIs that the active controller serves. */
-export type ControllerApi = AnsweredBy<'active-controller'>
+export type ControllerApi = HandledBy<'active-controller'>
 
 type DecisionFacts = SoftFacts & { readonly clusterId: ClusterId }
 

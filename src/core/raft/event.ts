@@ -31,7 +31,7 @@ export interface FetchedRun {
 }
 
 /** A fetch response without its record bytes. */
-export type FetchAnswer = Omit<api.QuorumFetchResponse, 'records'> & {
+export type QuorumFetchResult = Omit<api.QuorumFetchResponse, 'records'> & {
   /** Absent if the response has no batches. */
   readonly run?: FetchedRun
 }
@@ -44,7 +44,7 @@ export interface LoadedSnapshot {
 }
 
 /** A FetchSnapshot response without its bytes, which the driver accumulates. */
-export type SnapshotAnswer = Pick<api.FetchSnapshotResponse, 'error' | 'leader'> & {
+export type FetchSnapshotResult = Pick<api.FetchSnapshotResponse, 'error' | 'leader'> & {
   /** How many bytes of the snapshot the driver has so far. */
   readonly position: number
   /** Set after the last chunk, once the snapshot is verified and durable. */
@@ -56,8 +56,8 @@ export type RaftResponse =
   | ({ readonly api: 'vote' } & api.VoteResponse)
   | ({ readonly api: 'begin-quorum-epoch' } & api.BeginQuorumEpochResponse)
   | ({ readonly api: 'end-quorum-epoch' } & api.EndQuorumEpochResponse)
-  | ({ readonly api: 'quorum-fetch' } & FetchAnswer)
-  | ({ readonly api: 'fetch-snapshot' } & SnapshotAnswer)
+  | ({ readonly api: 'quorum-fetch' } & QuorumFetchResult)
+  | ({ readonly api: 'fetch-snapshot' } & FetchSnapshotResult)
 
 export type RaftEvent =
   /** Time has passed. Must be delivered whenever `nextDeadlineMs` is reached. */

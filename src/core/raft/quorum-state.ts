@@ -27,10 +27,10 @@ import { type FetchedRun, type LoadedSnapshot, type RaftRequest } from './event.
 import { Patience, type RaftTimes } from './patience.ts'
 import {
   nothingReady,
-  type ChangeAnswer,
+  type VoterChangeResponse,
   type Destination,
   type LogOperation,
-  type RaftAnswer,
+  type OutboundResponse,
   type RaftSend,
   type Ready,
 } from './ready.ts'
@@ -70,9 +70,9 @@ export class QuorumState {
   #nextWrite = 1
   #nextRequest = 1
   #log: LogOperation[] = []
-  #answers: RaftAnswer[] = []
+  #responses: OutboundResponse[] = []
   #sends: RaftSend[] = []
-  #changeAnswers: ChangeAnswer[] = []
+  #changeResponses: VoterChangeResponse[] = []
   #mustSave = false
   #hasCommitted = false
 
@@ -248,7 +248,7 @@ export class QuorumState {
   }
 
   /** The current epoch and leader, which every response includes. */
-  leaderAnswer(): QuorumLeader {
+  currentLeader(): QuorumLeader {
     const leader = this.#leader
     const endpoint = leader?.endpoint
     return {
@@ -430,34 +430,37 @@ export class QuorumState {
     return requestId
   }
 
-  answer(answer: RaftAnswer): void {
-    this.#answers.push(answer)
+  respond(response: OutboundResponse): void {
+    this.#responses.push(response)
   }
 
   /** Queues the response to a voter change request. */
-  answerChange(requestId: number, outcome: ChangeAnswer['outcome']): void {
-    this.#changeAnswers.push({ requestId, outcome })
+  respondToChange(requestId: number, outcome: VoterChangeResponse['outcome']): void {
+    this.#changeResponses.push({ requestId, outcome })
   }
 
   /** Returns and clears the effects accumulated since the last call. */
   takeReady(): Ready {
     const { save, committed } = { save: this.#mustSave, committed: this.#hasCommitted }
     const isIdle =
-      this.#log.length + this.#answers.length + this.#sends.length + this.#changeAnswers.length ===
+      this.#log.length +
+        this.#responses.length +
+        this.#sends.length +
+        this.#changeResponses.length ===
       0
     if (isIdle && !save && !committed) return nothingReady
     const ready: Ready = {
       ...(save && { save: this.#election }),
       log: this.#log,
-      answers: this.#answers,
+      responses: this.#responses,
       sends: this.#sends,
-      changeAnswers: this.#changeAnswers,
+      changeResponses: this.#changeResponses,
       ...(committed && { highWatermark: this.#highWatermark }),
     }
     this.#log = []
-    this.#answers = []
+    this.#responses = []
     this.#sends = []
-    this.#changeAnswers = []
+    this.#changeResponses = []
     this.#mustSave = false
     this.#hasCommitted = false
     return ready

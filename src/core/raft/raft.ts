@@ -13,7 +13,7 @@ import { type RaftEvent } from './event.ts'
 import { QuorumState } from './quorum-state.ts'
 import { type RaftStart } from './raft-start.ts'
 import { type Ready } from './ready.ts'
-import { answerRequest } from './requests.ts'
+import { handleRequest } from './requests.ts'
 import { Candidate } from './roles/candidate.ts'
 import { Follower } from './roles/follower.ts'
 import { Leader } from './roles/leader.ts'
@@ -58,7 +58,7 @@ export class Raft {
   /** Processes one event, and returns the effects to perform. */
   step(event: RaftEvent, nowMs: number): Ready {
     if (!this.#state.isHalted()) this.#dispatch(event, nowMs)
-    else if (event.type === 'request') answerRequest(this.#state, this.#role, event, nowMs)
+    else if (event.type === 'request') handleRequest(this.#state, this.#role, event, nowMs)
     else if (event.type === 'change-voters') this.#refuseChange(event.requestId)
     this.#enter(this.#role.act(nowMs), nowMs)
     return this.#state.takeReady()
@@ -72,7 +72,7 @@ export class Raft {
   status(): RaftStatus {
     return {
       role: this.#role.name,
-      leader: this.#state.leaderAnswer(),
+      leader: this.#state.currentLeader(),
       isVoter: this.#state.isVoter(),
       voterCount: this.#state.voters().voters.length,
       logEndOffset: this.#state.logEnd(),
@@ -149,14 +149,14 @@ export class Raft {
       case 'tick':
         return
       case 'request':
-        this.#enter(answerRequest(this.#state, this.#role, event, nowMs), nowMs)
+        this.#enter(handleRequest(this.#state, this.#role, event, nowMs), nowMs)
         return
       case 'response':
         this.#hear(event.response.leader, nowMs)
-        this.#enter(this.#role.answered(event.requestId, event.response, nowMs), nowMs)
+        this.#enter(this.#role.onResponse(event.requestId, event.response, nowMs), nowMs)
         return
       case 'no-answer':
-        this.#enter(this.#role.unanswered(event.requestId, event.isRejected, nowMs), nowMs)
+        this.#enter(this.#role.onNoResponse(event.requestId, event.isRejected, nowMs), nowMs)
         return
       case 'propose':
         if (this.leads(event.epoch)) this.#state.appendProposal(event.recordCount)
@@ -190,7 +190,7 @@ export class Raft {
 
   #refuseChange(requestId: number): void {
     const message = 'Only the leader of the quorum can change its voters.'
-    this.#state.answerChange(requestId, reject('NOT_CONTROLLER', message))
+    this.#state.respondToChange(requestId, reject('NOT_CONTROLLER', message))
   }
 
   /** Every response carries its sender's view of the current epoch and leader. */

@@ -64,7 +64,7 @@ export type LogOperation =
     }
 
 /** A response to send to another node. */
-export type RaftAnswer =
+export type OutboundResponse =
   | ({ readonly api: 'vote'; readonly requestId: number } & api.VoteResponse)
   | ({
       readonly api: 'begin-quorum-epoch'
@@ -90,7 +90,7 @@ export type RaftAnswer =
 export type SnapshotPiece = Pick<api.FetchSnapshotRequest, 'snapshot' | 'position' | 'bytesMax'>
 
 /** The response to an operator's request to add or remove a voter. */
-export interface ChangeAnswer {
+export interface VoterChangeResponse {
   readonly requestId: number
   readonly outcome: Outcome<api.ChangeVotersResponse>
 }
@@ -111,14 +111,14 @@ export interface RaftSend {
 export interface Ready {
   readonly save?: ElectionState
   readonly log: readonly LogOperation[]
-  readonly answers: readonly RaftAnswer[]
+  readonly responses: readonly OutboundResponse[]
   readonly sends: readonly RaftSend[]
-  readonly changeAnswers: readonly ChangeAnswer[]
+  readonly changeResponses: readonly VoterChangeResponse[]
   /** Set if the high watermark has advanced. */
   readonly highWatermark?: Offset
 }
 
-export const nothingReady: Ready = { log: [], answers: [], sends: [], changeAnswers: [] }
+export const nothingReady: Ready = { log: [], responses: [], sends: [], changeResponses: [] }
 
 /** Concatenates the effects of two steps. The later election state and high watermark replace the earlier ones. */
 export function mergeReady(earlier: Ready, later: Ready): Ready {
@@ -127,9 +127,9 @@ export function mergeReady(earlier: Ready, later: Ready): Ready {
   return {
     ...(save && { save }),
     log: [...earlier.log, ...later.log],
-    answers: [...earlier.answers, ...later.answers],
+    responses: [...earlier.responses, ...later.responses],
     sends: [...earlier.sends, ...later.sends],
-    changeAnswers: [...earlier.changeAnswers, ...later.changeAnswers],
+    changeResponses: [...earlier.changeResponses, ...later.changeResponses],
     ...(highWatermark !== undefined && { highWatermark }),
   }
 }

@@ -22,7 +22,7 @@ interface IncomingRequest<R> {
 }
 
 /** Responds to a request, and returns the role transition that it causes, if any. */
-export function answerRequest(
+export function handleRequest(
   state: QuorumState,
   role: Role,
   incoming: IncomingRequest<RaftRequest>,
@@ -64,13 +64,13 @@ function respondWithError(
   error: ErrorCode,
 ): void {
   const { requestId, request } = incoming
-  const leader = state.leaderAnswer()
+  const leader = state.currentLeader()
   switch (request.api) {
     case 'vote':
-      state.answer({ api: 'vote', requestId, error, leader, isGranted: false })
+      state.respond({ api: 'vote', requestId, error, leader, isGranted: false })
       return
     case 'quorum-fetch':
-      state.answer({
+      state.respond({
         api: 'quorum-fetch',
         requestId,
         error,
@@ -80,7 +80,7 @@ function respondWithError(
       })
       return
     default:
-      state.answer({ api: request.api, requestId, error, leader })
+      state.respond({ api: request.api, requestId, error, leader })
   }
 }
 
@@ -121,7 +121,7 @@ function vote(
   }
   if (request.isPreVote && !isUpToDate && role instanceof Prospective)
     role.askAgain(request.candidate)
-  state.answer({ api: 'vote', requestId, leader: state.leaderAnswer(), isGranted })
+  state.respond({ api: 'vote', requestId, leader: state.currentLeader(), isGranted })
   return next
 }
 
@@ -163,8 +163,12 @@ function beginEpoch(
     state.followLeader(leader)
     role.hurry(nowMs)
   }
-  const answered = { epoch: state.epoch(), leaderId, ...(endpoint && { leaderEndpoint: endpoint }) }
-  state.answer({ api: 'begin-quorum-epoch', requestId, leader: answered })
+  const currentLeader = {
+    epoch: state.epoch(),
+    leaderId,
+    ...(endpoint && { leaderEndpoint: endpoint }),
+  }
+  state.respond({ api: 'begin-quorum-epoch', requestId, leader: currentLeader })
   return isFollowing ? undefined : { to: 'follower', leader }
 }
 
@@ -191,7 +195,7 @@ function endEpoch(
     ? { to: 'unattached', electionAtMs: nowMs + successionMs(state, request) }
     : undefined
   const leader = { epoch: state.epoch() }
-  state.answer({ api: 'end-quorum-epoch', requestId, leader })
+  state.respond({ api: 'end-quorum-epoch', requestId, leader })
   return next
 }
 

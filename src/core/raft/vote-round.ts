@@ -8,7 +8,7 @@ import { type QuorumState } from './quorum-state.ts'
 
 interface Ballot {
   readonly voter: VoterAddress
-  answer: 'none' | 'granted' | 'refused'
+  vote: 'none' | 'granted' | 'refused'
   requestId: number | undefined
   retryAtMs: number
 }
@@ -27,7 +27,7 @@ export class VoteRound {
       .others(state.local)
       .map((voter) => ({
         voter,
-        answer: 'none',
+        vote: 'none',
         requestId: undefined,
         retryAtMs: voter.endpoints.length > 0 ? -Infinity : Infinity,
       }))
@@ -36,8 +36,8 @@ export class VoteRound {
   /** The round is won with a majority of grants, and lost once a majority is no longer possible. */
   outcome(): 'won' | 'lost' | undefined {
     const majority = this.#state.voters().majorityCount()
-    const count = (answer: Ballot['answer']): number =>
-      this.#ballots.filter((ballot) => ballot.answer === answer).length
+    const count = (vote: Ballot['vote']): number =>
+      this.#ballots.filter((ballot) => ballot.vote === vote).length
     const own = this.#state.isVoter() ? 1 : 0
     if (own + count('granted') >= majority) return 'won'
     return own + this.#ballots.length - count('refused') < majority ? 'lost' : undefined
@@ -45,7 +45,7 @@ export class VoteRound {
 
   /** The voters that granted their vote, including this node. */
   granting(): readonly ReplicaKey[] {
-    const granted = this.#ballots.filter((ballot) => ballot.answer === 'granted')
+    const granted = this.#ballots.filter((ballot) => ballot.vote === 'granted')
     return [
       this.#state.local,
       ...granted.map(({ voter }) => ({ nodeId: voter.nodeId, directoryId: voter.directoryId })),
@@ -55,7 +55,7 @@ export class VoteRound {
   /** When the next retry is due. */
   nextDeadlineMs(): number {
     return this.#ballots
-      .filter((ballot) => ballot.answer === 'none' && ballot.requestId === undefined)
+      .filter((ballot) => ballot.vote === 'none' && ballot.requestId === undefined)
       .reduce((least, ballot) => Math.min(least, ballot.retryAtMs), Infinity)
   }
 
@@ -64,7 +64,7 @@ export class VoteRound {
     for (const ballot of this.#ballots) {
       const endpoint = ballot.voter.endpoints[0]
       const isDue = ballot.requestId === undefined && ballot.retryAtMs <= nowMs
-      if (ballot.answer !== 'none' || !isDue || endpoint === undefined) continue
+      if (ballot.vote !== 'none' || !isDue || endpoint === undefined) continue
       const { nodeId, directoryId } = ballot.voter
       ballot.requestId = this.#state.send(
         { type: 'node', nodeId, endpoint },
@@ -83,25 +83,25 @@ export class VoteRound {
   }
 
   /** Counts a response. Responses to requests of other rounds are ignored. */
-  answered(requestId: number, response: VoteResponse): void {
+  onResponse(requestId: number, response: VoteResponse): void {
     const ballot = this.#ballots.find((one) => one.requestId === requestId)
-    if (ballot === undefined || ballot.answer !== 'none') return
+    if (ballot === undefined || ballot.vote !== 'none') return
     const isOfThisEpoch = response.leader.epoch === this.#state.epoch()
-    ballot.answer = response.isGranted && isOfThisEpoch ? 'granted' : 'refused'
+    ballot.vote = response.isGranted && isOfThisEpoch ? 'granted' : 'refused'
   }
 
   /** Discards a voter's rejection, so that the voter is asked again. */
   reopen({ nodeId }: ReplicaKey): void {
     const ballot = this.#ballots.find(({ voter }) => voter.nodeId === nodeId)
-    if (ballot?.answer !== 'refused') return
-    ballot.answer = 'none'
+    if (ballot?.vote !== 'refused') return
+    ballot.vote = 'none'
     ballot.requestId = undefined
   }
 
   /** Schedules a retry after a backoff. */
-  unanswered(requestId: number, nowMs: number): void {
+  onNoResponse(requestId: number, nowMs: number): void {
     const ballot = this.#ballots.find((one) => one.requestId === requestId)
-    if (ballot === undefined || ballot.answer !== 'none') return
+    if (ballot === undefined || ballot.vote !== 'none') return
     ballot.requestId = undefined
     ballot.retryAtMs = nowMs + this.#state.times().retryMs
   }

@@ -28,7 +28,7 @@ const problemCountMax = 20
 /** Rejects an invalid schema with INVALID_SCHEMA. Throws only if there is a bug. */
 export function judge(question: Question): Outcome<Verdict> {
   try {
-    return { ok: true, value: { forms: [], texts: [], problems: [], ...answer(question) } }
+    return { ok: true, value: { forms: [], texts: [], problems: [], ...execute(question) } }
   } catch (cause) {
     if (!(cause instanceof SchemaError)) throw cause
     const of = 'schema' in question ? `${question.schema.type} ` : ''
@@ -36,7 +36,7 @@ export function judge(question: Question): Outcome<Verdict> {
   }
 }
 
-function answer(question: Question): Partial<Verdict> {
+function execute(question: Question): Partial<Verdict> {
   switch (question.type) {
     case 'identify': {
       const { schema } = question

@@ -196,8 +196,8 @@ export class ScramClient {
   }
 
   /** Whether the server-final-message proves that the server knows the credential. */
-  isGenuine(answer: Uint8Array): boolean {
-    const signature = fromBase64(/^v=([^,]+)$/.exec(textIn(answer) ?? '')?.[1] ?? '')
+  isGenuine(response: Uint8Array): boolean {
+    const signature = fromBase64(/^v=([^,]+)$/.exec(textIn(response) ?? '')?.[1] ?? '')
     return (
       signature !== undefined &&
       this.#expected !== undefined &&

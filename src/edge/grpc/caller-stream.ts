@@ -13,7 +13,7 @@ import { type HelloAnswer } from '../../core/api/hello.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import type { RequestOptions } from '../../engine/ports/transport.ts'
-import { type AnswerFrame, cancelFrame, requestFrame } from './codec/frame.ts'
+import { type ResponseFrame, cancelFrame, requestFrame } from './codec/frame.ts'
 import { type WireMessage } from './codec/wire-bytes.ts'
 import { Deadlines } from './deadlines.ts'
 import { callerRequestCountMax, callerUnsentBytesMax, frameBytesMax } from './limits.ts'
@@ -24,7 +24,7 @@ import { type CallTarget, faultOf, tooLongBytes } from './status.ts'
 /** Callbacks from a stream to the connection that owns it. */
 export interface StreamOwner {
   /** Called for every received frame, which shows that the peer is alive. */
-  readonly heard: (answer: HelloAnswer | undefined) => void
+  readonly heard: (response: HelloAnswer | undefined) => void
   /** Called when the stream ends. `code` is its gRPC status, or undefined if the peer rejected the Hello. */
   readonly ended: (fault: TransportFault, code: status | undefined) => void
   /** Called when a request times out. */
@@ -39,7 +39,7 @@ interface SentRequest<R> {
 
 export interface CallerStreamOptions<A extends ApiName> {
   readonly mapping: Mapping<A>
-  readonly call: ClientDuplexStream<WireMessage, AnswerFrame<A>>
+  readonly call: ClientDuplexStream<WireMessage, ResponseFrame<A>>
   readonly hello: WireMessage
   readonly clock: Clock
   readonly frames: OutgoingFrames
@@ -60,8 +60,8 @@ export class CallerStream<A extends ApiName> {
       this.#expire(id, waiting)
     })
     const { call } = options
-    call.on('data', (answer: AnswerFrame<A>) => {
-      this.#receive(answer)
+    call.on('data', (response: ResponseFrame<A>) => {
+      this.#receive(response)
     })
     // The status event has the same information. Without a listener, the error event would throw.
     call.on('error', () => undefined)
@@ -134,7 +134,7 @@ export class CallerStream<A extends ApiName> {
     })
   }
 
-  #receive({ correlationId, body }: AnswerFrame<A>): void {
+  #receive({ correlationId, body }: ResponseFrame<A>): void {
     const { owner, target } = this.#options
     owner.heard(body.type === 'hello' ? body.hello : undefined)
     if (body.type === 'hello') return

@@ -24,7 +24,13 @@ import type { ConnectOptions, RequestOptions } from '../../engine/ports/transpor
 import { backgroundOf, keepAlive } from '../../engine/runtime/background.ts'
 import { type CallerTls } from '../tls/caller.ts'
 import { CallerStream, type StreamOwner } from './caller-stream.ts'
-import { helloBytes, helloFrame, readAnswer, readHelloAnswer, readOutcome } from './codec/frame.ts'
+import {
+  helloBytes,
+  helloFrame,
+  readResponseFrame,
+  readHelloResponse,
+  readOutcome,
+} from './codec/frame.ts'
 import { asBuffer, type WireMessage } from './codec/wire-bytes.ts'
 import { callerRequestCountMax, frameBytesMax, unaryTimeoutMsMax } from './limits.ts'
 import { type Mapping } from './mapping/mapping.ts'
@@ -34,10 +40,10 @@ import { LoginGate } from './login/login-gate.ts'
 import {
   authenticatePath,
   loginService,
-  readLoginAnswer,
+  readSaslResult,
   writeLogin,
 } from './login/login-messages.ts'
-import { helloAnswerKey, helloKey, helloRejectionKey, sessionKey } from './metadata-keys.ts'
+import { helloResponseKey, helloKey, helloRejectionKey, sessionKey } from './metadata-keys.ts'
 import { honestWrites, type OutgoingFrames } from './outgoing-frames.ts'
 import { callerCredentials } from './caller-credentials.ts'
 import { breaksConnection, type CallTarget, faultOf, tooLongBytes } from './status.ts'
@@ -47,7 +53,7 @@ export interface GrpcConnectionOptions {
   readonly connect: ConnectOptions
   readonly clock: Clock
   readonly frames: OutgoingFrames
-  readonly onAnswer?: ((bytes: number) => void) | undefined
+  readonly onResponse?: ((bytes: number) => void) | undefined
   /** Absent for a plaintext connection. */
   readonly tls?: CallerTls | undefined
   /** Authenticates before the first request. Absent if the client does not use SASL. */
@@ -134,7 +140,7 @@ export class Connection {
       const call = this.#client.makeUnaryRequest(
         authenticatePath,
         writeLogin,
-        readLoginAnswer,
+        readSaslResult,
         message,
         options,
         (error, outcome) => {
@@ -195,15 +201,15 @@ export class Connection {
 
   #open<A extends ApiName>(api: A, mapping: Mapping<A>): CallerStream<A> {
     const path = `/${mapping.service}/${mapping.streamMethod ?? mapping.method}`
-    const read = (bytes: Buffer): ReturnType<typeof readAnswer<A>> => {
-      this.#options.onAnswer?.(bytes.length)
-      return readAnswer(mapping, bytes)
+    const read = (bytes: Buffer): ReturnType<typeof readResponseFrame<A>> => {
+      this.#options.onResponse?.(bytes.length)
+      return readResponseFrame(mapping, bytes)
     }
     const metadata = this.#withSession(new Metadata())
     const call = this.#client.makeBidiStreamRequest(path, asBuffer, read, metadata)
     const owner: StreamOwner = {
-      heard: (answer) => {
-        this.#heard(answer)
+      heard: (response) => {
+        this.#heard(response)
       },
       ended: (fault, code) => {
         if (code === status.UNIMPLEMENTED) this.#lackedStreams.add(api)
@@ -265,8 +271,8 @@ export class Connection {
         call.cancel()
       }
       this.#calls.add(call)
-      call.on('metadata', (answer: Metadata) => {
-        rejection ??= this.#readIntroduction(mapping, answer)
+      call.on('metadata', (response: Metadata) => {
+        rejection ??= this.#readIntroduction(mapping, response)
       })
       signal?.addEventListener('abort', abort, { once: true })
     })
@@ -324,18 +330,18 @@ export class Connection {
     mapping: Pick<Mapping<ApiName>, 'file'>,
     metadata: Metadata,
   ): TransportFault | undefined {
-    const answer = metadata.get(helloAnswerKey)[0]
+    const response = metadata.get(helloResponseKey)[0]
     const rejection = metadata.get(helloRejectionKey)[0]
     const { host, port } = this.#options.connect
-    if (Buffer.isBuffer(answer)) this.#heard(readHelloAnswer(mapping.file, answer))
+    if (Buffer.isBuffer(response)) this.#heard(readHelloResponse(mapping.file, response))
     else this.#heard(undefined)
     if (rejection === undefined) return undefined
     return new TransportFault('rejected', `${host}:${port}: ${rejection.toString()}`)
   }
 
-  #heard(answer: HelloAnswer | undefined): void {
+  #heard(response: HelloAnswer | undefined): void {
     this.#hasHeard = true
-    this.#peer = answer ?? this.#peer
+    this.#peer = response ?? this.#peer
   }
 
   /**

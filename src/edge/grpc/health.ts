@@ -103,11 +103,11 @@ function stateOf(service: string, options: HealthOptions): ServingState | undefi
   return options.isServing() ? 'SERVING' : 'NOT_SERVING'
 }
 
-function serialize(answer: Written<wire.HealthCheckResponse>): Buffer {
+function serialize(response: Written<wire.HealthCheckResponse>): Buffer {
   return codecOf<Written<wire.HealthCheckResponse>, unknown>(
     path,
     'grpc.health.v1.HealthCheckResponse',
-  ).serialize(answer)
+  ).serialize(response)
 }
 
 function deserialize(bytes: Buffer): HealthRequest {

@@ -7,13 +7,13 @@ import { type Hello, type HelloAnswer, protocolVersions } from '../../core/api/h
 import { fitsKafkaString, stringBytesMax } from '../../core/api/request-limits.ts'
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 
-export interface AnsweringNode {
+export interface NodeIdentity {
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
 }
 
 /** Returns the response to a valid Hello, with the highest common protocol version, or a rejection. */
-export function greet(hello: Hello, { clusterId, nodeId }: AnsweringNode): Outcome<HelloAnswer> {
+export function greet(hello: Hello, { clusterId, nodeId }: NodeIdentity): Outcome<HelloAnswer> {
   if (hello.clusterId !== undefined && hello.clusterId !== clusterId) {
     const sentence =
       `Node ${nodeId} belongs to cluster ${clusterId}, the caller to ${hello.clusterId}: ` +

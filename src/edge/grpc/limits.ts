@@ -41,10 +41,10 @@ export const streamRequestBytesMax = 8 * mib
 export const streamUnsentBytesMax = 8 * mib
 
 /** A stream is reset if its peer reads no response for this long. */
-export const answerStallMsMax = 60_000
+export const responseStallMsMax = 60_000
 
 /** The slowest read rate that does not count as a stall. It extends the stall timeout for large responses. */
-export const answerBytesPerMsMin = 64
+export const responseBytesPerMsMin = 64
 
 /** Limit on the record bytes in a client's fetch response. A single larger batch is still returned complete. */
 export const fetchBytesMax = mib
@@ -53,7 +53,7 @@ export const fetchBytesMax = mib
  * Estimates the response size of a request: `bytesMax` for a fetch, capped at the 1 MiB that brokers send at once, and
  * otherwise 0.
  */
-export function answerBytesOf(request: object): number {
+export function responseBytesOf(request: object): number {
   const { bytesMax } = request as { readonly bytesMax?: unknown }
   return typeof bytesMax === 'number' ? Math.min(bytesMax, mib) : 0
 }

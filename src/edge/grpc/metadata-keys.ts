@@ -4,7 +4,7 @@
 export const helloKey = 'sluice-hello-bin'
 
 /** The server's serialized response to the Hello. */
-export const helloAnswerKey = 'sluice-hello-answer-bin'
+export const helloResponseKey = 'sluice-hello-answer-bin'
 
 /** The reason why the server rejected the Hello, in UTF-8. */
 export const helloRejectionKey = 'sluice-hello-refusal-bin'

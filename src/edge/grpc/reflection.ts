@@ -40,7 +40,7 @@ export function registerReflection(
       const hasCapacity = call.write({
         validHost: question.host,
         originalRequest: question,
-        ...answerTo(question, files, options.services),
+        ...responseTo(question, files, options.services),
       })
       // A short request has a long response, so responses must not pile up for a client that does not read them.
       if (!hasCapacity) call.pause()
@@ -58,7 +58,7 @@ export function registerReflection(
   }
 }
 
-function answerTo(
+function responseTo(
   question: ReflectionRequest,
   files: readonly DescribedFile[],
   services: ReadonlySet<string>,
@@ -67,9 +67,9 @@ function answerTo(
     case 'listServices':
       return { listServicesResponse: { service: [...services].map((name) => ({ name })) } }
     case 'fileByFilename':
-      return fileAnswer(files.find(({ name }) => name === question.fileByFilename))
+      return fileResponse(files.find(({ name }) => name === question.fileByFilename))
     case 'fileContainingSymbol':
-      return fileAnswer(
+      return fileResponse(
         files.find(({ symbols }) => symbols.has(question.fileContainingSymbol ?? '')),
       )
     case 'allExtensionNumbersOfType':
@@ -77,19 +77,19 @@ function answerTo(
         allExtensionNumbersResponse: { baseTypeName: question.allExtensionNumbersOfType ?? '' },
       }
     default:
-      return fileAnswer(undefined)
+      return fileResponse(undefined)
   }
 }
 
-function fileAnswer(file: DescribedFile | undefined): Written<wire.ServerReflectionResponse> {
+function fileResponse(file: DescribedFile | undefined): Written<wire.ServerReflectionResponse> {
   return file === undefined
     ? { errorResponse: { errorCode: status.NOT_FOUND, errorMessage: 'not found' } }
     : { fileDescriptorResponse: { fileDescriptorProto: [file.bytes] } }
 }
 
-function serialize(answer: Written<wire.ServerReflectionResponse>): Buffer {
+function serialize(response: Written<wire.ServerReflectionResponse>): Buffer {
   const name = 'grpc.reflection.v1.ServerReflectionResponse'
-  return codecOf<Written<wire.ServerReflectionResponse>, unknown>(path, name).serialize(answer)
+  return codecOf<Written<wire.ServerReflectionResponse>, unknown>(path, name).serialize(response)
 }
 
 function deserialize(bytes: Buffer): ReflectionRequest {

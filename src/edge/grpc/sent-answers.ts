@@ -9,23 +9,23 @@ import { isTestedGrpc } from './tested-grpc.ts'
 import { http2StreamOf } from './window.ts'
 
 /** Smaller responses are cheap enough to leave to the garbage collector. */
-const answerBytesMin = 64 * 1024
+const responseBytesMin = 64 * 1024
 
 /** Writes a response, and calls `onWritten` when the socket has taken it. */
-export function writeAnswer(
+export function writeResponse(
   call: ServerDuplexStream<unknown, WireMessage>,
-  answer: WireMessage,
+  response: WireMessage,
   taken: () => void,
 ): void {
-  const { length } = answer
-  if (length < answerBytesMin || !isTestedGrpc) {
-    call.write(answer, taken)
+  const { length } = response
+  if (length < responseBytesMin || !isTestedGrpc) {
+    call.write(response, taken)
     return
   }
   let own: ArrayBufferLike | undefined
   const copy = (out: Buffer, at: number): void => {
     if (out.length === out.buffer.byteLength) own = out.buffer
-    answer.copy(out, at)
+    response.copy(out, at)
   }
   call.write({ length, byteLength: length, copy }, () => {
     // A destroyed stream reports its writes as complete while the socket may still reference part of them.

@@ -14,7 +14,7 @@ import { type Outcome, reject } from '../../core/api/error-code.ts'
 import { type Hello } from '../../core/api/hello.ts'
 import type { Timer } from '../../engine/ports/clock.ts'
 import { admitRequest } from './admission.ts'
-import { answerFrame, type CallFrame, helloAnswerFrame } from './codec/frame.ts'
+import { responseFrame, type CallFrame, helloResponseFrame } from './codec/frame.ts'
 import { type WireMessage } from './codec/wire-bytes.ts'
 import { Deadlines } from './deadlines.ts'
 import { dispatch, notServed } from '../listener/dispatch.ts'
@@ -22,9 +22,9 @@ import type { GrpcService } from './service.ts'
 import { ownWindowBytes } from './flow-control.ts'
 import { greet } from './introduction.ts'
 import {
-  answerBytesOf,
-  answerBytesPerMsMin,
-  answerStallMsMax,
+  responseBytesOf,
+  responseBytesPerMsMin,
+  responseStallMsMax,
   defaultTimeoutMs,
   streamRequestBytesMax,
   streamRequestCountMax,
@@ -34,7 +34,7 @@ import type { ConnectionShare } from '../listener/holdings.ts'
 import type { Stranger } from './login/server-logins.ts'
 import type { Mapping } from './mapping/mapping.ts'
 import { RequestLife } from '../listener/request-life.ts'
-import { writeAnswer } from './sent-answers.ts'
+import { writeResponse } from './sent-answers.ts'
 import { overStatus } from './status.ts'
 import { boundReadAhead, breakOff } from './window.ts'
 
@@ -43,7 +43,7 @@ interface RunningRequest {
   readonly deadlineAtMs: number
   readonly frameBytes: number
   /** The expected maximum size of the response. */
-  readonly answerBytes: number
+  readonly responseBytes: number
 }
 
 export interface ServerStreamOptions<A extends ApiName> {
@@ -117,7 +117,7 @@ export class ServerStream<A extends ApiName> {
     } else if (correlationId === 0 || this.#running.has(correlationId)) {
       this.#close(reject('INVALID_REQUEST', `Correlation ID ${correlationId} is already in use.`))
     } else if (body.type === 'malformed') {
-      this.#answer(correlationId, reject('INVALID_REQUEST', `Not a request: ${body.message}.`))
+      this.#respond(correlationId, reject('INVALID_REQUEST', `Not a request: ${body.message}.`))
     } else {
       const call = { correlationId, timeoutMs, bytes: body.bytes, frameBytes }
       this.#run(this.#hello, call)
@@ -130,15 +130,15 @@ export class ServerStream<A extends ApiName> {
       this.#close(reject('INVALID_REQUEST', 'A stream accepts only one Hello.'))
       return
     }
-    const answer = greet(hello, service.listen)
+    const response = greet(hello, service.listen)
     const identity = service.callers.identify(call.getPeer(), call.metadata)
     const rejection = notServed(service, api)
-    if (!answer.ok) this.#close(answer)
+    if (!response.ok) this.#close(response)
     else if (rejection !== undefined) this.#close(rejection)
     else if (!identity.ok) this.#turnAway(identity)
-    if (!answer.ok || !identity.ok || rejection !== undefined) return
+    if (!response.ok || !identity.ok || rejection !== undefined) return
     this.#hello = hello
-    this.#write(helloAnswerFrame(mapping.file, answer.value))
+    this.#write(helloResponseFrame(mapping.file, response.value))
   }
 
   #run(
@@ -163,7 +163,7 @@ export class ServerStream<A extends ApiName> {
     }
     const admitted = admitRequest(service.itemBudget, this.#share, mapping, bytes)
     if (!admitted.ok) {
-      this.#answer(correlationId, admitted)
+      this.#respond(correlationId, admitted)
       this.#holdOrRead()
       return
     }
@@ -171,19 +171,19 @@ export class ServerStream<A extends ApiName> {
     const { listener } = service.listen.endpoint
     const facts = { listener, peer, principal: identity.principal, hello, share: this.#share }
     const life = new RequestLife(facts, deadlineAtMs)
-    const answerBytes = answerBytesOf(request)
-    this.#running.add(correlationId, { life, deadlineAtMs, frameBytes, answerBytes })
+    const responseBytes = responseBytesOf(request)
+    this.#running.add(correlationId, { life, deadlineAtMs, frameBytes, responseBytes })
     this.#requestBytes += frameBytes
     if (api === 'produce' && this.#requestBytes > ownWindowBytes / 2)
       this.#narrow ??= service.widen(stream.getPeer())
-    this.#share.expect(answerBytes)
+    this.#share.expect(responseBytes)
     const letGo = this.#share.hand(frameBytes)
     dispatch(service, { api, request, life }, (outcome) => {
       letGo()
       release()
       const running = this.#running.take(correlationId)
       if (running === undefined) return
-      this.#answer(correlationId, outcome)
+      this.#respond(correlationId, outcome)
       this.#settled(running)
     })
     this.#holdOrRead()
@@ -199,7 +199,7 @@ export class ServerStream<A extends ApiName> {
   #expire(correlationId: number, running: RunningRequest): void {
     running.life.abort()
     const sentence = `The request timed out on node ${this.#options.service.listen.nodeId}.`
-    this.#answer(correlationId, reject('REQUEST_TIMED_OUT', sentence))
+    this.#respond(correlationId, reject('REQUEST_TIMED_OUT', sentence))
     this.#settled(running)
   }
 
@@ -209,13 +209,13 @@ export class ServerStream<A extends ApiName> {
     this.#endWhenIdle()
   }
 
-  #letGo({ frameBytes, answerBytes }: RunningRequest): void {
+  #letGo({ frameBytes, responseBytes }: RunningRequest): void {
     this.#requestBytes -= frameBytes
-    this.#share.expect(-answerBytes)
+    this.#share.expect(-responseBytes)
   }
 
-  #answer(correlationId: number, outcome: Outcome<Apis[A]['response']>): void {
-    this.#write(answerFrame(this.#options.mapping, correlationId, outcome))
+  #respond(correlationId: number, outcome: Outcome<Apis[A]['response']>): void {
+    this.#write(responseFrame(this.#options.mapping, correlationId, outcome))
   }
 
   #write(frame: WireMessage): void {
@@ -224,8 +224,8 @@ export class ServerStream<A extends ApiName> {
     if (this.#unsentBytes === 0) this.#takenAtMs = clock.nowMs()
     this.#unsentBytes += frame.length
     this.#share.add(frame.length)
-    this.#watchReader(answerStallMsMax)
-    writeAnswer(this.#options.call, frame, () => {
+    this.#watchReader(responseStallMsMax)
+    writeResponse(this.#options.call, frame, () => {
       if (this.#isOver) return
       this.#takenAtMs = clock.nowMs()
       this.#unsentBytes -= frame.length
@@ -242,7 +242,7 @@ export class ServerStream<A extends ApiName> {
     this.#stallTimer ??= service.clock.after(delayMs, () => {
       this.#stallTimer = undefined
       if (this.#unsentBytes === 0) return
-      const patienceMs = answerStallMsMax + this.#unsentBytes / answerBytesPerMsMin
+      const patienceMs = responseStallMsMax + this.#unsentBytes / responseBytesPerMsMin
       const leftMs = this.#takenAtMs + patienceMs - service.clock.nowMs()
       if (leftMs > 0) this.#watchReader(leftMs)
       else breakOff(call)
@@ -263,7 +263,7 @@ export class ServerStream<A extends ApiName> {
 
   /** Reports a stream-level error under correlation ID 0, and ends the stream. */
   #close(rejection: Outcome<never>): void {
-    this.#answer(0, rejection)
+    this.#respond(0, rejection)
     this.drain()
   }
 

@@ -35,7 +35,7 @@ export interface GrpcTransportOptions {
    */
   readonly callerTls?: (listener: string | undefined) => CallerTls | undefined
   /** Called with the size of each response received on a stream. */
-  readonly onAnswer?: (bytes: number) => void
+  readonly onResponse?: (bytes: number) => void
 }
 
 const distrustPauseMs = 600_000
@@ -142,7 +142,7 @@ class GrpcChannel implements Channel {
       connect: this.#options,
       clock,
       frames,
-      onAnswer: this.#surroundings.onAnswer,
+      onResponse: this.#surroundings.onResponse,
       tls: callerTls?.(this.#options.listener),
       login: callerLogin?.(this.#options.listener),
       broken: (fault) => {

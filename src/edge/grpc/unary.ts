@@ -11,14 +11,14 @@ import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { type Outcome, type Rejection, reject } from '../../core/api/error-code.ts'
 import { type Hello } from '../../core/api/hello.ts'
 import { admitRequest } from './admission.ts'
-import { helloAnswerBytes, malformedMessage, outcomeMessage, readHello } from './codec/frame.ts'
+import { helloResponseBytes, malformedMessage, outcomeMessage, readHello } from './codec/frame.ts'
 import { type WireMessage } from './codec/wire-bytes.ts'
 import { dispatch, notServed } from '../listener/dispatch.ts'
 import type { GrpcService } from './service.ts'
 import { greet } from './introduction.ts'
 import { defaultTimeoutMs } from './limits.ts'
 import type { Mapping } from './mapping/mapping.ts'
-import { helloAnswerKey, helloKey, helloRejectionKey } from './metadata-keys.ts'
+import { helloResponseKey, helloKey, helloRejectionKey } from './metadata-keys.ts'
 import { RequestLife } from '../listener/request-life.ts'
 import { overStatus } from './status.ts'
 
@@ -32,21 +32,21 @@ export function unaryHandler<A extends ApiName>(
     call: ServerUnaryCall<Buffer, WireMessage>,
     callback: sendUnaryData<WireMessage>,
   ): void => {
-    const answer = (outcome: Outcome<Apis[A]['response']>): void => {
+    const respond = (outcome: Outcome<Apis[A]['response']>): void => {
       callback(null, outcomeMessage(mapping, outcome))
     }
     const introduction = introduce(mapping, call.metadata, service)
     if (introduction.metadata !== undefined) call.sendMetadata(introduction.metadata)
     const rejection = introduction.rejection ?? notServed(service, api)
     if (rejection !== undefined) {
-      answer(rejection)
+      respond(rejection)
       return
     }
     const frameBytes = call.request.length
     const peer = call.getPeer()
     const share = service.shareOf(peer)
     if (!share.hasRoomFor(frameBytes)) {
-      answer(
+      respond(
         reject(
           'THROTTLED',
           'Too many requests are in flight on this connection: wait for some to complete.',
@@ -60,13 +60,13 @@ export function unaryHandler<A extends ApiName>(
       if (!identity.ok) {
         letGo()
         if (identity.isOver === true) callback(overStatus(identity))
-        else answer(identity)
+        else respond(identity)
         return
       }
       const admitted = admitRequest(service.itemBudget, share, mapping, call.request)
       if (!admitted.ok) {
         letGo()
-        answer(admitted)
+        respond(admitted)
         return
       }
       const { request, release } = admitted.value
@@ -80,7 +80,7 @@ export function unaryHandler<A extends ApiName>(
       dispatch(service, { api, request, life }, (done) => {
         release()
         letGo()
-        answer(done)
+        respond(done)
       })
     })
   }
@@ -108,7 +108,7 @@ function introduce(
   const result = greet(hello, service.listen)
   if (!result.ok) return rejectHello(result)
   const reply = new Metadata()
-  reply.set(helloAnswerKey, helloAnswerBytes(mapping.file, result.value))
+  reply.set(helloResponseKey, helloResponseBytes(mapping.file, result.value))
   return { hello, metadata: reply }
 }
 

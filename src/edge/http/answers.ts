@@ -7,7 +7,7 @@ import { type ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
-import { type WebAnswer, type WebEvent } from './routes.ts'
+import { type WebResponse, type WebEvent } from './routes.ts'
 
 /** A client has this long to read the next part of a response. */
 const stallMsMax = 30_000
@@ -31,20 +31,20 @@ const guardHeaders = {
 /** Writes a response whose body is already in memory. */
 export async function writeWhole(
   response: ServerResponse,
-  answer: Exclude<WebAnswer, { readonly events: unknown } | { readonly stream: unknown }>,
+  result: Exclude<WebResponse, { readonly events: unknown } | { readonly stream: unknown }>,
   contentType: string,
 ): Promise<void> {
-  const plain = 'json' in answer ? `${JSON.stringify(answer.json ?? null)}\n` : answer.bytes
+  const plain = 'json' in result ? `${JSON.stringify(result.json ?? null)}\n` : result.bytes
   const isPacked =
     plain.length > plainBytesMax && /\bgzip\b/.test(response.req.headers['accept-encoding'] ?? '')
   const bytes = isPacked ? await promisify(gzip)(plain, { level: 4 }) : plain
-  response.writeHead(answer.status ?? 200, {
+  response.writeHead(result.status ?? 200, {
     ...guardHeaders,
-    'content-type': ('type' in answer ? answer.type : undefined) ?? contentType,
+    'content-type': ('type' in result ? result.type : undefined) ?? contentType,
     'content-length': Buffer.byteLength(bytes),
     vary: 'accept-encoding',
     ...(isPacked && { 'content-encoding': 'gzip' }),
-    ...answer.headers,
+    ...result.headers,
   })
   response.setTimeout(stallMsMax)
   response.end(bytes)
@@ -53,7 +53,7 @@ export async function writeWhole(
 /** Writes a body as fast as the caller reads it. A failure closes the connection, since the status has been sent. */
 export async function writeStream(
   response: ServerResponse,
-  { stream, headers }: Extract<WebAnswer, { readonly stream: unknown }>,
+  { stream, headers }: Extract<WebResponse, { readonly stream: unknown }>,
   contentType: string,
 ): Promise<void> {
   response.writeHead(200, { ...guardHeaders, 'content-type': contentType, ...headers })

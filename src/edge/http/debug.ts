@@ -5,7 +5,7 @@
 import { Session } from 'node:inspector/promises'
 import { setTimeout as pause } from 'node:timers/promises'
 import { getHeapSnapshot } from 'node:v8'
-import { HttpError, type RouteFamily, type WebAnswer, type WebRequest } from './routes.ts'
+import { HttpError, type RouteFamily, type WebResponse, type WebRequest } from './routes.ts'
 
 /** The node's dependencies of the debug routes. */
 export interface DebugReach {
@@ -27,12 +27,12 @@ export const debugRoutes: RouteFamily<DebugReach> = {
     error: { code, message, isRetriable: status === 429 || status === 503 },
   }),
   routes: [
-    { method: 'GET', path: '/debug/profile', answer: cpuProfile },
-    { method: 'GET', path: '/debug/heap', answer: heapSnapshot },
+    { method: 'GET', path: '/debug/profile', handle: cpuProfile },
+    { method: 'GET', path: '/debug/heap', handle: heapSnapshot },
   ],
 }
 
-async function cpuProfile({ query, signal }: WebRequest, reach: DebugReach): Promise<WebAnswer> {
+async function cpuProfile({ query, signal }: WebRequest, reach: DebugReach): Promise<WebResponse> {
   await reach.requireOperator()
   const seconds = query.get('seconds') ?? '10'
   if (!/^\d{1,3}$/.test(seconds) || Number(seconds) < 1 || Number(seconds) > secondsMax)
@@ -56,7 +56,7 @@ async function cpuProfile({ query, signal }: WebRequest, reach: DebugReach): Pro
 }
 
 /** Blocks the process while V8 walks its heap: a second or two for a few hundred MiB. */
-async function heapSnapshot({ signal }: WebRequest, reach: DebugReach): Promise<WebAnswer> {
+async function heapSnapshot({ signal }: WebRequest, reach: DebugReach): Promise<WebResponse> {
   await reach.requireOperator()
   // No `await` between this check and the snapshot: a secret could arrive in between.
   const secret = reach.secretInHeap()

@@ -50,7 +50,7 @@ export async function openHealthServer(options: HealthServerOptions): Promise<He
     const { socket } = request
     socket.setTimeout(0)
     // A connection counts as idle once its response is written, even if the client has not read it yet.
-    answerAny(request, response, options)
+    handleRequest(request, response, options)
       .catch(() => response.destroy())
       .finally(connections.busy(socket))
       .catch(() => undefined)
@@ -156,35 +156,38 @@ function accepting(server: Server, options: HealthServerOptions): (socket: Socke
   }
 }
 
-async function answerAny(
+async function handleRequest(
   request: IncomingMessage,
   response: ServerResponse,
   options: HealthServerOptions,
 ): Promise<void> {
   const [path = ''] = (request.url ?? '').split('?')
-  if (path === '/livez') answer(response, 200, 'live')
-  else if (path === '/metrics') answerMetrics(response, options.metrics)
+  if (path === '/livez') respond(response, 200, 'live')
+  else if (path === '/metrics') respondWithMetrics(response, options.metrics)
   else if (path === '/readyz') {
     const why = options.whyNotReady()
-    if (why === undefined) answer(response, 200, 'ready')
-    else answer(response, 503, `not ready: ${why}`)
-  } else if (options.handler === undefined) answer(response, 404, 'not found')
+    if (why === undefined) respond(response, 200, 'ready')
+    else respond(response, 503, `not ready: ${why}`)
+  } else if (options.handler === undefined) respond(response, 404, 'not found')
   else await options.handler(request, response)
 }
 
-function answerMetrics(response: ServerResponse, metrics: HealthServerOptions['metrics']): void {
+function respondWithMetrics(
+  response: ServerResponse,
+  metrics: HealthServerOptions['metrics'],
+): void {
   metrics().then(
     (found) => {
       response.writeHead(200, { 'content-type': prometheusType })
       response.end(prometheusText([...found, ...processMetrics()]))
     },
     () => {
-      answer(response, 503, 'not ready')
+      respond(response, 503, 'not ready')
     },
   )
 }
 
-function answer(response: ServerResponse, status: number, text: string): void {
+function respond(response: ServerResponse, status: number, text: string): void {
   response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8' })
   response.end(`${text}\n`)
 }

@@ -37,7 +37,7 @@ export interface WebEvent {
 }
 
 /** The result of a route. The default status is 200. */
-export type WebAnswer = {
+export type WebResponse = {
   readonly status?: number
   readonly headers?: Readonly<Record<string, string>>
 } & (
@@ -63,7 +63,7 @@ export interface Route<Reach> {
   /** Default: 1 MiB. A larger body is rejected with 413. */
   readonly bodyBytesMax?: number
   /** May throw `HttpRefusal`. */
-  readonly answer: (request: WebRequest, reach: Reach) => Promise<WebAnswer>
+  readonly handle: (request: WebRequest, reach: Reach) => Promise<WebResponse>
 }
 
 export interface RouteFamily<Reach> {

@@ -27,7 +27,7 @@ import {
   HttpError,
   type Route,
   type RouteFamily,
-  type WebAnswer,
+  type WebResponse,
   type WebCaller,
   type WebRequest,
 } from './routes.ts'
@@ -80,7 +80,7 @@ export class WebServer<Reach> {
     this.#options = options
   }
 
-  async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const abort = new AbortController()
     response.once('close', () => {
       abort.abort()
@@ -91,10 +91,10 @@ export class WebServer<Reach> {
     let principal = anonymous
     try {
       principal = await this.#checks.run(async () => this.#admit(request, family))
-      const answer = await this.#requests.run(async () => this.#call(passage, path, principal))
-      if ('events' in answer) await this.#stream(passage, answer.events)
-      else if ('stream' in answer) await writeStream(response, answer, family.contentType)
-      else await writeWhole(response, answer, family.contentType)
+      const result = await this.#requests.run(async () => this.#call(passage, path, principal))
+      if ('events' in result) await this.#stream(passage, result.events)
+      else if ('stream' in result) await writeStream(response, result, family.contentType)
+      else await writeWhole(response, result, family.contentType)
     } catch (cause) {
       if (cause instanceof HttpError && cause.isDenial) {
         const route = `${request.method ?? ''} ${path.slice(0, 200)}`
@@ -104,10 +104,10 @@ export class WebServer<Reach> {
     }
   }
 
-  async #call(passage: Passage<Reach>, path: string, principal: string): Promise<WebAnswer> {
+  async #call(passage: Passage<Reach>, path: string, principal: string): Promise<WebResponse> {
     const { request, response, family, abort } = passage
     const { route, params } = routeOf(family.routes, request.method ?? '', path, response)
-    const call = async (body: Uint8Array): Promise<WebAnswer> => {
+    const call = async (body: Uint8Array): Promise<WebResponse> => {
       abort.signal.throwIfAborted()
       const asked: WebRequest = {
         params,
@@ -118,7 +118,7 @@ export class WebServer<Reach> {
         caller: callerOf(request, principal),
         signal: abort.signal,
       }
-      return route.answer(asked, this.#options.reachOf(asked))
+      return route.handle(asked, this.#options.reachOf(asked))
     }
     // Pages need no authentication, so any client could hold request slots with a body that never comes.
     if (family.audience === 'page') return call(new Uint8Array(0))
@@ -148,7 +148,7 @@ export class WebServer<Reach> {
 
   async #stream(
     { request, response, family, abort }: Passage<Reach>,
-    events: Extract<WebAnswer, { readonly events: unknown }>['events'],
+    events: Extract<WebResponse, { readonly events: unknown }>['events'],
   ): Promise<void> {
     if (this.#streamCount >= streamCountMax) throw busy(`${streamCountMax} streams`)
     this.#streamCount += 1
@@ -184,8 +184,8 @@ export class WebServer<Reach> {
     // Discard the rest of the body instead of closing the connection. A client whose connection closes while it is
     // writing may never read the response.
     request.resume()
-    const answer = { status, headers, json: family.errorBody(rejection) }
-    await writeWhole(response, answer, family.contentType)
+    const result = { status, headers, json: family.errorBody(rejection) }
+    await writeWhole(response, result, family.contentType)
   }
 
   #refusalOf(cause: unknown, path: string): WebRejection {

@@ -79,7 +79,7 @@ export class WebLogins {
       const message = `This cluster requires authentication: send a user name and password (Basic)${token}. While a running cluster is being secured, http.anonymous.enable=true accepts requests without credentials.`
       throw HttpError.denial({ status: 401, code: 'LOGIN_REQUIRED', message })
     }
-    const outcome = await login.answer(scheme === 'basic' ? plainOf(value) : bearerMessage(value))
+    const outcome = await login.evaluate(scheme === 'basic' ? plainOf(value) : bearerMessage(value))
     if (outcome.ok) return outcome.value.principal ?? anonymous
     const status = outcome.code === 'SASL_AUTHENTICATION_FAILED' ? 401 : 503
     throw new HttpError(status, outcome.code, outcome.message)

@@ -4,18 +4,18 @@
  */
 
 /** The consecutive buffers of a response. Empty for a request that expects no response. */
-type AnswerBytes = readonly Uint8Array[]
+type ResponseBytes = readonly Uint8Array[]
 
 /** Holds the response to one request until all earlier responses are sent. */
-interface AnswerSlot {
-  answer: AnswerBytes | undefined
+interface ResponseSlot {
+  response: ResponseBytes | undefined
 }
 
-export class Answers {
-  readonly #slots: AnswerSlot[] = []
-  readonly #send: (answer: AnswerBytes) => void
+export class ResponseQueue {
+  readonly #slots: ResponseSlot[] = []
+  readonly #send: (response: ResponseBytes) => void
 
-  constructor(send: (answer: AnswerBytes) => void) {
+  constructor(send: (response: ResponseBytes) => void) {
     this.#send = send
   }
 
@@ -25,14 +25,14 @@ export class Answers {
   }
 
   /** Reserves a slot for the next request. Call the returned function exactly once, with the response. */
-  expect(): (answer: AnswerBytes) => void {
-    const slot: AnswerSlot = { answer: undefined }
+  expect(): (response: ResponseBytes) => void {
+    const slot: ResponseSlot = { response: undefined }
     this.#slots.push(slot)
-    return (answer) => {
-      slot.answer = answer
-      while (this.#slots[0]?.answer !== undefined) {
+    return (response) => {
+      slot.response = response
+      while (this.#slots[0]?.response !== undefined) {
         const first = this.#slots.shift()
-        if (first?.answer !== undefined) this.#send(first.answer)
+        if (first?.response !== undefined) this.#send(first.response)
       }
     }
   }

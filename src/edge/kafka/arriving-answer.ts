@@ -6,16 +6,16 @@
 import { MalformedBytesError } from '../../base/bytes.ts'
 
 /** Larger than the fetch size plus the largest batch that a topic can accept. */
-const answerBytesMax = 256 * 1024 * 1024
+const responseBytesMax = 256 * 1024 * 1024
 
-export class ArrivingAnswer {
+export class ResponseAssembler {
   readonly #length = Buffer.alloc(4)
-  readonly #receive: (answer: Uint8Array) => void
+  readonly #receive: (response: Uint8Array) => void
   /** The buffer being filled: either `#length` or the response that follows it. */
   #target = this.#length
   #filledBytes = 0
 
-  constructor(receive: (answer: Uint8Array) => void) {
+  constructor(receive: (response: Uint8Array) => void) {
     this.#receive = receive
   }
 
@@ -39,7 +39,7 @@ export class ArrivingAnswer {
       return
     }
     const length = target.readInt32BE()
-    if (length < 1 || length > answerBytesMax)
+    if (length < 1 || length > responseBytesMax)
       throw new MalformedBytesError(`a response of ${length} bytes`)
     this.#target = Buffer.allocUnsafeSlow(length)
   }

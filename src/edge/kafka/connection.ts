@@ -21,11 +21,11 @@ import type { ConnectionShare } from '../listener/holdings.ts'
 import { strangerFrameBytesMax } from '../listener/limits.ts'
 import { RequestLife } from '../listener/request-life.ts'
 import { AdmissionQueue } from './admission-queue.ts'
-import { Answers } from './answers.ts'
+import { ResponseQueue } from './answers.ts'
 import { type DecodedRequest, decodeRequest, type InvalidRequest } from './decode-request.ts'
 import { Frames } from './frames.ts'
 import {
-  answerBytesMax,
+  fetchResponseBytesMax,
   defaultTimeoutMs,
   idleMsMax,
   requestCountMax,
@@ -34,7 +34,7 @@ import {
   throttleMs,
   unsentBytesMax,
 } from './limits.ts'
-import { KafkaLogin, type LoginAnswer } from './login.ts'
+import { KafkaLogin, type SaslReply } from './login.ts'
 import type { RejectionLog } from '../listener/refusals.ts'
 import { type ServedApi, type ServedApis } from './served-apis.ts'
 
@@ -52,7 +52,7 @@ interface RequestInHand {
   readonly header: RequestHeader
   readonly api: ServedApi
   readonly life: RequestLife
-  readonly answer: (parts: readonly Uint8Array[]) => void
+  readonly send: (parts: readonly Uint8Array[]) => void
 }
 
 export class KafkaConnection {
@@ -61,7 +61,7 @@ export class KafkaConnection {
   readonly #options: KafkaConnectionOptions
   readonly #frames: Frames
   readonly #admission: AdmissionQueue
-  readonly #answers: Answers
+  readonly #responses: ResponseQueue
   readonly #sessions = new FetchSessions()
   readonly #shareSessions = new ShareSessions()
   readonly #lives = new Set<RequestLife>()
@@ -100,7 +100,7 @@ export class KafkaConnection {
       share,
       admit: (frame) => this.#admit(frame),
     })
-    this.#answers = new Answers((parts) => {
+    this.#responses = new ResponseQueue((parts) => {
       this.#send(parts)
     })
     this.#movedAtMs = service.clock.nowMs()
@@ -122,7 +122,7 @@ export class KafkaConnection {
   look(nowMs: number): void {
     const isSending = this.#socket.writableLength > 0
     // The client is not at fault while the node is handling a request or has paused the socket.
-    if (!isSending && (this.#isPaused || this.#answers.count > 0)) return
+    if (!isSending && (this.#isPaused || this.#responses.count > 0)) return
     const isHalfway = isSending || this.#frames.arrivingBytes > 0
     if (nowMs - this.#movedAtMs > (isHalfway ? stallMsMax : idleMsMax)) this.#socket.destroy()
   }
@@ -131,7 +131,7 @@ export class KafkaConnection {
   drain(): void {
     this.#isEnding = true
     this.#socket.pause()
-    if (this.#answers.count === 0) this.#socket.end()
+    if (this.#responses.count === 0) this.#socket.end()
   }
 
   #receive(piece: Uint8Array): void {
@@ -194,7 +194,7 @@ export class KafkaConnection {
     const { served, share, service } = this.#options
     if (this.#isEnding) return true
     if (this.#login?.isBare === true) {
-      this.#answerBare(this.#login, frame)
+      this.#onRawToken(this.#login, frame)
       return true
     }
     const budget = service.itemBudget
@@ -211,7 +211,7 @@ export class KafkaConnection {
       return
     }
     this.#options.rejections.add(this.peer, reason)
-    this.#respond({ ...error, answer: this.#answers.expect() }, error.response)
+    this.#respond({ ...error, send: this.#responses.expect() }, error.response)
   }
 
   #begin({ header, api, request, itemCount }: DecodedRequest, frameBytes: number): void {
@@ -230,28 +230,28 @@ export class KafkaConnection {
     const life = new RequestLife(facts, service.clock.nowMs() + defaultTimeoutMs)
     const letGo = share.hand(frameBytes)
     const releaseItems = service.itemBudget.take(share, itemCount)
-    const expect = this.#answers.expect()
+    const expect = this.#responses.expect()
     this.#lives.add(life)
-    const answer = (parts: readonly Uint8Array[]): void => {
+    const send = (parts: readonly Uint8Array[]): void => {
       this.#lives.delete(life)
       letGo()
       expect(parts)
       releaseItems()
     }
-    const exchange = { header, api, life, answer }
+    const exchange = { header, api, life, send }
     if (login !== undefined) {
-      const answering = login.answer(header, request)
-      if (answering !== undefined) {
-        this.#answerLogin(exchange, answering)
+      const saslResult = login.handle(header, request)
+      if (saslResult !== undefined) {
+        this.#respondToSasl(exchange, saslResult)
         return
       }
       if (!login.isOpen(api.schema.key)) {
         this.#disconnect(`it sent ${api.schema.name} before authenticating`)
-        answer([])
+        send([])
         return
       }
       if (login.isOver) {
-        answer([])
+        send([])
         this.drain()
         return
       }
@@ -266,7 +266,7 @@ export class KafkaConnection {
         served: served.versions,
         sessions: this.#sessions,
         shareSessions: this.#shareSessions,
-        answerBytesMax: this.#answerBytesMax(),
+        responseBytesMax: this.#fetchBytesMax(),
         wallMs: service.clock.wallMs,
         digests: systemPasswords,
       }),
@@ -278,9 +278,9 @@ export class KafkaConnection {
   }
 
   /** Responds to a SASL request. The connection is closed after a failed authentication, as in Kafka. */
-  #answerLogin(exchange: RequestInHand, answering: Promise<LoginAnswer>): void {
+  #respondToSasl(exchange: RequestInHand, saslResult: Promise<SaslReply>): void {
     const { service } = this.#options
-    answering.then(
+    saslResult.then(
       (reply) => {
         if (reply === 'later') {
           this.#perform(exchange, { end: 'close' })
@@ -292,20 +292,20 @@ export class KafkaConnection {
       (cause: unknown) => {
         failureOf(service, cause, { api: 'SaslAuthenticate', peer: this.peer })
         this.#socket.destroy()
-        exchange.answer([])
+        exchange.send([])
       },
     )
   }
 
-  #answerBare(login: KafkaLogin, message: Uint8Array): void {
+  #onRawToken(login: KafkaLogin, message: Uint8Array): void {
     const { service } = this.#options
-    const answer = this.#answers.expect()
-    login.answerBare(message).then(
+    const send = this.#responses.expect()
+    login.handleRawToken(message).then(
       (bytes) => {
         if (bytes === undefined) this.#isEnding = true
         const length = new Uint8Array(4)
         setInt32(length, 0, bytes?.length ?? 0)
-        answer(bytes === undefined ? [] : [length, bytes])
+        send(bytes === undefined ? [] : [length, bytes])
       },
       (cause: unknown) => {
         failureOf(service, cause, { api: 'SaslHandshake', peer: this.peer })
@@ -314,8 +314,8 @@ export class KafkaConnection {
     )
   }
 
-  #answerBytesMax(): number {
-    const { alone, amongMany } = answerBytesMax
+  #fetchBytesMax(): number {
+    const { alone, amongMany } = fetchResponseBytesMax
     return Math.max(amongMany, Math.min(alone, this.#options.share.fairBytes()))
   }
 
@@ -324,7 +324,7 @@ export class KafkaConnection {
     else if ('response' in step) this.#respond(exchange, step.response as object)
     else {
       this.#mute()
-      exchange.answer([])
+      exchange.send([])
       if (step.end === 'close') this.#socket.end()
     }
   }
@@ -358,7 +358,7 @@ export class KafkaConnection {
     return pauseMs
   }
 
-  #respond({ header, api, answer }: Omit<RequestInHand, 'life'>, response: object): void {
+  #respond({ header, api, send }: Omit<RequestInHand, 'life'>, response: object): void {
     const to = new WireWriter()
     to.int32(0) // Placeholder for the length, which is set below.
     writeResponseHeader(to, header.correlationId, api.hasTagsInHeader)
@@ -368,7 +368,7 @@ export class KafkaConnection {
     const parts = to.finish()
     const [first] = parts
     if (first !== undefined) setInt32(first, 0, to.length - 4)
-    answer(parts)
+    send(parts)
   }
 
   #send(parts: readonly Uint8Array[]): void {
@@ -391,7 +391,7 @@ export class KafkaConnection {
       }
       this.#socket.uncork()
     }
-    if (this.#isEnding && this.#answers.count === 0) this.#socket.end()
+    if (this.#isEnding && this.#responses.count === 0) this.#socket.end()
     else this.#readOn()
   }
 
@@ -401,7 +401,7 @@ export class KafkaConnection {
     return (
       this.#isOutOfRoom ||
       this.#admission.isWaiting ||
-      this.#answers.count >= requestCountMax ||
+      this.#responses.count >= requestCountMax ||
       this.#socket.writableLength >= unsentBytesMax ||
       this.#mutedUntilMs > this.#options.service.clock.nowMs() ||
       (!hasReserved && this.#options.share.isFull())

@@ -15,7 +15,7 @@ export const requestCountMax = 64
  * Limit on the record bytes in one fetch response. Consumers request 1 MiB per partition, one fetch at a time. With
  * many connections, each gets its fair share of the node's memory, but at least 1 MiB.
  */
-export const answerBytesMax = { alone: 8 * mib, amongMany: mib }
+export const fetchResponseBytesMax = { alone: 8 * mib, amongMany: mib }
 
 /** Response bytes per connection that are not yet written to the socket. At the limit the connection is paused. */
 export const unsentBytesMax = 8 * mib

@@ -12,7 +12,7 @@ import { type KafkaLine, type KafkaLines, type LineTarget } from '../../engine/p
 import { encrypt } from '../tls/caller.ts'
 import { Certificates } from '../tls/certificates.ts'
 import { CertificateProblem } from '../tls/store.ts'
-import { ArrivingAnswer } from './arriving-answer.ts'
+import { ResponseAssembler } from './arriving-answer.ts'
 
 const tokenTimeoutMs = 10_000
 
@@ -28,8 +28,8 @@ interface Waiting {
 class SocketLine implements KafkaLine {
   readonly #target: LineTarget
   readonly #clock: Clock
-  readonly #arriving = new ArrivingAnswer((answer) => {
-    this.#answer(answer)
+  readonly #arriving = new ResponseAssembler((response) => {
+    this.#onResponse(response)
   })
   readonly #raw: Socket
   readonly #ready: Promise<Socket | undefined>
@@ -72,11 +72,11 @@ class SocketLine implements KafkaLine {
     }
     this.#heardAtMs = clock.nowMs()
     let timer = clock.after(silenceMsMax, look)
-    const answer = new Promise<Uint8Array>((resolve, reject) => {
+    const response = new Promise<Uint8Array>((resolve, reject) => {
       this.#waiting = { resolve, reject }
     })
     try {
-      return await Promise.race([answer, this.#send(request).then(async () => answer)])
+      return await Promise.race([response, this.#send(request).then(async () => response)])
     } finally {
       timer.cancel()
     }
@@ -137,12 +137,12 @@ class SocketLine implements KafkaLine {
     }
   }
 
-  #answer(answer: Uint8Array): void {
+  #onResponse(response: Uint8Array): void {
     const waiting = this.#waiting
     this.#waiting = undefined
     this.#hasHeard = true
     if (waiting === undefined) this.#fail('rejected', 'sent a response without a request')
-    else waiting.resolve(answer)
+    else waiting.resolve(response)
   }
 
   #broken(cause: unknown): void {

@@ -19,7 +19,7 @@ import { loginMs } from '../listener/login-time.ts'
 import type { ListenOptions } from '../../engine/ports/transport.ts'
 
 /** The result of a SASL request. */
-export type LoginAnswer =
+export type SaslReply =
   | { readonly response: object; readonly isRejected: boolean }
   /** The node cannot verify credentials yet. The connection is closed, and the client reconnects. */
   | 'later'
@@ -72,20 +72,20 @@ export class KafkaLogin {
    * Returns the response to a raw token. Returns undefined if authentication failed, in which case the connection is
    * closed without a response.
    */
-  async answerBare(message: Uint8Array): Promise<Uint8Array | undefined> {
+  async handleRawToken(message: Uint8Array): Promise<Uint8Array | undefined> {
     const outcome = await this.#step(message)
     return outcome.ok ? outcome.value.bytes : undefined
   }
 
   /** Handles SaslHandshake and SaslAuthenticate. Returns undefined for all other requests. */
-  answer(
+  handle(
     { apiKey, version }: Pick<RequestHeader, 'apiKey' | 'version'>,
     request: unknown,
-  ): Promise<LoginAnswer> | undefined {
+  ): Promise<SaslReply> | undefined {
     if (apiKey === saslHandshakeApi.key) {
-      const answer = this.#begin(request as Read<typeof saslHandshakeApi.request>)
-      this.#hasBareMessages = version === 0 && !answer.isRejected
-      return Promise.resolve(answer)
+      const reply = this.#begin(request as Read<typeof saslHandshakeApi.request>)
+      this.#hasBareMessages = version === 0 && !reply.isRejected
+      return Promise.resolve(reply)
     }
     if (apiKey !== saslAuthenticateApi.key) return undefined
     return this.#goOn(request as Read<typeof saslAuthenticateApi.request>)
@@ -96,7 +96,7 @@ export class KafkaLogin {
     return this.#session !== undefined || apiKey === apiVersionsApi.key
   }
 
-  #begin({ mechanism }: Read<typeof saslHandshakeApi.request>): Exclude<LoginAnswer, 'later'> {
+  #begin({ mechanism }: Read<typeof saslHandshakeApi.request>): Exclude<SaslReply, 'later'> {
     const { logins, peer } = this.#options
     const { mechanisms } = logins
     const isSame = this.#session === undefined || this.#session.mechanism === mechanism
@@ -108,7 +108,7 @@ export class KafkaLogin {
     return { response: { errorCode, mechanisms }, isRejected: login === undefined }
   }
 
-  async #goOn({ authBytes }: Read<typeof saslAuthenticateApi.request>): Promise<LoginAnswer> {
+  async #goOn({ authBytes }: Read<typeof saslAuthenticateApi.request>): Promise<SaslReply> {
     const outcome = await this.#step(authBytes)
     if (!outcome.ok && outcome.code === 'NOT_READY') return 'later'
     const isDone = outcome.ok && outcome.value.principal !== undefined
@@ -125,7 +125,7 @@ export class KafkaLogin {
   async #step(message: Uint8Array): Promise<Outcome<LoginStep>> {
     const talk = this.#talk
     if (talk === undefined) return reject('ILLEGAL_SASL_STATE', 'SaslHandshake must be sent first')
-    const outcome = await talk.login.answer(message)
+    const outcome = await talk.login.evaluate(message)
     if (!outcome.ok || outcome.value.principal === undefined) return outcome
     const { principal } = outcome.value
     if (this.#session !== undefined && this.#session.principal !== principal)

@@ -36,11 +36,11 @@ export function notServed(service: Service, api: ApiName): Outcome<never> | unde
 export function dispatch<A extends ApiName>(
   service: Pick<Service, 'listen' | 'telemetry'>,
   call: { readonly api: A; readonly request: Apis[A]['request']; readonly life: RequestLife },
-  answer: (outcome: Outcome<Apis[A]['response']>) => void,
+  respond: (outcome: Outcome<Apis[A]['response']>) => void,
 ): void {
   const { api, request, life } = call
-  service.listen.handler.handle(api, request, life).then(answer, (cause: unknown) => {
-    answer(failureOf(service, cause, { api, peer: life.peer }))
+  service.listen.handler.handle(api, request, life).then(respond, (cause: unknown) => {
+    respond(failureOf(service, cause, { api, peer: life.peer }))
   })
 }
 

@@ -160,23 +160,26 @@ export class S3Store implements ObjectStore {
   ): Promise<Versioned | undefined> {
     const Range = range && `bytes=${range.position}-${range.position + range.length - 1}`
     return this.#try(`reading ${key}`, ['NoSuchKey'], async () => {
-      const answer = await this.#client.getObject({ ...this.#placeOf(key), Range }, { abortSignal })
-      const length = range?.length ?? answer.ContentLength
+      const response = await this.#client.getObject(
+        { ...this.#placeOf(key), Range },
+        { abortSignal },
+      )
+      const length = range?.length ?? response.ContentLength
       const chunks: Uint8Array[] = []
       let count = 0
-      for await (const chunk of answer.Body) {
+      for await (const chunk of response.Body) {
         count += chunk.length
         // A store that ignores the range sends the entire object.
         if (count > (length ?? Infinity)) break
         chunks.push(chunk)
       }
       // `bytes 10-14/15`: the size of the object follows the slash.
-      const objectBytes = Number(answer.ContentRange?.split('/')[1])
+      const objectBytes = Number(response.ContentRange?.split('/')[1])
       if (range !== undefined && objectBytes < range.position + range.length)
         throw this.#shorter(`reading ${key}`)
       if (count !== (length ?? count))
         throw new Error(`the response does not have the expected ${length ?? 0} bytes`)
-      return { bytes: Buffer.concat(chunks), version: tagOf(answer) }
+      return { bytes: Buffer.concat(chunks), version: tagOf(response) }
     })
   }
 

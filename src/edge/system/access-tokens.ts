@@ -102,9 +102,9 @@ export class AccessTokens implements Tokens {
 
 async function textAt(url: string): Promise<string> {
   if (url.startsWith('file:')) return readFile(new URL(url), 'utf8')
-  const answer = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(fetchMsMax) })
-  const text = await answer.text()
-  if (!answer.ok) throw new Error(`the response has status ${answer.status}`)
+  const response = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(fetchMsMax) })
+  const text = await response.text()
+  if (!response.ok) throw new Error(`the response has status ${response.status}`)
   return text
 }
 

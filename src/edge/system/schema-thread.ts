@@ -35,10 +35,10 @@ export function threadJudge(program: URL, questionMsMax = 5000): SchemaJudge {
         await nextMessage(worker, idleMs)
       }
       worker.postMessage(question)
-      const answer = await nextMessage(worker, questionMsMax)
+      const result = await nextMessage(worker, questionMsMax)
       worker.unref()
       idle = setTimeout(end, idleMs).unref()
-      return answer as Outcome<Verdict> // decoder: only the first message is `ready`
+      return result as Outcome<Verdict> // decoder: only the first message is `ready`
     } catch (cause) {
       end()
       const why = cause instanceof Error ? cause.message : String(cause)

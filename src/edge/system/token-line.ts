@@ -31,7 +31,7 @@ export function optionsInThread(options: WithToken): object {
 /** Serves `token` over a new channel and returns the worker's end. The channel does not keep the process alive. */
 function lineTo(token: TokenSource): MessagePort {
   const { port1, port2 } = new MessageChannel()
-  const answer = async (): Promise<void> => {
+  const respond = async (): Promise<void> => {
     try {
       port1.postMessage({ token: await token() })
     } catch (cause) {
@@ -39,7 +39,7 @@ function lineTo(token: TokenSource): MessagePort {
     }
   }
   port1.on('message', () => {
-    answer().catch(() => undefined) // The thread has exited.
+    respond().catch(() => undefined) // The thread has exited.
   })
   port1.unref()
   return port2

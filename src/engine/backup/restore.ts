@@ -18,7 +18,7 @@ import { encodeGap } from '../../core/record/producer-reset.ts'
 import { type StoredPosition } from '../../core/tiered/documents.ts'
 import { endOf } from '../../core/tiered/manifest.ts'
 import { type Admin } from '../client/admin.ts'
-import { askLeaders, untilAnswered } from '../client/ask-leaders.ts'
+import { askLeaders, retryUntilDone } from '../client/ask-leaders.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { CoordinatorCalls } from '../client/coordinator-calls.ts'
 import { SluiceError } from '../client/errors.ts'
@@ -252,7 +252,7 @@ class Restore {
     const { cluster, name: topic, options } = this.#deps
     const inquiry = { topic, partition }
     const timeoutMs = Math.min(attemptMsMax, options.timeoutMs)
-    const answers = await untilAnswered(cluster, [inquiry], this.#deadline(), async (open) => {
+    const responses = await retryUntilDone(cluster, [inquiry], this.#deadline(), async (open) => {
       const outcomes = await askLeaders(cluster, open, {
         onFault: 'BROKER_NOT_AVAILABLE',
         ask: async (leader, [located]) => {
@@ -264,7 +264,7 @@ class Restore {
       })
       return outcomes.map(passing)
     })
-    return answers.get(inquiry)?.endOffset ?? request.reached
+    return responses.get(inquiry)?.endOffset ?? request.reached
   }
 
   /**

@@ -170,7 +170,7 @@ export class BrokerLifecycle {
       hasUnopenedDirectory: directories.unopened.length > 0,
     }
     try {
-      const options = { timeoutMs: this.#answerMsMax(), signal }
+      const options = { timeoutMs: this.#responseTimeoutMs(), signal }
       const outcome = await link.request('register-broker', request, options)
       this.#waitsFor = outcome.ok ? undefined : reasonToWait(outcome)
       if (outcome.ok) return { brokerEpoch: outcome.value.brokerEpoch }
@@ -191,17 +191,17 @@ export class BrokerLifecycle {
       // Updates could cancel heartbeats indefinitely, so an overdue heartbeat must run to completion.
       const isOverdue = ports.clock.nowMs() - heardAtMs > settings['broker.session.timeout.ms'] / 2
       const sentAtMs = ports.clock.nowMs()
-      const answer = await this.#beatOnce(signal, isOverdue)
-      if (answer === 'woken') continue
-      if (answer === 'gone') {
+      const response = await this.#beatOnce(signal, isOverdue)
+      if (response === 'woken') continue
+      if (response === 'gone') {
         standing.become('fenced')
         return
       }
       const nowMs = ports.clock.nowMs()
-      if (answer !== 'silent') {
+      if (response !== 'silent') {
         heardAtMs = nowMs
         standing.extend(sentAtMs + settings['broker.session.timeout.ms'])
-        this.#heard(answer)
+        this.#heard(response)
       } else if (this.#wantsShutdown && nowMs - heardAtMs > forsakenMs) {
         this.#isForsaken = true
         standing.changed.notify()
@@ -209,9 +209,9 @@ export class BrokerLifecycle {
         // The session has expired, so the controller has fenced this broker.
         standing.become('fenced')
       }
-      if (answer === 'silent') await this.#pause(silentPauseMs, signal)
-      else if (standing.state() !== 'running' || !answer.isCaughtUp) {
-        await this.#pause(eagerPauseMs, signal, { isBehind: !answer.isCaughtUp })
+      if (response === 'silent') await this.#pause(silentPauseMs, signal)
+      else if (standing.state() !== 'running' || !response.isCaughtUp) {
+        await this.#pause(eagerPauseMs, signal, { isBehind: !response.isCaughtUp })
       }
     }
   }
@@ -263,7 +263,7 @@ export class BrokerLifecycle {
   ): Promise<Outcome<BrokerHeartbeatResponse> | 'silent' | 'woken'> {
     const { link, controllerMoved, directories, replicas } = this.#deps
     const over = new AbortController()
-    const answered = new AbortController()
+    const completed = new AbortController()
     const stop = (): void => {
       over.abort('woken')
     }
@@ -272,35 +272,38 @@ export class BrokerLifecycle {
     const notifiers = [this.#hurry, controllerMoved, directories.stateChanged, replicas.applied]
     const news = isOverdue
       ? undefined
-      : Notifier.any(notifiers, { signal: answered.signal }).then(stop)
+      : Notifier.any(notifiers, { signal: completed.signal }).then(stop)
     try {
-      const options = { timeoutMs: request.waitMsMax + this.#answerMsMax(), signal: over.signal }
+      const options = {
+        timeoutMs: request.waitMsMax + this.#responseTimeoutMs(),
+        signal: over.signal,
+      }
       return await link.request('broker-heartbeat', request, options)
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause
       return cause.code === 'cancelled' ? 'woken' : 'silent'
     } finally {
       signal.removeEventListener('abort', stop)
-      answered.abort('answered')
+      completed.abort('answered')
       await news
     }
   }
 
-  #heard(answer: BrokerHeartbeatResponse): void {
+  #heard(response: BrokerHeartbeatResponse): void {
     const { standing } = this.#deps
-    if (answer.mayShutdown && this.#wantsShutdown && !this.#mayShutdown) {
+    if (response.mayShutdown && this.#wantsShutdown && !this.#mayShutdown) {
       this.#mayShutdown = true
       standing.changed.notify()
     }
     if (this.#wantsShutdown) standing.become('stopping')
-    else standing.become(answer.isFenced ? 'fenced' : 'running')
+    else standing.become(response.isFenced ? 'fenced' : 'running')
   }
 
   /**
    * The timeout for a controller response. Several attempts fit into one session, yet a busy controller that takes two
    * seconds per request does not make brokers assume that they are fenced.
    */
-  #answerMsMax(): number {
+  #responseTimeoutMs(): number {
     const sessionMs = this.#deps.settings['broker.session.timeout.ms']
     return Math.max(requestTimeoutMsMin, Math.floor(sessionMs / 4))
   }

@@ -24,7 +24,7 @@ import { BrokerLifecycle, type RegistrationRejected } from './broker-lifecycle.t
 import { createBrokerDeps, type BrokerDeps, type OpenBroker } from './broker-parts.ts'
 import { watchFollowers } from './follower-evidence.ts'
 import { groupProgress, type GroupPosition } from './group-progress.ts'
-import { answer } from './handlers/answer.ts'
+import { dispatch } from './handlers/answer.ts'
 import { type HandlerDeps } from './handlers/answering-parts.ts'
 import { createTopics } from './handlers/auto-create.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
@@ -101,7 +101,7 @@ export class Broker {
     )
     const transactionTimeoutMsMax = settings['transaction.max.timeout.ms']
     this.#deps = { ...deps, shares, mirrors, groups, transactions, transactionTimeoutMsMax }
-    deps.peerLinks.answerHere(async (...call) => this.handle(...call))
+    deps.peerLinks.setLocalHandler(async (...call) => this.handle(...call))
     const { replicas, standing, lifeLink, controllerMoved } = this.#deps
     this.#life = new BrokerLifecycle({
       ports,
@@ -154,7 +154,7 @@ export class Broker {
     context: RequestContext,
   ): Promise<Outcome<Apis[A]['response']>> {
     if (this.#deps.background.isClosing) return reject('NOT_READY', 'this broker is stopping')
-    return answer(this.#deps, api, request, context)
+    return dispatch(this.#deps, api, request, context)
   }
 
   /** Whether the latest metadata image is up to date. A restarted broker first replays older images. */

@@ -165,12 +165,12 @@ export class IsrChanges {
       const isMany = alterations.length > loggedCountMax
       if (isMany) this.#deps.telemetry.log('info', 'isrs-asked', { partitionCount: byKey.size })
       let isSettled = true
-      for (const answer of outcome.value.partitions) {
-        const [key, code] = [partitionKey(answer), answer.error?.code]
-        if (answer.error === undefined) this.#rejections.passed(key)
-        else this.#rejections.recordRejection(answer.error, key)
+      for (const result of outcome.value.partitions) {
+        const [key, code] = [partitionKey(result), result.error?.code]
+        if (result.error === undefined) this.#rejections.passed(key)
+        else this.#rejections.recordRejection(result.error, key)
         this.#log(byKey.get(key), code, isMany)
-        if (!this.#answered(key, byKey.get(key), code)) isSettled = false
+        if (!this.#handleResult(key, byKey.get(key), code)) isSettled = false
       }
       return isSettled
     } catch (cause) {
@@ -180,7 +180,7 @@ export class IsrChanges {
   }
 
   /** Handles the result for one partition. Returns true if it needs no retry. */
-  #answered(
+  #handleResult(
     key: string,
     asked: PartitionAlteration | undefined,
     code: ErrorCode | undefined,

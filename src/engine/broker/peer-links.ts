@@ -14,7 +14,7 @@ import { ControllerLink } from './controller-link.ts'
 import { type Peers } from './peers.ts'
 
 /** Handles a request that this broker sends to itself. */
-type AnswerHere = <A extends ApiName>(
+type LocalHandler = <A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
   context: RequestContext,
@@ -31,7 +31,7 @@ export interface PeerConnectionsDeps {
 export class PeerLinks {
   readonly #deps: PeerConnectionsDeps
   readonly #links = new Map<NodeId, ControllerLink>()
-  #answerHere: AnswerHere | undefined
+  #localHandler: LocalHandler | undefined
   /** One cancel function for each local request in flight. */
   readonly #waiting = new Set<() => void>()
 
@@ -39,8 +39,8 @@ export class PeerLinks {
     this.#deps = deps
   }
 
-  answerHere(answer: AnswerHere): void {
-    this.#answerHere = answer
+  setLocalHandler(response: LocalHandler): void {
+    this.#localHandler = response
   }
 
   /** Returns the broker's response, or undefined if none arrived for any reason. */
@@ -49,8 +49,8 @@ export class PeerLinks {
     call: { readonly api: A; readonly request: Apis[A]['request'] },
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']> | undefined> {
-    if (to === this.#deps.localId && this.#answerHere !== undefined)
-      return this.#ask(this.#answerHere(call.api, call.request, this.#context(options)))
+    if (to === this.#deps.localId && this.#localHandler !== undefined)
+      return this.#ask(this.#localHandler(call.api, call.request, this.#context(options)))
     try {
       return await this.#linkTo(to).request(call.api, call.request, options)
     } catch (cause) {
@@ -79,7 +79,7 @@ export class PeerLinks {
   }
 
   /** Resolves with the response, or with undefined if `close` is called first. */
-  async #ask<T>(answer: Promise<T>): Promise<T | undefined> {
+  async #ask<T>(response: Promise<T>): Promise<T | undefined> {
     let end = (): void => undefined
     const closed = new Promise<undefined>((resolve) => {
       end = () => {
@@ -88,7 +88,7 @@ export class PeerLinks {
     })
     this.#waiting.add(end)
     try {
-      return await Promise.race([answer, closed])
+      return await Promise.race([response, closed])
     } finally {
       this.#waiting.delete(end)
     }

@@ -49,7 +49,7 @@ interface Parked {
   readonly bytesMax: number
   /** When the follower accepts throttled records again, or 0 if it accepts them now. */
   readonly takesAtMs: number
-  readonly answer: (response: ReplicaFetchResponse) => void
+  readonly respond: (response: ReplicaFetchResponse) => void
   readonly timer: WheelEntry
 }
 
@@ -114,7 +114,7 @@ export class ReplicaSessions {
     }
     const nowMs = this.#deps.clock.nowMs()
     stream.seenAtMs = nowMs
-    stream.parked?.answer({ partitions: [] })
+    stream.parked?.respond({ partitions: [] })
     const response = this.#park(stream, request, context)
     // The first request of a session does not follow a response, so it may predate the pending rounds.
     if (request.sequence === 0) stream.asked.clear()
@@ -142,7 +142,7 @@ export class ReplicaSessions {
     try {
       for (const stream of this.#due) {
         this.#due.delete(stream)
-        this.#answer(stream)
+        this.#tryComplete(stream)
       }
     } finally {
       this.#isFlushing = false
@@ -164,7 +164,7 @@ export class ReplicaSessions {
 
   /** Completes all delayed fetches with an empty response. */
   close(): void {
-    for (const stream of this.#streams.values()) stream.parked?.answer({ partitions: [] })
+    for (const stream of this.#streams.values()) stream.parked?.respond({ partitions: [] })
     this.#streams.clear()
     this.#due.clear()
   }
@@ -176,7 +176,7 @@ export class ReplicaSessions {
     for (const [otherKey, other] of this.#streams) {
       const { replicaId, brokerEpoch: epoch } = other.session
       if (replicaId === request.replicaId && epoch < request.brokerEpoch) {
-        other.parked?.answer({ partitions: [] })
+        other.parked?.respond({ partitions: [] })
         this.#streams.delete(otherKey)
       }
     }
@@ -202,19 +202,19 @@ export class ReplicaSessions {
     const { clock, wheel } = this.#deps
     const lateAtMs = Math.min(context.deadlineAtMs, clock.nowMs() + request.waitMsMax)
     return new Promise((resolve) => {
-      const answer = (response: ReplicaFetchResponse): void => {
+      const respond = (response: ReplicaFetchResponse): void => {
         parked.timer.cancel()
         context.signal?.removeEventListener('abort', giveUp)
         if (stream.parked === parked) stream.parked = undefined
         resolve(response)
       }
       const giveUp = (): void => {
-        answer({ partitions: [] })
+        respond({ partitions: [] })
       }
       const { copyAfterMs } = request
       const takesAtMs = copyAfterMs === 0 ? 0 : clock.nowMs() + copyAfterMs
       const timer = wheel.at(lateAtMs, giveUp)
-      const parked = { bytesMax: request.bytesMax, takesAtMs, answer, timer }
+      const parked = { bytesMax: request.bytesMax, takesAtMs, respond, timer }
       stream.parked = parked
       if (context.signal?.aborted === true) giveUp()
       else context.signal?.addEventListener('abort', giveUp, { once: true })
@@ -255,7 +255,7 @@ export class ReplicaSessions {
     this.#deps.purgatory.moved(hosted)
   }
 
-  #answer(stream: Stream, tellsAll = false): void {
+  #tryComplete(stream: Stream, tellsAll = false): void {
     const { parked } = stream
     if (parked === undefined) return
     const { told, reading, asked } = this.#collect(stream, parked)
@@ -271,13 +271,13 @@ export class ReplicaSessions {
     stream.telling?.cancel()
     stream.telling = undefined
     if (reading === undefined) {
-      parked.answer({ partitions: told })
+      parked.respond({ partitions: told })
       return
     }
     // The updates are no longer marked in the session, so this response must not expire without them.
     parked.timer.cancel()
     this.#deps.background.spawn('replica-read', async () => {
-      parked.answer({ partitions: [...told, await reading] })
+      parked.respond({ partitions: [...told, await reading] })
     })
   }
 
@@ -285,7 +285,7 @@ export class ReplicaSessions {
     const { clock, wheel } = this.#deps
     stream.telling ??= wheel.at(clock.nowMs() + tellAfterMs, () => {
       stream.telling = undefined
-      this.#answer(stream, true)
+      this.#tryComplete(stream, true)
     })
   }
 

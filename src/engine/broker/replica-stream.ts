@@ -61,7 +61,7 @@ export interface ReplicaStreamName {
 const sessionIds = { synced: 1, 'catching-up': 2, written: 3 } as const
 
 /** The fetch timeout exceeds the leader's maximum wait by this much. */
-const answerGraceMs = 5000
+const responseGraceMs = 5000
 const retryMs = 200
 
 export class ReplicaStream {
@@ -189,7 +189,7 @@ export class ReplicaStream {
       this.#deps.background.spawn('end-fetch', async () => this.#endFetch(channel, empty, waiting))
     }
     try {
-      const timeoutMs = this.#deps.waitMsMax + answerGraceMs
+      const timeoutMs = this.#deps.waitMsMax + responseGraceMs
       const outcome = await channel.request('replica-fetch', request, {
         timeoutMs,
         signal: waiting.signal,
@@ -226,7 +226,7 @@ export class ReplicaStream {
     parked: AbortController,
   ): Promise<void> {
     try {
-      const options = { timeoutMs: answerGraceMs, signal: this.#deps.background.signal }
+      const options = { timeoutMs: responseGraceMs, signal: this.#deps.background.signal }
       if ((await channel.request('replica-fetch', empty, options)).ok) return
     } catch (cause) {
       if (!(cause instanceof TransportFault)) throw cause

@@ -35,7 +35,7 @@ import {
   type VoterOptions,
 } from './admin-shapes.ts'
 import { askAnyBroker } from './ask-any-broker.ts'
-import { untilAnswered } from './ask-leaders.ts'
+import { retryUntilDone } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
 import { errorOfRejection, SluiceError } from './errors.ts'
@@ -122,12 +122,12 @@ export class Admin {
       configs: configTexts(config ?? {}),
     }
     const request = { topics: [topic], validateOnly: options.validateOnly ?? false }
-    const [answer] = (await this.#ask('create-topics', request, options)).topics
-    if (answer?.error?.code === 'TOPIC_ALREADY_EXISTS' && options.ifNotExists === true) {
+    const [response] = (await this.#ask('create-topics', request, options)).topics
+    if (response?.error?.code === 'TOPIC_ALREADY_EXISTS' && options.ifNotExists === true) {
       return { name, id: undefined, isNew: false }
     }
-    throwItem(answer?.error)
-    return { name, id: answer?.topicId, isNew: true }
+    throwItem(response?.error)
+    return { name, id: response?.topicId, isNew: true }
   }
 
   /** Lists topics, sorted by name. Internal topics are included only with `internal`. */
@@ -241,11 +241,11 @@ export class Admin {
   async describeCluster(
     options: CallOptions & { readonly topics?: 'all' | 'none' } = {},
   ): Promise<MetadataResponse> {
-    const answer = await this.#ask('metadata', { topics: options.topics ?? 'none' }, options)
+    const response = await this.#ask('metadata', { topics: options.topics ?? 'none' }, options)
     // Caches the brokers so that the next call can reach new ones. Even a broker that is partitioned from the cluster
     // responds.
-    this.#cluster.cache.learn({ ...answer, topics: [] })
-    return answer
+    this.#cluster.cache.learn({ ...response, topics: [] })
+    return response
   }
 
   /**
@@ -341,7 +341,7 @@ export class Admin {
       const partitions = topic.partitions.filter(
         ({ partition }) => options.partitions?.includes(partition) ?? true,
       )
-      const found = await untilAnswered(this.#cluster, partitions, deadline, async (open) =>
+      const found = await retryUntilDone(this.#cluster, partitions, deadline, async (open) =>
         this.#askOffsets(name, open, question, {
           ...deadline,
           ...(isolation !== undefined && { isolation }),

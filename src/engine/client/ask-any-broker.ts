@@ -14,7 +14,7 @@ import { Backoff } from '../runtime/retry.ts'
 import { sleep } from '../runtime/sleep.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from './errors.ts'
-import { unsureAnswer, unsureError } from './lost-answer.ts'
+import { uncertainResponse, unsureError } from './lost-answer.ts'
 import { checkDeadline, leftMs, timedOut, type Deadline } from './waiting.ts'
 
 /** Timeout of one attempt of a read, after which another broker is tried. */
@@ -39,12 +39,12 @@ export async function askAnyBroker<A extends AnyBrokerApi>(
   request: Apis[A]['request'],
   options: AskOptions,
 ): Promise<Apis[A]['response']> {
-  const tries = { wasAnswerLost: false }
+  const tries = { wasResponseLost: false }
   try {
-    const answer = await askInTurn(cluster, { api, request, tries }, options)
-    return tries.wasAnswerLost ? unsureAnswer(answer) : answer
+    const response = await askInTurn(cluster, { api, request, tries }, options)
+    return tries.wasResponseLost ? uncertainResponse(response) : response
   } catch (cause) {
-    throw tries.wasAnswerLost && cause instanceof SluiceError ? unsureError(cause) : cause
+    throw tries.wasResponseLost && cause instanceof SluiceError ? unsureError(cause) : cause
   }
 }
 
@@ -53,7 +53,7 @@ async function askInTurn<A extends AnyBrokerApi>(
   call: {
     readonly api: A
     readonly request: Apis[A]['request']
-    readonly tries: { wasAnswerLost: boolean }
+    readonly tries: { wasResponseLost: boolean }
   },
   { deadline, to, isRepeatable = operationOf(call.api).isRepeatable === true }: AskOptions,
 ): Promise<Apis[A]['response']> {
@@ -76,7 +76,7 @@ async function askInTurn<A extends AnyBrokerApi>(
       if (outcome.ok) return outcome.value
       const { error } = outcome
       const isLost = error.code === 'UNKNOWN_OUTCOME' || error.code === 'BROKER_UNREACHABLE'
-      if (isLost && error.outcome === 'unknown' && isRepeatable) tries.wasAnswerLost = true
+      if (isLost && error.outcome === 'unknown' && isRepeatable) tries.wasResponseLost = true
       else if (error.outcome === 'unknown' || !error.isRetriable) throw error
       // Keeps the most informative error: a broker's error response says more than an unreachable broker or a timeout.
       const isSilence = error.code === 'BROKER_UNREACHABLE' || error.code === 'TIMED_OUT'
@@ -107,7 +107,7 @@ export async function existingTopic(
   throw new SluiceError(topic.error.code, topic.error.message)
 }
 
-type BrokerAnswer<T> =
+type BrokerResult<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly error: SluiceError }
 
@@ -115,7 +115,7 @@ async function askOne<A extends AnyBrokerApi>(
   cluster: ClusterView,
   address: Address,
   call: { readonly api: A; readonly request: Apis[A]['request']; readonly deadline: Deadline },
-): Promise<BrokerAnswer<Apis[A]['response']>> {
+): Promise<BrokerResult<Apis[A]['response']>> {
   const { api, request, deadline } = call
   const isRead = operationOf(api).isRead === true
   const leftOfCallMs = leftMs(cluster.ports.clock, deadline, 1)

@@ -54,24 +54,26 @@ export async function askEveryBroker<A extends ListApi>(
   for (;;) {
     await cluster.refreshUntilReached(deadline)
     const brokers = cluster.cache.brokers.filter(({ isFenced }) => !isFenced)
-    const answers: Apis[A]['response'][] = []
+    const responses: Apis[A]['response'][] = []
     const silent: SilentBroker[] = []
     await mapBounded(askedAtOnceMax, brokers, async ({ id }) => {
       try {
-        answers.push(await askOne(cluster, id, { api, request, deadline }))
+        responses.push(await askOne(cluster, id, { api, request, deadline }))
       } catch (cause) {
         const error = sluiceErrorOf(cause, `the request ${api}`)
         if (!error.isRetriable) throw error
         silent.push({ id, error })
       }
     })
-    silent.push(...awaitedIn(api, answers).filter(({ id }) => !silent.some((one) => one.id === id)))
+    silent.push(
+      ...awaitedIn(api, responses).filter(({ id }) => !silent.some((one) => one.id === id)),
+    )
     const [first] = silent
-    if (first === undefined) return answers
+    if (first === undefined) return responses
     if (clock.nowMs() + pauseMs >= untilMs) {
-      if (options.onSilentBroker === undefined || answers.length === 0) throw first.error
+      if (options.onSilentBroker === undefined || responses.length === 0) throw first.error
       for (const broker of silent) options.onSilentBroker(broker)
-      return answers
+      return responses
     }
     await sleep(clock, pauseMs, deadline.signal)
   }
@@ -83,11 +85,11 @@ export async function askEveryBroker<A extends ListApi>(
  */
 function awaitedIn(
   api: ListApi,
-  answers: readonly Apis[ListApi]['response'][],
+  responses: readonly Apis[ListApi]['response'][],
 ): readonly SilentBroker[] {
   const topic = api === 'list-groups' ? offsetsTopic : transactionsTopic
   const message = `a partition of ${topic} has no leader: sluice topic describe ${topic}`
-  const ids = new Set(answers.flatMap(({ awaitedBrokers = [] }) => awaitedBrokers))
+  const ids = new Set(responses.flatMap(({ awaitedBrokers = [] }) => awaitedBrokers))
   return [...ids].map((id) => ({
     id,
     error: errorOfRejection(reject('COORDINATOR_NOT_AVAILABLE', message)),

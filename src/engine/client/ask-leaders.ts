@@ -48,7 +48,7 @@ export async function askLeaders<I extends Inquiry, T>(
   inquiries: readonly I[],
   { ask, onFault }: { readonly ask: AskLeader<I, T>; readonly onFault: ErrorCode },
 ): Promise<readonly Outcome<T>[]> {
-  const answers = inquiries.map((inquiry): Outcome<T> => noLeader(inquiry))
+  const results = inquiries.map((inquiry): Outcome<T> => noLeader(inquiry))
   const byLeader = new Map<NodeId, { readonly index: number; readonly inquiry: Located<I> }[]>()
   for (const [index, inquiry] of inquiries.entries()) {
     const known = cluster.cache.leaderOf(inquiry.topic, inquiry.partition)
@@ -66,19 +66,19 @@ export async function askLeaders<I extends Inquiry, T>(
       onFault,
     })
     for (const [at, { index }] of those.entries()) {
-      const answer = outcome.ok ? outcome.value[at] : outcome
-      if (answer !== undefined) answers[index] = answer
+      const result = outcome.ok ? outcome.value[at] : outcome
+      if (result !== undefined) results[index] = result
     }
   })
   await Promise.all(asked)
-  return answers
+  return results
 }
 
 /**
  * Retries, with fresh metadata, the queries that failed with a retriable error. Rejects on any other error, or at the
  * deadline.
  */
-export async function untilAnswered<I, T>(
+export async function retryUntilDone<I, T>(
   cluster: ClusterView,
   inquiries: readonly I[],
   deadline: Deadline,
@@ -86,17 +86,17 @@ export async function untilAnswered<I, T>(
 ): Promise<ReadonlyMap<I, T>> {
   const { clock, entropy } = cluster.ports
   const backoff = new Backoff(retryPauses, entropy)
-  const answers = new Map<I, T>()
+  const results = new Map<I, T>()
   const sinceMs = clock.nowMs()
-  for (let open = inquiries; ; open = open.filter((inquiry) => !answers.has(inquiry))) {
+  for (let open = inquiries; ; open = open.filter((inquiry) => !results.has(inquiry))) {
     const outcomes = await ask(open)
     for (const [index, inquiry] of open.entries()) {
       const outcome = outcomes[index]
-      if (outcome?.ok === true) answers.set(inquiry, outcome.value)
+      if (outcome?.ok === true) results.set(inquiry, outcome.value)
     }
     const failures = outcomes.filter((outcome) => !outcome.ok)
     const failed = failures.find(({ code }) => !isRetriable(code)) ?? failures[0]
-    if (failed === undefined) return answers
+    if (failed === undefined) return results
     const pauseMs = backoff.nextMs()
     const why = new SluiceError(failed.code, failed.message)
     if (!isRetriable(failed.code) || clock.nowMs() + pauseMs >= deadline.atMs) throw why

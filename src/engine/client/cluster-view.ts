@@ -148,7 +148,7 @@ export class ClusterView {
    */
   async refresh(deadline: Deadline): Promise<void> {
     const what = 'reading the cluster’s metadata'
-    const why = (): unknown => this.waits.reason() ?? this.#unanswered()
+    const why = (): unknown => this.waits.reason() ?? this.#noResponseError()
     checkDeadline(this.ports.clock, deadline, { what, why })
     const running = this.#refreshing
     const ending = { clock: this.ports.clock, what, outcome: 'refused', why } as const
@@ -347,7 +347,7 @@ export class ClusterView {
    * The cause reported for a timeout that comes before any attempt has failed. A busy host may be slow to send its
    * first response.
    */
-  #unanswered(): SluiceError {
+  #noResponseError(): SluiceError {
     const places = this.candidates().map(keyOf).join(', ')
     return new SluiceError('BROKER_UNREACHABLE', `no response from ${places} yet`)
   }
@@ -376,8 +376,8 @@ export class ClusterView {
   }
 
   /** Applies a metadata response. Returns false if it is from another cluster. */
-  #learn(answer: Apis['metadata']['response']): boolean {
-    if (!this.cache.learn(answer)) return false
+  #learn(response: Apis['metadata']['response']): boolean {
+    if (!this.cache.learn(response)) return false
     this.#unreachableSinceMs = undefined
     this.#foreignSinceMs = undefined
     this.learned.notify()

@@ -10,7 +10,7 @@ import { type ConsumedRecord, type RecordBatch } from './consumed-record.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
 import { PartitionReader } from '../../core/client/partition-reader.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
-import { untilAnswered } from './ask-leaders.ts'
+import { retryUntilDone } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { isCutOff, SluiceError, sluiceErrorOf } from './errors.ts'
 import { type StartQuestion } from './fetcher.ts'
@@ -308,7 +308,7 @@ export class Consumer {
     const question = { type: 'latest' } as const
     const { readers } = this.#reading
     try {
-      const found = await untilAnswered(this.#cluster, readers, deadline, async (open) => {
+      const found = await retryUntilDone(this.#cluster, readers, deadline, async (open) => {
         const asked = open.map(({ topic, partition }) => ({ topic, partition, question }))
         return askOffsets(this.#cluster, asked, how)
       })

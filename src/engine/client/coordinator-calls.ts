@@ -11,7 +11,7 @@ import {
   type Outcome,
   type Rejection,
 } from '../../core/api/error-code.ts'
-import { type AnsweredBy } from '../../core/api/operations.ts'
+import { type HandledBy } from '../../core/api/operations.ts'
 import { retryPauses } from '../../core/client/retry-policy.ts'
 import { faultOutcome, TransportFault } from '../ports/fault.ts'
 import { Backoff } from '../runtime/retry.ts'
@@ -33,7 +33,7 @@ export interface Coordinated {
 
 /** APIs that coordinators serve. */
 type CoordinatorApi =
-  | AnsweredBy<'group-coordinator' | 'transaction-coordinator'>
+  | HandledBy<'group-coordinator' | 'transaction-coordinator'>
   | 'init-producer-id'
   | 'explain'
 
@@ -178,9 +178,9 @@ export class CoordinatorCalls {
  * Some APIs take several groups or transactional IDs and return an error for each. This client sends only one, so a
  * retriable error of that item counts as an error of the request.
  */
-function retriableErrorIn(answer: Apis[CoordinatorApi]['response']): Rejection | undefined {
+function retriableErrorIn(response: Apis[CoordinatorApi]['response']): Rejection | undefined {
   const items =
-    'groups' in answer ? answer.groups : 'transactions' in answer ? answer.transactions : []
+    'groups' in response ? response.groups : 'transactions' in response ? response.transactions : []
   const [item] = items
   const error = item !== undefined && 'error' in item ? item.error : undefined
   if (error === undefined || !isRetriable(error.code)) return undefined

@@ -3,7 +3,7 @@ import { offset, type Offset, partitionIndex } from '../../base/id.ts'
 import { type Outcome, outcomeOf } from '../../core/api/error-code.ts'
 import { type DeletedRecords } from '../../core/api/delete-records.ts'
 import { type DeletedPartition, type RecordDeletion } from './admin-shapes.ts'
-import { askLeaders, type Inquiry, untilAnswered } from './ask-leaders.ts'
+import { askLeaders, type Inquiry, retryUntilDone } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { checkSelector } from './option-names.ts'
@@ -43,7 +43,7 @@ export async function deleteRecords(
   deadline: Deadline,
 ): Promise<readonly DeletedPartition[]> {
   const wanted = deletions.map((deletion) => ({ topic, ...deletion }))
-  const low = await untilAnswered(cluster, wanted, deadline, async (open) =>
+  const low = await retryUntilDone(cluster, wanted, deadline, async (open) =>
     requestDeletions(cluster, open, deadline),
   )
   return Array.from(low, ([{ partition }, lowWatermark]) => ({

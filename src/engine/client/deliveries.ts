@@ -15,10 +15,10 @@ export interface Delivery {
  * Resolves each record of an acknowledged run with its partition and offset. Without a response (`acks: 0`), the offset
  * is -1.
  */
-export function resolveRun(run: Run<Delivery>, answer: PartitionProduced | undefined): void {
+export function resolveRun(run: Run<Delivery>, response: PartitionProduced | undefined): void {
   const { partition } = run.queue
-  const common = { partition, logAppendTimeMs: answer?.logAppendTimeMs }
-  let offset: number | undefined = answer?.baseOffset
+  const common = { partition, logAppendTimeMs: response?.logAppendTimeMs }
+  let offset: number | undefined = response?.baseOffset
   for (const batch of run.batches) {
     if (batch.tokens !== undefined) resolveBatch(batch.tokens, common, offset)
     if (offset !== undefined) offset += batch.writer.recordCount

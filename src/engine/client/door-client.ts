@@ -13,7 +13,7 @@ import {
   type TopicPlace,
 } from '../ports/partition-leaders.ts'
 import { type ListenOptions } from '../ports/transport.ts'
-import { askLeaders, untilAnswered, type Inquiry, type Located } from './ask-leaders.ts'
+import { askLeaders, retryUntilDone, type Inquiry, type Located } from './ask-leaders.ts'
 import { ClusterView, type ClientPorts } from './cluster-view.ts'
 import { rejectionOf, SluiceError } from './errors.ts'
 import { ownAddress, transportWithin } from './own-node.ts'
@@ -80,7 +80,7 @@ class PartitionLeaderClient implements PartitionLeaders {
     return this.#withTopic(topic.name, async () => {
       if (this.#cluster.cache.leaderOf(topic.name, partition) === undefined)
         await this.#cluster.refreshUntilReached(deadline)
-      const answers = await untilAnswered(this.#cluster, [inquiry], deadline, async (open) => {
+      const results = await retryUntilDone(this.#cluster, [inquiry], deadline, async (open) => {
         const outcomes = await askLeaders(this.#cluster, open, {
           onFault: 'REQUEST_TIMED_OUT',
           ask: async (leader, those) => {
@@ -99,9 +99,9 @@ class PartitionLeaderClient implements PartitionLeaders {
         if (unknown?.ok === false) throw new SluiceError(unknown.code, unknown.message)
         return outcomes
       })
-      const answer = answers.get(inquiry)
-      if (answer === undefined) throw new SluiceError('LEADER_NOT_AVAILABLE', topic.name)
-      return answer
+      const result = results.get(inquiry)
+      if (result === undefined) throw new SluiceError('LEADER_NOT_AVAILABLE', topic.name)
+      return result
     })
   }
 

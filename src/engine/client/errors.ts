@@ -99,10 +99,13 @@ export function sluiceErrorOf(cause: unknown, what: string): SluiceError {
 /** Converts a thrown error to an error response, for a client that runs inside a node. */
 export function rejectionOf(cause: unknown, what: string): Rejection {
   const { code, message } = sluiceErrorOf(cause, what)
-  return reject(isClientCode(code) ? (answered[code] ?? 'UNKNOWN_SERVER_ERROR') : code, message)
+  return reject(
+    isClientCode(code) ? (protocolCodes[code] ?? 'UNKNOWN_SERVER_ERROR') : code,
+    message,
+  )
 }
 
-const answered: Readonly<Partial<Record<ClientErrorCode, ErrorCode>>> = {
+const protocolCodes: Readonly<Partial<Record<ClientErrorCode, ErrorCode>>> = {
   TIMED_OUT: 'REQUEST_TIMED_OUT',
   CANCELLED: 'REQUEST_TIMED_OUT',
   CLOSED: 'NOT_READY',

@@ -283,18 +283,18 @@ export class Fetcher {
       return
     }
     for (const reader of readers) {
-      const answer = outcome.value.partitions.find(
+      const response = outcome.value.partitions.find(
         ({ topicId, partition }) => topicId === reader.topicId && partition === reader.partition,
       )
-      if (answer === undefined) reader.isBehind = false
-      else if (answer.error !== undefined) this.#onError(reader, answer.error)
-      else this.#take(reader, answer)
+      if (response === undefined) reader.isBehind = false
+      else if (response.error !== undefined) this.#onError(reader, response.error)
+      else this.#take(reader, response)
     }
     this.arrived.notify()
   }
 
-  #take(reader: PartitionReader, answer: PartitionFetched): void {
-    const { records, highWatermark, lastStableOffset } = answer
+  #take(reader: PartitionReader, response: PartitionFetched): void {
+    const { records, highWatermark, lastStableOffset } = response
     const [first] = records
     const run = records.length === 1 && first !== undefined ? first : concatBytes(records)
     const wrong = reader.take(run)

@@ -36,8 +36,8 @@ export async function askOffsets(
   })
 }
 
-function findingOf(answer: ListedOffset): Outcome<FoundOffset> {
-  const { error, offset, timestampMs, highWatermark } = answer
+function findingOf(response: ListedOffset): Outcome<FoundOffset> {
+  const { error, offset, timestampMs, highWatermark } = response
   if (error !== undefined) return { ok: false, ...error }
   return { ok: true, value: { offset, timestampMs, highWatermark } }
 }

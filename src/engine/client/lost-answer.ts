@@ -20,17 +20,17 @@ export function unsureError(error: SluiceError): SluiceError {
 }
 
 /** Marks the per-topic, per-partition or per-user errors of a response as uncertain. */
-export function unsureAnswer<Answer extends object>(answer: Answer): Answer {
+export function uncertainResponse<R extends object>(response: R): R {
   const doubt = (item: { readonly error?: ItemError }): { readonly error?: UnsureItemError } => {
     if (item.error === undefined) return item
     const { code, message } = item.error
     return { ...item, error: { code, message: withDoubt(message), outcome: 'unknown' } }
   }
-  const fields = Object.entries(answer).map(([name, value]: [string, unknown]) => [
+  const fields = Object.entries(response).map(([name, value]: [string, unknown]) => [
     name,
     Array.isArray(value) ? value.map(doubt) : value,
   ])
-  return Object.fromEntries(fields) as Answer
+  return Object.fromEntries(fields) as R
 }
 
 /** Throws the error of a response item, if it has one. */

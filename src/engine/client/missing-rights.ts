@@ -62,15 +62,20 @@ export async function missingRights(
 ): Promise<SluiceError | undefined> {
   const atMs = cluster.ports.clock.nowMs() + patienceMs
   const deadline = { atMs, ...(signal && { signal }) }
-  let answer: CheckRightsResponse
+  let response: CheckRightsResponse
   try {
-    answer = await askAnyBroker(cluster, 'check-rights', { rights: rightsFor(used) }, { deadline })
+    response = await askAnyBroker(
+      cluster,
+      'check-rights',
+      { rights: rightsFor(used) },
+      { deadline },
+    )
   } catch (cause) {
     // An older broker does not support this API, and the requests that follow will wait out an outage.
     if (cause instanceof SluiceError) return undefined
     throw cause
   }
-  const missing = answer.results.flatMap(({ error }) => (error === undefined ? [] : [error]))
+  const missing = response.results.flatMap(({ error }) => (error === undefined ? [] : [error]))
   const [first] = missing
   if (first === undefined) return undefined
   return new SluiceError(first.code, missing.map(({ message }) => message).join('\n'))

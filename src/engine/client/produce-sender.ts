@@ -315,17 +315,17 @@ export class ProduceSender {
     return { topicId: leader.topicId, partition, records }
   }
 
-  #hear(run: Run<Delivery>, answer: PartitionProduced | undefined): void {
-    if (answer === undefined) {
+  #hear(run: Run<Delivery>, response: PartitionProduced | undefined): void {
+    if (response === undefined) {
       this.#miss(
         run,
         failureOfCode('UNKNOWN_SERVER_ERROR', 'the broker omitted a partition from its response'),
       )
-    } else if (answer.error !== undefined) {
-      this.#miss(run, failureOfCode(answer.error.code, answer.error.message))
+    } else if (response.error !== undefined) {
+      this.#miss(run, failureOfCode(response.error.code, response.error.message))
     } else {
       this.accumulator.settle(run, 'taken')
-      resolveRun(run, this.#options.acks === 0 ? undefined : answer)
+      resolveRun(run, this.#options.acks === 0 ? undefined : response)
     }
   }
 

@@ -27,12 +27,12 @@ export async function askProducerId(
     let mayPass = false
     let last: SluiceError | undefined
     for (const address of cluster.candidates()) {
-      const answer = await askOne(cluster, address, signal)
-      if (typeof answer === 'number') return answer
-      last = answer
-      mayPass ||= answer.isRetriable || answer.outcome === 'unknown' || answer.code === 'CANCELLED'
-      if (answer.code !== 'CANCELLED')
-        cluster.waits.failed({ what: 'requesting a producer ID', why: answer, sinceMs })
+      const result = await askOne(cluster, address, signal)
+      if (typeof result === 'number') return result
+      last = result
+      mayPass ||= result.isRetriable || result.outcome === 'unknown' || result.code === 'CANCELLED'
+      if (result.code !== 'CANCELLED')
+        cluster.waits.failed({ what: 'requesting a producer ID', why: result, sinceMs })
     }
     if (last !== undefined && !mayPass) {
       const sinks = [...topics].filter((name) => name !== scheduledTopic)

@@ -73,8 +73,8 @@ export class QuotaAdmin {
       ...(value !== undefined && { value: String(value) }),
     }))
     const request = { resources: [{ resource: entityOf(owner), changes }], validateOnly: false }
-    const answer = await askAnyBroker(this.#cluster, 'alter-configs', request, { deadline })
-    throwItem(answer.resources[0]?.error)
+    const response = await askAnyBroker(this.#cluster, 'alter-configs', request, { deadline })
+    throwItem(response.resources[0]?.error)
   }
 
   /** Implements `Admin.describeClientQuotas`. */

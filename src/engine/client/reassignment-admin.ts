@@ -92,8 +92,8 @@ export class ReassignmentAdmin {
   /** Lists the reassignments in progress. */
   async list(options: CallOptions = {}): Promise<readonly Reassignment[]> {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
-    const answer = await askAnyBroker(this.#cluster, 'list-reassignments', {}, { deadline })
-    return answer.partitions
+    const response = await askAnyBroker(this.#cluster, 'list-reassignments', {}, { deadline })
+    return response.partitions
   }
 
   async #alter(
@@ -102,8 +102,8 @@ export class ReassignmentAdmin {
   ): Promise<readonly MovedPartition[]> {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     const request = { partitions }
-    const answer = await askAnyBroker(this.#cluster, 'alter-reassignments', request, { deadline })
-    return answer.partitions
+    const response = await askAnyBroker(this.#cluster, 'alter-reassignments', request, { deadline })
+    return response.partitions
   }
 }
 

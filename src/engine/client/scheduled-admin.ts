@@ -16,7 +16,7 @@ import {
   type ScheduledTopicCounts,
 } from '../../core/api/scheduled.ts'
 import { existingTopic } from './ask-any-broker.ts'
-import { askLeaders, untilAnswered } from './ask-leaders.ts'
+import { askLeaders, retryUntilDone } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { errorOfRejection, SluiceError, sluiceErrorOf } from './errors.ts'
 import { checkSelector } from './option-names.ts'
@@ -274,7 +274,7 @@ export class ScheduledCalls {
       const { partitions } =
         known?.id === undefined ? await awaitTopic(cluster, scheduledTopic, deadline) : known
       if (keptIn >= partitions.length) throw notAnId(`${keptIn}-…`)
-      const [response] = (await untilAnswered(cluster, [inquiry], deadline, askOnce)).values()
+      const [response] = (await retryUntilDone(cluster, [inquiry], deadline, askOnce)).values()
       return { response: present(response, 'a response from the leader'), isSure: tries.isSure }
     } catch (cause) {
       const error = sluiceErrorOf(cause, 'querying scheduled records')

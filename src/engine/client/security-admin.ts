@@ -156,8 +156,8 @@ export class UserAdmin {
       mechanisms.map(({ mechanism }) => ({ name, mechanism })),
     )
     await askAnyBroker(this.#cluster, 'alter-users', { changes }, { deadline })
-      .then((answer) => {
-        throwFirst(answer.users)
+      .then((response) => {
+        throwFirst(response.users)
       })
       .catch(unlessDoneBefore('RESOURCE_NOT_FOUND'))
   }

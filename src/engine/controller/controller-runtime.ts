@@ -28,7 +28,7 @@ import { notController } from './not-controller.ts'
 import { ControllerTerm } from './term.ts'
 
 /** A delayed heartbeat is completed this long before its deadline. */
-const answerMarginMs = 200
+const responseMarginMs = 200
 
 /** A broker gets its leaderships back after it has been unfenced for this long. */
 const settledAfterMs = 2000
@@ -92,7 +92,7 @@ export class ControllerRuntime {
     const outcome = await active.term.handle(api, request)
     if (outcome.ok) note(active, request, outcome.value, this.#nowMs())
     if (outcome.ok && 'isCaughtUp' in outcome.value && 'waitMsMax' in request) {
-      await this.#hold(active, request, { ...context, answer: outcome.value })
+      await this.#hold(active, request, { ...context, response: outcome.value })
     }
     return outcome
   }
@@ -109,7 +109,7 @@ export class ControllerRuntime {
 
   /** Brokers report their logs as soon as they learn that a partition has no leader, which a client may learn first. */
   async #awaitLogReports({ term, heartbeats }: ActiveTerm, deadlineAtMs: number): Promise<void> {
-    const untilMs = Math.min(deadlineAtMs - answerMarginMs, this.#nowMs() + logReportsWaitMs)
+    const untilMs = Math.min(deadlineAtMs - responseMarginMs, this.#nowMs() + logReportsWaitMs)
     const { brokers, offset } = term.controller.image()
     const isBehind = (): boolean =>
       [...brokers.values()].some(
@@ -127,13 +127,13 @@ export class ControllerRuntime {
     { term, heartbeats }: ActiveTerm,
     request: BrokerHeartbeatRequest,
     until: Pick<RequestContext, 'deadlineAtMs' | 'signal'> & {
-      readonly answer: BrokerHeartbeatResponse
+      readonly response: BrokerHeartbeatResponse
     },
   ): Promise<void> {
-    const { answer, deadlineAtMs, signal } = until
+    const { response, deadlineAtMs, signal } = until
     const nowMs = this.#nowMs()
-    const holdMs = Math.min(request.waitMsMax, deadlineAtMs - nowMs - answerMarginMs)
-    const hasNews = answer.isFenced || answer.mayShutdown || !answer.isCaughtUp
+    const holdMs = Math.min(request.waitMsMax, deadlineAtMs - nowMs - responseMarginMs)
+    const hasNews = response.isFenced || response.mayShutdown || !response.isCaughtUp
     if (hasNews || holdMs <= 0 || !term.isOn() || signal?.aborted === true) return
     const release = heartbeats.hold({ id: request.brokerId, epoch: request.brokerEpoch }, nowMs)
     const over = new AbortController()

@@ -14,7 +14,7 @@ import {
 import { type ExplainResponse } from '../../core/api/explain.ts'
 import { offsetsTopic } from '../../core/api/internal-topics.ts'
 import { type OffsetShard } from '../../core/api/mirrors.ts'
-import { type AnsweredBy } from '../../core/api/operations.ts'
+import { type HandledBy } from '../../core/api/operations.ts'
 import { type CoordinatorMarker } from '../../core/api/stale-marker.ts'
 import { type AddPartitionsToTransactionResponse } from '../../core/api/transactions.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
@@ -68,7 +68,7 @@ export const loadMsMax = 1000
 const shardConcurrencyMax = 64
 
 /** The APIs that the group coordinator handles. */
-export type GroupApi = AnsweredBy<'group-coordinator'>
+export type GroupApi = HandledBy<'group-coordinator'>
 
 type Handler<A extends GroupApi> = (
   request: Apis[A]['request'],

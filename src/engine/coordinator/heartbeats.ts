@@ -34,7 +34,7 @@ import {
 } from '../../core/api/share-groups.ts'
 
 /** The part of a long poll's deadline that is reserved for sending the response. */
-const answerMs = 500
+const responseMarginMs = 500
 /** A long-polling member whose connection closes is removed unless it sends a heartbeat within this time. */
 export const comeBackMs = 700
 /** How long a long poll waits before it checks again for the missing topics of a streams group. */
@@ -55,7 +55,7 @@ interface Report extends Bare {
   readonly owned?: unknown
 }
 
-interface GroupHeartbeatAnswer extends Omit<Bare, 'groupId'> {
+interface HeartbeatResult extends Omit<Bare, 'groupId'> {
   readonly heartbeatIntervalMs: number
   readonly assignment?: unknown
   readonly statuses?: readonly unknown[]
@@ -173,7 +173,7 @@ export class Heartbeats {
    * Runs the decision for a heartbeat. If the request allows long polling and there is nothing to report, waits for a
    * change and decides again.
    */
-  async #hear<A extends GroupHeartbeatAnswer>(
+  async #hear<A extends HeartbeatResult>(
     report: Report,
     context: RequestContext,
     decide: (view: GroupsView, again: Bare | undefined) => GroupDecision<A>,
@@ -191,7 +191,7 @@ export class Heartbeats {
       }
       const outcome = await this.#deps.change(groupId, decideHeard, context.deadlineAtMs)
       if (outcome.ok) this.#deps.follow(groupId, outcome.value.memberId)
-      sessions.answered(groupId, again?.memberId ?? report.memberId)
+      sessions.finishHeartbeat(groupId, again?.memberId ?? report.memberId)
       return outcome
     }
     const outcome = await ask()
@@ -199,7 +199,7 @@ export class Heartbeats {
     const { memberId, memberEpoch: epoch, assignment, statuses = [] } = outcome.value
     const { connection = context.signal } = context
     sessions.follow(groupId, memberId, { connection, withinMs: comeBackMs })
-    const answer = { ...outcome.value, heartbeatIntervalMs: 0 }
+    const response = { ...outcome.value, heartbeatIntervalMs: 0 }
     const again = { groupId, memberId, memberEpoch: epoch }
     // A long-polling member sends no heartbeats, so respond well before its session expires.
     const sessionMs = this.#deps.configOf(groupId)['consumer.session.timeout.ms']
@@ -207,7 +207,7 @@ export class Heartbeats {
     // Nothing notifies the group when a missing topic is created, so poll for it.
     const waitMs = statuses.length > 0 ? Math.min(silentMs, topicsPauseMs) : silentMs
     const isToldNow = assignment !== undefined && statuses.length === 0
-    if (isToldNow || !(await this.#hasNews(again, waitMs, context))) return { ok: true, value: answer } // prettier-ignore
+    if (isToldNow || !(await this.#hasNews(again, waitMs, context))) return { ok: true, value: response } // prettier-ignore
     const news = await ask(again)
     return news.ok ? { ok: true, value: { ...news.value, heartbeatIntervalMs: 0 } } : news
   }
@@ -222,7 +222,7 @@ export class Heartbeats {
     { deadlineAtMs, signal: gone }: RequestContext,
   ): Promise<boolean> {
     const { clock } = this.#deps.ports
-    const ms = Math.min(waitMsMax, deadlineAtMs - clock.nowMs() - answerMs)
+    const ms = Math.min(waitMsMax, deadlineAtMs - clock.nowMs() - responseMarginMs)
     const changed = this.#changed.get(groupId) ?? new Notifier()
     this.#changed.set(groupId, changed)
     const isNews = (): boolean => {

@@ -71,9 +71,9 @@ export class Markers {
       const failed = [...byLeader].map(async ([leader, places]) =>
         leader === undefined ? places : this.#writeAt(leader, places, { ending, ...by }),
       )
-      const answered = (await Promise.all(failed)).flat()
-      left = answered.filter(({ error }) => error?.code !== 'CONCURRENT_TRANSACTIONS')
-      if (left.length < answered.length) end = 'followed'
+      const results = (await Promise.all(failed)).flat()
+      left = results.filter(({ error }) => error?.code !== 'CONCURRENT_TRANSACTIONS')
+      if (left.length < results.length) end = 'followed'
       if (left.length === 0) {
         this.#rejections.passed(ending.producerId)
         return end

@@ -43,9 +43,9 @@ export class Parking<T> {
 
   /** Completes the request with this ticket, unless it has already completed. */
   call(ticket: Ticket, outcome: Outcome<T>): void {
-    const answer = this.#waiting.get(ticket)
+    const respond = this.#waiting.get(ticket)
     this.#waiting.delete(ticket)
-    answer?.(outcome)
+    respond?.(outcome)
   }
 
   callAll(outcome: Outcome<never>): void {

@@ -92,7 +92,7 @@ export class Sessions {
   }
 
   /** Called when a heartbeat completes. After a successful join, moves the sequence number to the new session. */
-  answered(groupId: string, memberId: string): void {
+  finishHeartbeat(groupId: string, memberId: string): void {
     const key = keyOf(groupId, memberId)
     const session = this.#sessions.get(key)
     if (session !== undefined)

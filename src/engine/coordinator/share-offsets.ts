@@ -153,10 +153,10 @@ export class ShareOffsets {
       }
       const removed = await remove(groupIds.filter((groupId) => !rejections.has(groupId)))
       if (!removed.ok) return removed
-      const answers = new Map(removed.value.groups.map((group) => [group.groupId, group]))
+      const results = new Map(removed.value.groups.map((group) => [group.groupId, group]))
       for (const [groupId, { code, message }] of rejections)
-        answers.set(groupId, { groupId, error: { code, message } })
-      const groups = groupIds.map((groupId) => answers.get(groupId) ?? { groupId })
+        results.set(groupId, { groupId, error: { code, message } })
+      const groups = groupIds.map((groupId) => results.get(groupId) ?? { groupId })
       return { ok: true, value: { groups } }
     })
   }

@@ -9,7 +9,7 @@ import { type Apis } from '../../core/api/apis.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { type ExplainResponse } from '../../core/api/explain.ts'
 import { offsetsTopic, transactionsTopic } from '../../core/api/internal-topics.ts'
-import { type AnsweredBy } from '../../core/api/operations.ts'
+import { type HandledBy } from '../../core/api/operations.ts'
 import { producerEpochMax, type ProducerIdentity } from '../../core/api/producer-ids.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import {
@@ -52,7 +52,7 @@ export const transactionPlan: MachinePlan<Transactions, TransactionRecord> = {
 }
 
 /** The APIs that the transaction coordinator handles. */
-export type TransactionApi = AnsweredBy<'transaction-coordinator'>
+export type TransactionApi = HandledBy<'transaction-coordinator'>
 
 export interface TransactionCoordinatorOptions {
   readonly ports: Pick<Ports, 'clock' | 'telemetry'>

@@ -84,9 +84,9 @@ async function askEpochEnds(
     })),
   }))
   const request = { replicaId: -1, topics }
-  const answer = await link.ask(offsetForLeaderEpochApi, request, { min: 2, max: 4 })
+  const response = await link.ask(offsetForLeaderEpochApi, request, { min: 2, max: 4 })
   return new Map(
-    answer.topics.flatMap(({ topic, partitions }) =>
+    response.topics.flatMap(({ topic, partitions }) =>
       partitions.map((one) => [nameOf({ topic, partition: one.partition }), one] as const),
     ),
   )

@@ -45,7 +45,7 @@ interface AskedCopy extends PlacedCopy {
   readonly askedAt: Moment
 }
 
-interface Answer {
+interface FetchResult {
   readonly asked: readonly AskedCopy[]
   readonly partitions: ReadonlyMap<string, Fetched>
   readonly bytes: number
@@ -57,10 +57,10 @@ interface Arrived {
   readonly checked: CopiedBatches
 }
 
-const answerBytesMax = 16 * 1024 * 1024
+const responseBytesMax = 16 * 1024 * 1024
 const partitionBytesMax = 4 * 1024 * 1024
 /** No fetch is sent while this many bytes are waiting for replication. */
-const waitingBytesMax = 2 * answerBytesMax
+const waitingBytesMax = 2 * responseBytesMax
 /** After this time, an uncommitted append holds back only its own partition. */
 const commitMsMax = 5000
 const waitMsMax = 500
@@ -137,8 +137,8 @@ export class Fetcher {
       copy.led.hindrance() === undefined &&
       copy.led.hosted.log.endOffset() === copy.endOffset
     const asked = this.#inTurn(ready, this.#roundCount++, ({ led }) => led.hosted.log.endOffset())
-    const answer = await this.#fetch(asked, due.every(hasRoom) ? waitMsMax : shortWaitMs)
-    const { throttleMs } = await this.#takeRow(answer, mayAppend)
+    const result = await this.#fetch(asked, due.every(hasRoom) ? waitMsMax : shortWaitMs)
+    const { throttleMs } = await this.#takeRow(result, mayAppend)
     const { clock } = this.#deps.ports
     if (throttleMs > 0) await sleep(clock, Math.min(throttleMs, silenceMsMax), signal)
   }
@@ -148,15 +148,18 @@ export class Fetcher {
    * the next response while this one is validated and appended. If a log then does not end where the batch headers
    * claimed, `mayAppend` drops the prefetched data for it.
    */
-  async #takeRow(first: Answer, mayAppend: (copy: AskedCopy) => boolean): Promise<Answer> {
-    for (let answer = first; ;) {
-      const following = answer.asked.every(mayAppend) ? this.#planAhead(answer) : undefined
+  async #takeRow(
+    first: FetchResult,
+    mayAppend: (copy: AskedCopy) => boolean,
+  ): Promise<FetchResult> {
+    for (let result = first; ;) {
+      const following = result.asked.every(mayAppend) ? this.#planAhead(result) : undefined
       const coming = following && orFault(this.#fetch(following, shortWaitMs))
       if (coming !== undefined) await sleep(this.#deps.ports.clock, 0) // lets the request go out first
-      const [next] = await Promise.all([coming, this.#take(answer, mayAppend)])
-      if (next === undefined) return answer
+      const [next] = await Promise.all([coming, this.#take(result, mayAppend)])
+      if (next === undefined) return result
       if (next instanceof TransportFault) throw next
-      answer = next
+      result = next
     }
   }
 
@@ -164,7 +167,12 @@ export class Fetcher {
    * Plans the fetch that follows a response that is not processed yet. Returns undefined if `run` must decide on the
    * next fetch.
    */
-  #planAhead({ asked, partitions, bytes, throttleMs }: Answer): readonly AskedCopy[] | undefined {
+  #planAhead({
+    asked,
+    partitions,
+    bytes,
+    throttleMs,
+  }: FetchResult): readonly AskedCopy[] | undefined {
     const isLimited = throttleMs > 0 || this.#deps.bytesPerSecond() < Infinity
     const isFull = this.#waitingBytes + bytes >= waitingBytesMax || !asked.every(hasRoom)
     if (isLimited || isFull || bytes === 0) return undefined
@@ -199,9 +207,9 @@ export class Fetcher {
     return `${addressText(this.#link.address)}/${this.#link.connectCount}`
   }
 
-  async #fetch(asked: readonly AskedCopy[], maxWaitMs: number): Promise<Answer> {
+  async #fetch(asked: readonly AskedCopy[], maxWaitMs: number): Promise<FetchResult> {
     const { budget, bytesPerSecond, ports } = this.#deps
-    const maxBytes = Math.ceil(Math.min(answerBytesMax, bytesPerSecond() / 4))
+    const maxBytes = Math.ceil(Math.min(responseBytesMax, bytesPerSecond() / 4))
     const topics = byTopic(asked).map(([topic, copies]) => ({
       topic,
       topicId: copies[0]?.topicId ?? noTopicId,
@@ -213,30 +221,30 @@ export class Fetcher {
       })),
     }))
     const hasIds = topics.every(({ topicId }) => topicId !== noTopicId)
-    const answer = await this.#link.ask(
+    const result = await this.#link.ask(
       fetchApi,
       { maxWaitMs, minBytes: 1, maxBytes, topics, forgottenTopicsData: [] },
       { min: 10, max: hasIds ? idsVersion : idsVersion - 1, silenceMsMax },
     )
-    if (answer.errorCode !== 0)
-      throw new TransportFault('rejected', sourceErrorMessage(answer.errorCode))
+    if (result.errorCode !== 0)
+      throw new TransportFault('rejected', sourceErrorMessage(result.errorCode))
     const names = new Map(topics.map(({ topic, topicId }) => [topicId, topic]))
     const partitions = new Map<string, Fetched>()
     let bytes = 0
-    for (const { topic: named, topicId, partitions: answers } of answer.responses) {
+    for (const { topic: named, topicId, partitions: responses } of result.responses) {
       const topic = named === '' ? (names.get(topicId) ?? '') : named
-      for (const fetched of answers) {
+      for (const fetched of responses) {
         bytes += fetched.records?.length ?? 0
         partitions.set(nameOf({ topic, partition: fetched.partitionIndex }), fetched)
       }
     }
     budget.spend(bytes, ports.clock.nowMs())
-    return { asked, partitions, bytes, throttleMs: answer.throttleTimeMs }
+    return { asked, partitions, bytes, throttleMs: result.throttleTimeMs }
   }
 
   /** Appends the batches that need no metadata update immediately, and the rest once their updates are stored. */
   async #take(
-    { asked: all, partitions: answers }: Answer,
+    { asked: all, partitions: responses }: FetchResult,
     mayAppend: (copy: AskedCopy) => boolean,
   ): Promise<void> {
     const notes: Note[] = []
@@ -244,7 +252,7 @@ export class Fetcher {
     for (const asked of all.filter(mayAppend)) {
       const { led } = asked
       // A source that throttles the client responds without any partitions.
-      const fetched = answers.get(nameOf(asked))
+      const fetched = responses.get(nameOf(asked))
       const checked = fetched && this.#check(asked, fetched)
       if (fetched === undefined || checked === undefined) continue
       if ('led' in checked) notes.push(checked)

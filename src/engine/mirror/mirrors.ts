@@ -294,11 +294,11 @@ async function idleOfGroups(
   { groups: patterns }: MirrorSettings,
 ): Promise<readonly string[]> {
   if (patterns === '.*' || patterns === '') return []
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     [...brokers.values()].map(async (address) => orFault(askGroups(source.link(address)))),
   )
   const names: string[] = []
-  for (const groups of answers) {
+  for (const groups of responses) {
     if (groups instanceof TransportFault) return []
     for (const { groupId } of groups) names.push(groupId)
   }

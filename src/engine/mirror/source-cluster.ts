@@ -113,7 +113,7 @@ export class SourceCluster {
   ): Promise<ReadonlyMap<string, SourceEnds>> {
     const topics = [...layout.topics].filter(([name]) => takes(name))
     const all = topics.flatMap(([, { partitions }]) => partitions)
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       [...layout.brokers].map(async ([id, address]) => {
         const led = all.filter(({ leaderId }) => leaderId === id)
         if (led.length === 0) return []
@@ -121,7 +121,7 @@ export class SourceCluster {
         return listed instanceof TransportFault ? [] : [...listed]
       }),
     )
-    const found = new Map(answers.flat())
+    const found = new Map(responses.flat())
     const endOf = (place: SourcePartition): SourceEnds['partitions'][number] => {
       const { errorCode, offset = -1 } = found.get(nameOf(place)) ?? {}
       const { leaderEpoch } = place
@@ -144,18 +144,18 @@ export class SourceCluster {
       includeTopicAuthorizedOperations: false,
     }
     await link.open()
-    const answer = await orFault(link.ask(metadataApi, request, { min: 7, max: 12 }))
-    if (answer instanceof TransportFault) {
-      const mayNeedLogin = answer.code === 'disconnected' && this.#access.login === undefined
+    const response = await orFault(link.ask(metadataApi, request, { min: 7, max: 12 }))
+    if (response instanceof TransportFault) {
+      const mayNeedLogin = response.code === 'disconnected' && this.#access.login === undefined
       const hint = mayNeedLogin ? ': if it requires authentication, set security.protocol' : ''
-      throw new TransportFault(answer.code, `${answer.message}${hint}`)
+      throw new TransportFault(response.code, `${response.message}${hint}`)
     }
-    const clusterId = answer.clusterId ?? ''
+    const clusterId = response.clusterId ?? ''
     if (clusterId !== (this.#sourceId ?? clusterId)) {
       const what = `belongs to cluster ${clusterId}, not to the source cluster ${this.#sourceId ?? ''}`
       throw new TransportFault('rejected', `${addressText(link.address)} ${what}`)
     }
-    const topics = answer.topics.map(({ name, topicId, errorCode, partitions }) => {
+    const topics = response.topics.map(({ name, topicId, errorCode, partitions }) => {
       const [topic, id] = [name ?? '', topicId === noTopicId ? undefined : topicId]
       const places = partitions
         .toSorted((one, other) => one.partitionIndex - other.partitionIndex)
@@ -167,7 +167,7 @@ export class SourceCluster {
       const error = errorCode === 0 ? undefined : errorName(errorCode)
       return [topic, { id, error, partitions: places }] as const
     })
-    const brokers = answer.brokers
+    const brokers = response.brokers
       .filter(({ port }) => port > 0 && port <= 65_535)
       .map(({ nodeId, host, port }) => [nodeId, { host, port }] as const)
     return { clusterId, link, brokers: new Map(brokers), topics: new Map(topics) }
@@ -212,9 +212,9 @@ export async function listEnds(
   }))
   const request = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 }
   const asking = { min: 4, max: 7, ...(silenceMsMax !== undefined && { silenceMsMax }) }
-  const answer = await link.ask(listOffsetsApi, request, asking)
+  const response = await link.ask(listOffsetsApi, request, asking)
   return new Map(
-    answer.topics.flatMap(({ name: topic, partitions }) =>
+    response.topics.flatMap(({ name: topic, partitions }) =>
       partitions.map((one) => [nameOf({ topic, partition: one.partitionIndex }), one] as const),
     ),
   )

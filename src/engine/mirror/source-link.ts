@@ -136,11 +136,11 @@ export class SourceLink {
     }
     const send = async (authBytes: Uint8Array): Promise<Uint8Array> => {
       const versions = { min: 0, max: 2 }
-      const answer = await this.#exchange(line, saslAuthenticateApi, { authBytes }, versions)
-      if (answer.errorCode !== 0) throw this.#authenticationFault(login)
-      const { sessionLifetimeMs: lifetimeMs } = answer
+      const response = await this.#exchange(line, saslAuthenticateApi, { authBytes }, versions)
+      if (response.errorCode !== 0) throw this.#authenticationFault(login)
+      const { sessionLifetimeMs: lifetimeMs } = response
       this.#renewAtMs = lifetimeMs > 0 ? startedAtMs + renewalShare * lifetimeMs : Infinity
-      return answer.authBytes
+      return response.authBytes
     }
     if (mechanism === 'PLAIN') await send(utf8(`\0${username}\0${password}`))
     else if (mechanism === 'OAUTHBEARER') {
@@ -183,9 +183,9 @@ export class SourceLink {
     this.#requestCount = (this.#requestCount + 1) % 0x7fffffff
     const call = { api, version, correlationId: this.#requestCount }
     const frame = writeRequest({ ...call, clientId }, request)
-    const answer = await line.exchange(frame, asking.silenceMsMax ?? silenceMsMax)
+    const response = await line.exchange(frame, asking.silenceMsMax ?? silenceMsMax)
     try {
-      return readResponse(call, answer)
+      return readResponse(call, response)
     } catch (cause) {
       if (!(cause instanceof MalformedBytesError)) throw cause
       line.close()

@@ -287,8 +287,8 @@ export async function askOffsetsOf(
     const [groupId = ''] = some
     const groups = some.map((name) => ({ groupId: name, topics: null }))
     const request = { groupId, topics: null, groups, requireStable: true }
-    const answer = await link.ask(offsetFetchApi, request, { min: 2, max: 9 })
-    for (const group of isBatched ? answer.groups : [{ ...answer, groupId }]) {
+    const response = await link.ask(offsetFetchApi, request, { min: 2, max: 9 })
+    for (const group of isBatched ? response.groups : [{ ...response, groupId }]) {
       const offsets = group.topics.flatMap(({ name: topic, partitions }) =>
         partitions
           .filter(({ errorCode, committedOffset }) => errorCode !== 0 || committedOffset >= 0)

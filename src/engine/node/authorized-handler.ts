@@ -46,7 +46,7 @@ export function authorized(
       const ruling = guard(access, request)
       if (ruling === undefined) return handler.handle(api, request, context)
       if ('code' in ruling) return Promise.resolve(ruling)
-      return answerPart(handler, api, ruling, context)
+      return handleAllowedPart(handler, api, ruling, context)
     },
   }
 }
@@ -81,7 +81,7 @@ export function topicsSeenBy(
   }
 }
 
-async function answerPart<A extends ApiName>(
+async function handleAllowedPart<A extends ApiName>(
   handler: RequestHandler,
   api: A,
   { request, complete, redact }: AllowedPart<Apis[A]['request'], Apis[A]['response']>,

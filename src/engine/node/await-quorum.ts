@@ -18,10 +18,10 @@ export async function awaitQuorum(
   { clock, telemetry }: Pick<Ports, 'clock' | 'telemetry'>,
   signal: AbortSignal,
 ): Promise<void> {
-  const isAnswered = (): boolean =>
+  const hasResponse = (): boolean =>
     quorum.leadership().leaderId !== undefined || quorum.refusal() !== undefined
   let ms = firstWarningMs
-  while (!(await quorum.leadershipChanged.until(isAnswered, { signal, timeout: { clock, ms } }))) {
+  while (!(await quorum.leadershipChanged.until(hasResponse, { signal, timeout: { clock, ms } }))) {
     if (signal.aborted) return
     telemetry.log('warn', 'quorum-without-leader', {
       silent: quorum.silent(),

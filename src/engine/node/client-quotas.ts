@@ -124,12 +124,12 @@ export class ClientQuotas {
     const { clock } = this.#options
     const { api, context } = call
     const startMs = clock.nowMs()
-    const answer = this.#begin(handler, call, budgets) as ReturnType<typeof handler.handle<A>>
+    const pending = this.#begin(handler, call, budgets) as ReturnType<typeof handler.handle<A>>
     const time = budgets.request_percentage
     time?.spend(clock.nowMs() - startMs, clock.nowMs())
     const bytes = bytesBudget(api, budgets)
-    if (bytes === undefined && time === undefined) return answer
-    return answer.then(async (outcome) => {
+    if (bytes === undefined && time === undefined) return pending
+    return pending.then(async (outcome) => {
       if (outcome.ok && !isWrite(api))
         bytes?.spend(bytesRead(outcome.value as FetchResponse), clock.nowMs())
       await this.#pause(context, waitMs([bytes, time], clock.nowMs()))

@@ -102,15 +102,15 @@ export class NodeLogins implements Logins {
   }
 
   beginByPassword(): Login {
-    return this.#bounded({ answer: async (bytes) => this.#checkPlain(bytes) }, 'PLAIN')
+    return this.#bounded({ evaluate: async (bytes) => this.#checkPlain(bytes) }, 'PLAIN')
   }
 
   #bounded(login: Login, mechanism: string): Login {
     return {
-      answer: async (bytes) =>
+      evaluate: async (bytes) =>
         bytes.length > (mechanism === 'OAUTHBEARER' ? tokenBytesMax : messageBytesMax)
           ? this.#nonsense(mechanism)
-          : login.answer(bytes),
+          : login.evaluate(bytes),
     }
   }
 
@@ -121,9 +121,9 @@ export class NodeLogins implements Logins {
     if (!this.mechanisms.includes(mechanism)) return undefined
     const { tokens } = this.#options
     if (mechanism === 'OAUTHBEARER' && tokens !== undefined)
-      return { answer: async (bytes) => this.#checkToken(tokens, bytes) }
+      return { evaluate: async (bytes) => this.#checkToken(tokens, bytes) }
     const isPlain = mechanism === 'PLAIN'
-    return isPlain ? { answer: async (bytes) => this.#checkPlain(bytes) } : undefined
+    return isPlain ? { evaluate: async (bytes) => this.#checkPlain(bytes) } : undefined
   }
 
   async #checkToken(tokens: Tokens, bytes: Uint8Array): Promise<Outcome<LoginStep>> {
@@ -143,11 +143,11 @@ export class NodeLogins implements Logins {
   #beginScram(mechanism: ScramMechanism): Login {
     let talk: { readonly server: ScramServer; readonly known: KnownUser } | undefined
     return {
-      answer: async (bytes) => {
+      evaluate: async (bytes) => {
         if (talk !== undefined) {
           const { server, known } = talk
-          const answer = server.finish(bytes, known.credentials)
-          return answer === undefined ? this.#wrong(known.name) : done(known.name, answer)
+          const response = server.finish(bytes, known.credentials)
+          return response === undefined ? this.#wrong(known.name) : done(known.name, response)
         }
         const first = readClientFirst(bytes)
         if (first === undefined) return this.#nonsense(mechanism)

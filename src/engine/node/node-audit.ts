@@ -138,8 +138,8 @@ export class NodeAudit {
   ): Login {
     const caller = { principal: anonymous, host: peer, client: '', request: 'login' } as const
     return {
-      answer: async (bytes) => {
-        const outcome = await login.answer(bytes)
+      evaluate: async (bytes) => {
+        const outcome = await login.evaluate(bytes)
         if (!outcome.ok && outcome.code === 'SASL_AUTHENTICATION_FAILED')
           this.#write({ ...caller, isAllowed: false, detail: mechanism, reason: outcome.message })
         return outcome
@@ -185,7 +185,7 @@ export class NodeAudit {
   }
 
   #tell<A extends ApiName>(
-    answered: {
+    completed: {
       readonly api: A
       readonly request: Apis[A]['request']
       readonly outcome: Outcome<Apis[A]['response']>
@@ -193,10 +193,10 @@ export class NodeAudit {
     { principal, peer, clientId }: RequestContext,
   ): void {
     const nameOf = (id: TopicId): string | undefined => this.#topics?.nameOf(id)
-    const asked = { ...answered, principal, peer, nameOf }
+    const asked = { ...completed, principal, peer, nameOf }
     const events = auditEvents(asked, this.#authority?.authorizer)
     for (const event of events)
-      this.#write({ principal, host: peer, client: clientId, request: answered.api, ...event })
+      this.#write({ principal, host: peer, client: clientId, request: completed.api, ...event })
   }
 
   #write(told: Omit<AuditLine, 'time' | 'node'>): void {

@@ -55,17 +55,17 @@ export class NodeCounters {
       ): Promise<Outcome<Apis[A]['response']>> => {
         const startMs = this.#clock.nowMs()
         this.#received.add(api)
-        const answer = handler.handle(api, request, context)
-        answer.then(
+        const response = handler.handle(api, request, context)
+        response.then(
           (outcome) => {
-            this.#answered(api, startMs, outcome.ok)
+            this.#recordResponse(api, startMs, outcome.ok)
             if (api === 'fetch' && outcome.ok) this.#fetched(outcome.value as FetchResponse)
           },
           () => {
-            this.#answered(api, startMs, false)
+            this.#recordResponse(api, startMs, false)
           },
         )
-        return answer
+        return response
       },
     }
   }
@@ -95,7 +95,7 @@ export class NodeCounters {
     ]
   }
 
-  #answered(api: ApiName, startMs: number, isOk: boolean): void {
+  #recordResponse(api: ApiName, startMs: number, isOk: boolean): void {
     const ms = this.#clock.nowMs() - startMs
     let counts = this.#requests.get(api)
     if (counts === undefined) {

@@ -4,7 +4,7 @@
  */
 import { type ApiName, type Apis } from '../../core/api/apis.ts'
 import { reject, type Outcome } from '../../core/api/error-code.ts'
-import { apisAnsweredBy, apisOfBrokers } from '../../core/api/operations.ts'
+import { apisHandledBy, apisOfBrokers } from '../../core/api/operations.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type Broker } from '../broker/broker.ts'
 import { type ControllerRuntime } from '../controller/controller-runtime.ts'
@@ -36,8 +36,8 @@ const notReady = reject('NOT_READY', 'this node is starting or stopping')
 /** The service of controller listeners: the APIs of voters, the quorum leader and the active controller. */
 export function controllerService(targets: RequestTargets): ListenerService {
   return serviceOf({
-    ...answering(apisAnsweredBy('voter', 'quorum-leader'), targets.quorum),
-    ...answering(apisAnsweredBy('active-controller'), targets.controller),
+    ...routeTo(apisHandledBy('voter', 'quorum-leader'), targets.quorum),
+    ...routeTo(apisHandledBy('active-controller'), targets.controller),
   })
 }
 
@@ -52,7 +52,7 @@ export function brokerService(targets: RequestTargets): ListenerService {
   }
 }
 
-interface Answering<A extends ApiName> {
+interface RequestTarget<A extends ApiName> {
   readonly handle: (
     api: A,
     request: Apis[A]['request'],
@@ -60,9 +60,9 @@ interface Answering<A extends ApiName> {
   ) => Promise<Outcome<Apis[A]['response']>>
 }
 
-function answering<A extends ApiName>(
+function routeTo<A extends ApiName>(
   apis: readonly A[],
-  part: () => Answering<A> | undefined,
+  part: () => RequestTarget<A> | undefined,
 ): Handlers {
   let handlers: Handlers = {}
   for (const api of apis) {

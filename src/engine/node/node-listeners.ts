@@ -30,7 +30,7 @@ export interface NodeListenersDeps {
   readonly security: NodeSecurity
   readonly audit: NodeAudit
   readonly counters: NodeCounters
-  readonly answering: RequestTargets
+  readonly targets: RequestTargets
 }
 
 interface OpenListener {
@@ -58,9 +58,9 @@ export class NodeListeners {
 
   /** Opens a listener. Throws `StartFailure` if its address cannot be bound. */
   async open(planned: PlannedListener): Promise<void> {
-    const { ports, settings, identity, images, security, audit, counters, answering } = this.#deps
+    const { ports, settings, identity, images, security, audit, counters, targets } = this.#deps
     const isOfBroker = planned.role === 'broker'
-    const service = isOfBroker ? brokerService(answering) : controllerService(answering)
+    const service = isOfBroker ? brokerService(targets) : controllerService(targets)
     const { endpoint, protocol } = planned
     const { authority, logins } = security
     const allowed = withRequestLimits(audit.watching(authorized(service.handler, authority)))

@@ -147,7 +147,7 @@ export class Node {
       security,
       audit: this.#audit,
       counters: this.#counters,
-      answering: {
+      targets: {
         quorum: () => this.#quorum,
         controller: () => this.#controller,
         broker: () => this.#broker?.broker(),

@@ -15,7 +15,7 @@ export interface LoginStep {
 
 /** One client's SASL exchange. Messages are processed one at a time. */
 export interface Login {
-  readonly answer: (bytes: Uint8Array) => Promise<Outcome<LoginStep>>
+  readonly evaluate: (bytes: Uint8Array) => Promise<Outcome<LoginStep>>
 }
 
 export interface Logins {

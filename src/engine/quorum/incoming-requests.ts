@@ -9,7 +9,11 @@ import { type Apis } from '../../core/api/apis.ts'
 import { reject, type Outcome } from '../../core/api/error-code.ts'
 import { type ChangeVotersResponse } from '../../core/api/quorum.ts'
 import { type RaftRequest, type VoterChange } from '../../core/raft/event.ts'
-import { type ChangeAnswer, type RaftAnswer, type SnapshotPiece } from '../../core/raft/ready.ts'
+import {
+  type VoterChangeResponse,
+  type OutboundResponse,
+  type SnapshotPiece,
+} from '../../core/raft/ready.ts'
 import { type LogQuery, type LogRead } from '../storage/log-query.ts'
 import { type SnapshotBytes } from './snapshot-files.ts'
 
@@ -26,7 +30,7 @@ type ChangeHandlers = {
   ) => Promise<Outcome<ChangeVotersResponse>>
 }
 
-type AnswerTo<A extends PeerApi> = Extract<RaftAnswer, { readonly api: A }>
+type ResponseTo<A extends PeerApi> = Extract<OutboundResponse, { readonly api: A }>
 
 export interface IncomingDeps {
   readonly step: (requestId: number, request: RaftRequest) => void
@@ -42,7 +46,7 @@ const waitingCountMax = 10_000
 
 export class IncomingRequests {
   readonly #deps: IncomingDeps
-  readonly #waiting = new Map<number, (answer: RaftAnswer | undefined) => void>()
+  readonly #waiting = new Map<number, (response: OutboundResponse | undefined) => void>()
   readonly #changes = new Map<number, (outcome: Outcome<ChangeVotersResponse>) => void>()
   #nextRequest = 1
   #isClosed = false
@@ -71,22 +75,22 @@ export class IncomingRequests {
       },
       'quorum-fetch': async (request) => {
         const asked = { api: 'quorum-fetch', ...request } as const
-        return this.#ask('quorum-fetch', asked, async (answer) => this.#withRecords(answer))
+        return this.#ask('quorum-fetch', asked, async (response) => this.#withRecords(response))
       },
       'fetch-snapshot': async (request) => {
         const asked = { api: 'fetch-snapshot', ...request } as const
-        return this.#ask('fetch-snapshot', asked, async (answer) => this.#withPiece(answer))
+        return this.#ask('fetch-snapshot', asked, async (response) => this.#withPiece(response))
       },
     }
   }
 
   /** Releases the state machine's response to a peer. */
-  answer(answer: RaftAnswer): void {
-    this.#waiting.get(answer.requestId)?.(answer)
+  respond(response: OutboundResponse): void {
+    this.#waiting.get(response.requestId)?.(response)
   }
 
   /** Releases the state machine's response to an operator. */
-  answerChange({ requestId, outcome }: ChangeAnswer): void {
+  respondToChange({ requestId, outcome }: VoterChangeResponse): void {
     this.#changes.get(requestId)?.(outcome)
   }
 
@@ -110,7 +114,7 @@ export class IncomingRequests {
   async #ask<A extends PeerApi, R>(
     api: A,
     request: RaftRequest,
-    finish: (answer: AnswerTo<A>) => R | Promise<R>,
+    finish: (response: ResponseTo<A>) => R | Promise<R>,
   ): Promise<Outcome<R>> {
     const notReady = reject('NOT_READY', 'This quorum node is stopping.')
     if (this.#isClosed) return notReady
@@ -118,32 +122,34 @@ export class IncomingRequests {
       return reject('THROTTLED', 'Too many requests are pending on this quorum node.')
     }
     const requestId = this.#nextRequest++
-    const answered = new Promise<RaftAnswer | undefined>((resolve) => {
+    const responded = new Promise<OutboundResponse | undefined>((resolve) => {
       this.#waiting.set(requestId, resolve)
     })
     this.#deps.step(requestId, request)
-    const answer = await answered
+    const response = await responded
     this.#waiting.delete(requestId)
-    if (answer === undefined) return notReady
-    assert(isOf(answer, api), `a ${answer.api} response to a ${api} request`)
-    return { ok: true, value: await finish(answer) }
+    if (response === undefined) return notReady
+    assert(isOf(response, api), `a ${response.api} response to a ${api} request`)
+    return { ok: true, value: await finish(response) }
   }
 
   async #change(change: VoterChange): Promise<Outcome<ChangeVotersResponse>> {
     if (this.#isClosed) return reject('NOT_READY', 'This quorum node is stopping.')
     const requestId = this.#nextRequest++
-    const answered = new Promise<Outcome<ChangeVotersResponse>>((resolve) => {
+    const responded = new Promise<Outcome<ChangeVotersResponse>>((resolve) => {
       this.#changes.set(requestId, resolve)
     })
     this.#deps.change(requestId, change)
-    const outcome = await answered
+    const outcome = await responded
     this.#changes.delete(requestId)
     return outcome
   }
 
   /** Sends no records if this node has lost leadership in the meantime, because its log may have changed. */
-  async #withRecords(answer: AnswerTo<'quorum-fetch'>): Promise<Apis['quorum-fetch']['response']> {
-    const { read, error, leader, highWatermark, logStartOffset, diverging, snapshot } = answer
+  async #withRecords(
+    response: ResponseTo<'quorum-fetch'>,
+  ): Promise<Apis['quorum-fetch']['response']> {
+    const { read, error, leader, highWatermark, logStartOffset, diverging, snapshot } = response
     const place = { highWatermark, logStartOffset }
     if (read === undefined) {
       const found = { ...(error !== undefined && { error }), ...(diverging && { diverging }) }
@@ -161,19 +167,19 @@ export class IncomingRequests {
     read,
     error = 'SNAPSHOT_NOT_FOUND',
     leader,
-  }: AnswerTo<'fetch-snapshot'>): Promise<Apis['fetch-snapshot']['response']> {
+  }: ResponseTo<'fetch-snapshot'>): Promise<Apis['fetch-snapshot']['response']> {
     const piece = read && (await this.#deps.readSnapshot(read))
     return piece ? { leader, ...piece } : { error, leader, sizeBytes: 0, bytes: new Uint8Array(0) }
   }
 }
 
 function acknowledgement(
-  answer: AnswerTo<'begin-quorum-epoch'> | AnswerTo<'end-quorum-epoch'>,
+  response: ResponseTo<'begin-quorum-epoch'> | ResponseTo<'end-quorum-epoch'>,
 ): Apis['end-quorum-epoch']['response'] {
-  const { error, leader } = answer
+  const { error, leader } = response
   return { ...(error !== undefined && { error }), leader }
 }
 
-function isOf<A extends PeerApi>(answer: RaftAnswer, api: A): answer is AnswerTo<A> {
-  return answer.api === api
+function isOf<A extends PeerApi>(response: OutboundResponse, api: A): response is ResponseTo<A> {
+  return response.api === api
 }

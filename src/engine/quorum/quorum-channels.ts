@@ -12,7 +12,11 @@ import {
   type QuorumFetchResponse,
 } from '../../core/api/quorum.ts'
 import { metadataVersionMax } from '../../core/metadata/features.ts'
-import { type RaftRequest, type RaftResponse, type SnapshotAnswer } from '../../core/raft/event.ts'
+import {
+  type RaftRequest,
+  type RaftResponse,
+  type FetchSnapshotResult,
+} from '../../core/raft/event.ts'
 import { type Destination, type RaftSend } from '../../core/raft/ready.ts'
 import { type Clock } from '../ports/clock.ts'
 import { TransportFault } from '../ports/fault.ts'
@@ -55,7 +59,7 @@ export interface QuorumChannelsOptions {
   readonly receivePiece: (
     request: FetchSnapshotRequest,
     response: FetchSnapshotResponse,
-  ) => Promise<SnapshotAnswer>
+  ) => Promise<FetchSnapshotResult>
   readonly clock: Clock
   readonly nodeId: NodeId
   /** Whether this node ID and directory ID are in the voter set. */
@@ -155,30 +159,30 @@ export class QuorumChannels {
       case 'vote': {
         const { api, ...body } = request
         const outcome = await channel.request(api, body, { timeoutMs, signal })
-        return outcome.ok ? answer({ api, ...outcome.value }) : unanswered(outcome)
+        return outcome.ok ? responseResult({ api, ...outcome.value }) : rejectedResult(outcome)
       }
       case 'begin-quorum-epoch': {
         const { api, ...body } = request
         const outcome = await channel.request(api, body, { timeoutMs, signal })
-        return outcome.ok ? answer({ api, ...outcome.value }) : unanswered(outcome)
+        return outcome.ok ? responseResult({ api, ...outcome.value }) : rejectedResult(outcome)
       }
       case 'end-quorum-epoch': {
         const { api, ...body } = request
         const outcome = await channel.request(api, body, { timeoutMs, signal })
-        return outcome.ok ? answer({ api, ...outcome.value }) : unanswered(outcome)
+        return outcome.ok ? responseResult({ api, ...outcome.value }) : rejectedResult(outcome)
       }
       case 'quorum-fetch': {
         const { api, ...rest } = request
         const body = { ...rest, metadataVersionMax }
         const waitMs = timeoutMs + body.waitMsMax
         const outcome = await channel.request(api, body, { timeoutMs: waitMs, signal })
-        return outcome.ok ? this.#fetched(outcome.value) : unanswered(outcome)
+        return outcome.ok ? this.#fetched(outcome.value) : rejectedResult(outcome)
       }
       case 'fetch-snapshot': {
         const { api, ...body } = request
         const outcome = await channel.request(api, body, { timeoutMs, signal })
-        if (!outcome.ok) return unanswered(outcome)
-        return answer({ api, ...(await this.#options.receivePiece(body, outcome.value)) })
+        if (!outcome.ok) return rejectedResult(outcome)
+        return responseResult({ api, ...(await this.#options.receivePiece(body, outcome.value)) })
       }
       default:
         return unreachable(request)
@@ -279,13 +283,13 @@ function rejectionIn(reception: Reception): Reason | undefined {
  * Treats a rejection as no response. Throws on an authorization failure, so that a starting node reports it as its
  * reason for waiting.
  */
-function unanswered({ code, message }: Rejection): Reception {
+function rejectedResult({ code, message }: Rejection): Reception {
   if (code !== 'CLUSTER_AUTHORIZATION_FAILED')
     return { type: 'none', isRejected: false, rejection: { code, message } }
   throw new TransportFault('untrusted', `Add the principal of each node to super.users. ${message}`)
 }
 
-function answer(response: RaftResponse): Reception {
+function responseResult(response: RaftResponse): Reception {
   return { type: 'answer', response, pieces: [] }
 }
 

@@ -20,7 +20,7 @@ import {
   type QuorumLeader,
   type SnapshotId,
 } from '../../core/api/quorum.ts'
-import { type AnsweredBy } from '../../core/api/operations.ts'
+import { type HandledBy } from '../../core/api/operations.ts'
 import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { type RaftEvent } from '../../core/raft/event.ts'
 import { Raft } from '../../core/raft/raft.ts'
@@ -44,7 +44,7 @@ import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { Wakeup } from './wakeup.ts'
 
 /** The APIs that a quorum node serves. */
-export type QuorumApi = AnsweredBy<'voter' | 'quorum-leader'>
+export type QuorumApi = HandledBy<'voter' | 'quorum-leader'>
 
 export interface OpenQuorum extends QuorumMember {
   readonly ports: Ports
@@ -349,8 +349,8 @@ export class Quorum {
         ports.telemetry.log('info', 'snapshot-installed', { endOffset: image.offset })
         this.#committed.goOnFrom(image)
       },
-      onAnswer: this.#incoming.answer.bind(this.#incoming),
-      onChangeAnswer: this.#incoming.answerChange.bind(this.#incoming),
+      onResponse: this.#incoming.respond.bind(this.#incoming),
+      onChangeResponse: this.#incoming.respondToChange.bind(this.#incoming),
       onSend: (send) => {
         this.#lifecycle.spawn('quorum-request', async (signal) => {
           const reception = await this.#channels.request(send, signal)

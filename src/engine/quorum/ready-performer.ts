@@ -7,9 +7,9 @@ import { assert, present, unreachable } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { type SnapshotId } from '../../core/api/quorum.ts'
 import {
-  type ChangeAnswer,
+  type VoterChangeResponse,
   type LogOperation,
-  type RaftAnswer,
+  type OutboundResponse,
   type RaftSend,
   type Ready,
 } from '../../core/raft/ready.ts'
@@ -33,8 +33,8 @@ export interface PerformerDeps {
   readonly onInstalled: (snapshot: SnapshotId) => Promise<void>
   /** Called when storage fails. */
   readonly onFault: (cause: unknown) => void
-  readonly onAnswer: (answer: RaftAnswer) => void
-  readonly onChangeAnswer: (answer: ChangeAnswer) => void
+  readonly onResponse: (response: OutboundResponse) => void
+  readonly onChangeResponse: (response: VoterChangeResponse) => void
   readonly onSend: (send: RaftSend) => void
 }
 
@@ -66,8 +66,8 @@ export class ReadyPerformer {
       if (ready.save !== undefined) await this.#deps.election.save(ready.save)
       for (const operation of ready.log) await this.#change(operation)
     }
-    for (const answer of ready.answers) this.#deps.onAnswer(answer)
-    for (const answer of ready.changeAnswers) this.#deps.onChangeAnswer(answer)
+    for (const response of ready.responses) this.#deps.onResponse(response)
+    for (const response of ready.changeResponses) this.#deps.onChangeResponse(response)
     for (const send of ready.sends) this.#deps.onSend(send)
   }
 

@@ -11,7 +11,7 @@ import {
 } from '../../core/api/quorum.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
 import { SnapshotReader } from '../../core/metadata/snapshot/snapshot-bytes.ts'
-import { type SnapshotAnswer } from '../../core/raft/event.ts'
+import { type FetchSnapshotResult } from '../../core/raft/event.ts'
 import { isSameSnapshot } from '../../core/raft/snapshots.ts'
 import { type Clock } from '../ports/clock.ts'
 import { StorageFault } from '../ports/fault.ts'
@@ -47,14 +47,14 @@ export class SnapshotReceiver {
   async receive(
     request: FetchSnapshotRequest,
     response: FetchSnapshotResponse,
-  ): Promise<SnapshotAnswer> {
+  ): Promise<FetchSnapshotResult> {
     return this.#turns.run(async () => this.#receive(request, response))
   }
 
   async #receive(
     { snapshot, position }: FetchSnapshotRequest,
     { error, leader, sizeBytes, bytes }: FetchSnapshotResponse,
-  ): Promise<SnapshotAnswer> {
+  ): Promise<FetchSnapshotResult> {
     if (error !== undefined) return { error, leader, position }
     try {
       const gathering = await this.#at(snapshot, position)

@@ -44,7 +44,7 @@ export interface DispatcherOptions {
 interface Change extends ChangeScheduledRequest {
   readonly caller: Sender
   readonly deadlineAtMs: number
-  readonly answer: (outcome: Outcome<ChangeScheduledResponse>) => void
+  readonly respond: (outcome: Outcome<ChangeScheduledResponse>) => void
 }
 
 /** A delivery batch that this dispatcher is sending or has sent. */
@@ -109,12 +109,12 @@ export class Dispatcher {
   }
 
   /** Resolves once the changes are committed. */
-  async change(request: Omit<Change, 'answer'>): Promise<Outcome<ChangeScheduledResponse>> {
+  async change(request: Omit<Change, 'respond'>): Promise<Outcome<ChangeScheduledResponse>> {
     if (this.isEnded()) return this.#notLed()
     if (this.#changes.length >= changeCountMax)
       return reject('THROTTLED', 'too many changes are pending on this broker: try again shortly')
-    return new Promise((answer) => {
-      this.#changes.push({ ...request, answer })
+    return new Promise((respond) => {
+      this.#changes.push({ ...request, respond })
       this.#options.wake()
     })
   }
@@ -191,14 +191,14 @@ export class Dispatcher {
       if (change === undefined || isBlocked(change.ids[0])) return
       this.#changes.shift()
       if (clock.nowMs() >= change.deadlineAtMs) {
-        change.answer(reject('THROTTLED', 'the change timed out in the queue of this broker'))
+        change.respond(reject('THROTTLED', 'the change timed out in the queue of this broker'))
         continue
       }
-      const answers: ScheduledChange[] = []
-      this.#decided.set(change, answers)
+      const results: ScheduledChange[] = []
+      this.#decided.set(change, results)
       for (const id of change.ids.slice(0, scheduledCountMax)) {
         if (isBlocked(id)) break
-        answers.push(round.change(change, id, await this.index.entryBytes(id)))
+        results.push(round.change(change, id, await this.index.entryBytes(id)))
       }
     }
   }
@@ -264,8 +264,8 @@ export class Dispatcher {
     this.#decided = new Map()
     deps.background.spawn('schedule-round', async (signal) => {
       const isCommitted = await unlessAborted(proposed.committed, signal)
-      for (const [{ answer }, changes] of decided)
-        answer(isCommitted ? { ok: true, value: { changes } } : unknownOutcome(replica))
+      for (const [{ respond }, changes] of decided)
+        respond(isCommitted ? { ok: true, value: { changes } } : unknownOutcome(replica))
       if (!isCommitted) {
         this.end()
         this.#options.wake()
@@ -288,7 +288,7 @@ export class Dispatcher {
   }
 
   #refuseChanges(rejection: Rejection): void {
-    for (const { answer } of [...this.#decided.keys(), ...this.#changes]) answer(rejection)
+    for (const { respond } of [...this.#decided.keys(), ...this.#changes]) respond(rejection)
     this.#decided = new Map()
     this.#changes = []
   }

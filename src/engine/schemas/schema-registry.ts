@@ -49,7 +49,7 @@ export interface SchemaRegistryDeps {
 /** How long a broker waits for its metadata to show a takeover that another broker has already acknowledged. */
 const newsMs = 300
 /** Time reserved before the deadline to send the caller an error. */
-const answerMarginMs = 100
+const responseMarginMs = 100
 
 const registryOff = reject(
   'SCHEMA_REGISTRY_OFF',
@@ -99,7 +99,7 @@ export class SchemaRegistry {
     if (!(await metadata.published.until(() => this.#isOn(), { timeout: { clock, ms: newsMs } })))
       return registryOff
     const retries = this.#deps.leaderCalls.retries(() => this.#leader(), {
-      deadlineAtMs: caller.deadlineAtMs - answerMarginMs,
+      deadlineAtMs: caller.deadlineAtMs - responseMarginMs,
       signal: caller.signal,
     })
     let unknown: Rejection | undefined
@@ -148,7 +148,7 @@ export class SchemaRegistry {
       )
     const { leaderCalls, ports } = this.#deps
     const call = { api, request: { ...request, isPassedOn: true } }
-    const timeoutMs = Math.max(1, caller.deadlineAtMs - ports.clock.nowMs() - answerMarginMs)
+    const timeoutMs = Math.max(1, caller.deadlineAtMs - ports.clock.nowMs() - responseMarginMs)
     return (
       (await leaderCalls.attempt<A>(() => this.#leader(), call, { timeoutMs })) ??
       reject('UNKNOWN_OUTCOME', `Broker ${leader}, which leads ${schemasTopic}, did not respond.`)

@@ -29,16 +29,16 @@ export function judgeFailure(
   const letter = record && copyOf(bytesRecordOf(record)) // copied because the handler may modify the record
   const readAt = { offset: record?.offset }
   const failure = { phase, operator, error: cause, record }
-  const answer = checkedAnswer(typeof onError === 'function' ? onError(failure) : onError)
+  const decision = checkedDecision(typeof onError === 'function' ? onError(failure) : onError)
   if (record !== undefined) Object.assign(record, readAt) // the task resumes after this offset
-  if (answer === 'fail') throw error
+  if (decision === 'fail') throw error
   const place = record && `${record.topic}-${record.partition} at offset ${record.offset}`
   telemetry.log('warn', 'streams-record-failed', { operator, phase, place, cause })
-  if (answer === 'skip' || record === undefined || letter === undefined) return
+  if (decision === 'skip' || record === undefined || letter === undefined) return
   const why = { error: cause, operator, group: applicationId }
   const headers = [...letter.headers, ...deadLetterHeaders(record, why)]
   const shortHeaders = locationOnlyHeaders(record, why)
-  const whole = { ...letter, headers, topic: answer.deadLetter }
+  const whole = { ...letter, headers, topic: decision.deadLetter }
   outputs.addLetter({ whole, shortHeaders, failedAtMs: clock.wallMs() })
 }
 
@@ -46,14 +46,16 @@ export function judgeFailure(
  * Validates an `onError` decision and resolves its topic to a name. Untyped JavaScript may pass an invalid value, such
  * as a promise or a misspelled string.
  */
-export function checkedAnswer(answer: unknown): 'fail' | 'skip' | { readonly deadLetter: string } {
-  if (answer === 'fail' || answer === 'skip') return answer
-  const { deadLetter: given } = (answer ?? {}) as {
+export function checkedDecision(
+  decision: unknown,
+): 'fail' | 'skip' | { readonly deadLetter: string } {
+  if (decision === 'fail' || decision === 'skip') return decision
+  const { deadLetter: given } = (decision ?? {}) as {
     readonly deadLetter?: { readonly name?: unknown }
   }
   const deadLetter: unknown = given?.name ?? given
   if (typeof deadLetter === 'string' && deadLetter !== '') return { deadLetter }
-  const shown = answer instanceof Promise ? 'a promise' : JSON.stringify(answer)
+  const shown = decision instanceof Promise ? 'a promise' : JSON.stringify(decision)
   const message = `onError returned ${shown}: expected 'fail', 'skip' or { deadLetter: 'topic' }, synchronously`
   throw new SluiceError('INVALID_ARGUMENT', message)
 }

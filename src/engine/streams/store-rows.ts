@@ -106,7 +106,7 @@ function readQuery(text: string): { readonly store: string; readonly query: Stor
  * Runs an encoded query from another process and returns the encoded rows. Returns undefined if this process does not
  * have the task or its store.
  */
-export async function answerQuery(
+export async function serveQuery(
   holder: (StoreHolder & { readonly planned: Pick<PlannedTask, 'changelogs'> }) | undefined,
   text: string,
 ): Promise<string | undefined> {

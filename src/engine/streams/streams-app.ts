@@ -14,7 +14,7 @@ import { SluiceError } from '../client/errors.ts'
 import { type AppRunner } from './app-runner.ts'
 import { AppTasks } from './app-tasks.ts'
 import { AppThreads } from './app-threads.ts'
-import { checkedAnswer } from './failures.ts'
+import { checkedDecision } from './failures.ts'
 import { type StoreView } from './store-view.ts'
 import {
   type ProcessStreamsOptions,
@@ -57,7 +57,7 @@ export class StreamsApp {
   constructor(client: StreamsClient, topology: Topology | ModuleUrl, options: StreamsOptions) {
     checkName((options as StreamsOptions | undefined)?.applicationId, 'the application')
     const full = withDefaults<ProcessStreamsOptions>(streamsDefaults, options)
-    if (typeof full.onError !== 'function') checkedAnswer(full.onError)
+    if (typeof full.onError !== 'function') checkedDecision(full.onError)
     this.#runner = runnerOf(client, topology, full)
     const ending: Resolvers = { resolve: () => undefined, reject: () => undefined }
     this.#ending = ending
@@ -179,7 +179,7 @@ function runnerOf(
   const sent = {
     ...others,
     processId,
-    ...(typeof onError !== 'function' && { onError: checkedAnswer(onError) }),
+    ...(typeof onError !== 'function' && { onError: checkedDecision(onError) }),
   }
   return new AppThreads({
     threads,

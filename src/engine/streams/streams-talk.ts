@@ -13,7 +13,7 @@ import {
 import { changelogTopic, type Topology } from '../../core/topology/topology.ts'
 import { type Asking, type CoordinatorCalls } from '../client/coordinator-calls.ts'
 import {
-  type MemberAnswer,
+  type HeartbeatResult,
   type MemberReport,
   type MemberTalk,
 } from '../client/group/membership.ts'
@@ -75,7 +75,7 @@ export class StreamsTalk implements MemberTalk {
     report: MemberReport,
     { isFull, isOwnedNew }: { readonly isFull: boolean; readonly isOwnedNew: boolean },
     until: Asking,
-  ): Promise<Outcome<MemberAnswer>> {
+  ): Promise<Outcome<HeartbeatResult>> {
     const { topology, processId, standbyCount, rebalanceTimeoutMs } = this.#options
     const offsets = this.#options.offsets()
     const offsetsText = JSON.stringify(offsets)
@@ -88,7 +88,7 @@ export class StreamsTalk implements MemberTalk {
     const outcome = await this.#calls.ask('streams-group-heartbeat', request, until)
     if (!outcome.ok) return outcome
     this.#toldOffsets = offsetsText
-    const { assignment, statuses, recoveryLagMax, ...answer } = outcome.value
+    const { assignment, statuses, recoveryLagMax, ...response } = outcome.value
     const take = (): boolean => {
       this.#holder.heard(statuses)
       // The coordinator may learn of newly created internal topics slightly later than this process.
@@ -96,7 +96,7 @@ export class StreamsTalk implements MemberTalk {
       if (assignment !== undefined && !isEarly) this.#take(assignment, recoveryLagMax)
       return !isEarly
     }
-    return { ok: true, value: { ...answer, take } }
+    return { ok: true, value: { ...response, take } }
   }
 
   lost(why: Rejection): void {

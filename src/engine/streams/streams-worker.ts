@@ -28,7 +28,7 @@ import { RunningTask } from './running-task.ts'
 import { Standbys } from './standbys.ts'
 import { type StateFolder, stateFolderOf } from './state-folder.ts'
 import { StoreCopy } from './store-copy.ts'
-import { answerQuery, type StoreHolder } from './store-rows.ts'
+import { serveQuery, type StoreHolder } from './store-rows.ts'
 import { type ProcessStreamsOptions, type StreamsClient } from './streams-options.ts'
 import { StorePositions } from './store-positions.ts'
 import { TaskGroup, type TaskMove } from './task-group.ts'
@@ -161,7 +161,7 @@ export class StreamsWorker {
       tasksTopic: plan.tasksTopic,
       producer: this.#mailProducer,
       reading: this.#mailReading,
-      answer: async (task, text) => answerQuery(this.#tasks.get(task), text),
+      answer: async (task, text) => serveQuery(this.#tasks.get(task), text),
     })
   }
 

@@ -31,13 +31,13 @@ interface AskedQuery {
 }
 
 /** One chunk of a response. `answer` is the ID of the request, which has it as `ask`. */
-interface AnswerPiece {
+interface ResponseChunk {
   readonly answer: string
   readonly text: string
   readonly isLast: boolean
 }
 
-interface CollectedAnswer {
+interface PendingResponse {
   text: string
   isWhole: boolean
 }
@@ -56,8 +56,8 @@ export interface QueryChannelDeps {
 export class TaskMail {
   readonly #deps: QueryChannelDeps
   readonly #inputs = new Map<number, PartitionInput>()
-  readonly #waiting = new Map<string, CollectedAnswer>()
-  readonly #answered = new Notifier()
+  readonly #waiting = new Map<string, PendingResponse>()
+  readonly #responded = new Notifier()
   /** The randomly chosen partition on which this member receives responses. */
   readonly #own: number
 
@@ -92,12 +92,12 @@ export class TaskMail {
     await reading.fetcher.arrived.until(() => reader.position !== undefined, { signal })
     while (clock.nowMs() < endAtMs && !signal.aborted) {
       const id = entropy.uuid()
-      const waiting: CollectedAnswer = { text: '', isWhole: false }
+      const waiting: PendingResponse = { text: '', isWhole: false }
       this.#waiting.set(id, waiting)
       const question: AskedQuery = { ask: id, task, answerTo: this.#own, query }
       await this.#send(task, question)
       const timeout = { clock, ms: attemptMs }
-      await this.#answered.until(() => waiting.isWhole, { signal, timeout })
+      await this.#responded.until(() => waiting.isWhole, { signal, timeout })
       this.#waiting.delete(id)
       if (waiting.isWhole) return waiting.text
     }
@@ -114,7 +114,7 @@ export class TaskMail {
     return input
   }
 
-  async #send(partition: number, message: AskedQuery | AnswerPiece): Promise<void> {
+  async #send(partition: number, message: AskedQuery | ResponseChunk): Promise<void> {
     const { producer, tasksTopic } = this.#deps
     const value = utf8(JSON.stringify(message))
     await producer.send(topic(tasksTopic.fullName), { value, partition: partitionIndex(partition) })
@@ -137,19 +137,19 @@ export class TaskMail {
 
   #take(bytes: Uint8Array | undefined): void {
     if (bytes === undefined) return
-    const message = JSON.parse(textOf(bytes)) as AskedQuery | AnswerPiece // only `#send` writes to this topic
+    const message = JSON.parse(textOf(bytes)) as AskedQuery | ResponseChunk // only `#send` writes to this topic
     if ('ask' in message) {
-      this.#deps.lifecycle.spawn('answer-question', async () => this.#answer(message))
+      this.#deps.lifecycle.spawn('answer-question', async () => this.#respond(message))
       return
     }
     const waiting = this.#waiting.get(message.answer)
     if (waiting === undefined) return
     waiting.text += message.text
     waiting.isWhole = message.isLast
-    if (message.isLast) this.#answered.notify()
+    if (message.isLast) this.#responded.notify()
   }
 
-  async #answer({ ask, task, answerTo, query }: AskedQuery): Promise<void> {
+  async #respond({ ask, task, answerTo, query }: AskedQuery): Promise<void> {
     const text = await this.#deps.answer(task, query)
     if (text === undefined) return
     for (let at = 0; at === 0 || at < text.length; at += pieceLengthMax) {

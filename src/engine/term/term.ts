@@ -49,12 +49,12 @@ interface PendingDecision<R> {
 
 interface DecidedRecords<R> {
   readonly records: readonly R[]
-  readonly answer: (baseOffset: Offset) => void
+  readonly respond: (baseOffset: Offset) => void
 }
 
 /** A request that waits for the commit of a batch. */
 interface WaitingRequest {
-  readonly answer: () => void
+  readonly respond: () => void
   readonly reject: (rejection: Rejection) => void
   readonly isRead: boolean
   readonly timer: WheelEntry | undefined
@@ -123,7 +123,7 @@ export class Term<R> {
     const { confirm } = this.#options.log
     const made = { isRead: false }
     try {
-      const answered = new Promise<Outcome<T>>((resolve, reject) => {
+      const responded = new Promise<Outcome<T>>((resolve, reject) => {
         this.#requests.push({
           decide: () => {
             const decision = decide()
@@ -131,14 +131,14 @@ export class Term<R> {
             if (!decision.ok)
               return {
                 records: [],
-                answer: () => {
+                respond: () => {
                   resolve(decision)
                 },
               }
             const { records, reply } = decision
             return {
               records,
-              answer: (at) => {
+              respond: (at) => {
                 resolve({ ok: true, value: reply(at) })
               },
             }
@@ -150,7 +150,7 @@ export class Term<R> {
       })
       if (this.#options.gatherMs > 0) await Promise.resolve()
       this.#runSoon()
-      const outcome = await answered
+      const outcome = await responded
       if (!made.isRead || mayBeOld || confirm === undefined) return outcome
       return (await confirm(deadlineAtMs)) ?? outcome
     } finally {
@@ -193,9 +193,9 @@ export class Term<R> {
     let rejection = log.rejection()
     let batch: Batch | undefined
     for (const request of requests) {
-      const { records, answer } = request.decide()
+      const { records, respond } = request.decide()
       if (records.length === 0) {
-        this.#answerRead(request, answer)
+        this.#completeRead(request, respond)
         continue
       }
       if (rejection !== undefined) {
@@ -203,7 +203,7 @@ export class Term<R> {
         continue
       }
       batch ??= this.#newBatch()
-      this.#add(batch, { request, records, answer })
+      this.#add(batch, { request, records, respond })
       if (batch.bytes < batchBytesMin) continue
       this.#append(batch)
       batch = undefined
@@ -216,9 +216,9 @@ export class Term<R> {
    * Completes a request that appended nothing. It may have read the effects of any appended batch, so it waits until
    * all are committed.
    */
-  #answerRead(request: PendingDecision<R>, answer: (baseOffset: Offset) => void): void {
+  #completeRead(request: PendingDecision<R>, respond: (baseOffset: Offset) => void): void {
     const read = (): void => {
-      answer(offset(0))
+      respond(offset(0))
     }
     if (this.#newest === undefined || this.#newest.isSettled) read()
     else this.#newest.waiting.push(this.#waitingOf(request, read, true))
@@ -238,7 +238,7 @@ export class Term<R> {
   }
 
   #add(batch: Batch, what: DecidedRecords<R> & { readonly request: PendingDecision<R> }): void {
-    const { request, records, answer } = what
+    const { request, records, respond } = what
     const { encode, replay } = this.#options
     const baseOffset = this.#endOffset
     for (const record of records) {
@@ -252,14 +252,14 @@ export class Term<R> {
       this.#waitingOf(
         request,
         () => {
-          answer(baseOffset)
+          respond(baseOffset)
         },
         false,
       ),
     )
   }
 
-  #waitingOf(request: PendingDecision<R>, answer: () => void, isRead: boolean): WaitingRequest {
+  #waitingOf(request: PendingDecision<R>, respond: () => void, isRead: boolean): WaitingRequest {
     const { deadlineAtMs, reject: rejectRequest } = request
     const late = (): void => {
       rejectRequest(
@@ -267,7 +267,7 @@ export class Term<R> {
       )
     }
     const timer = deadlineAtMs === Infinity ? undefined : this.#wheel.at(deadlineAtMs, late)
-    return { answer, reject: rejectRequest, isRead, timer }
+    return { respond, reject: rejectRequest, isRead, timer }
   }
 
   #append(batch: Batch): void {
@@ -290,9 +290,9 @@ export class Term<R> {
 
   #settle(batch: Batch, isCommitted: boolean): void {
     batch.isSettled = true
-    for (const { answer, reject: rejectRequest, isRead, timer } of batch.waiting) {
+    for (const { respond, reject: rejectRequest, isRead, timer } of batch.waiting) {
       timer?.cancel()
-      if (isCommitted) answer()
+      if (isCommitted) respond()
       else rejectRequest(isRead ? this.#options.ended() : unknownOutcome())
     }
     if (!isCommitted) this.end()

@@ -20,12 +20,12 @@ interface SeenRequest {
   readonly askedAtMs: number
 }
 
-interface Answered extends SeenRequest {
+interface CompletedRequest extends SeenRequest {
   readonly broker: string
   readonly atMs: number
 }
 
-interface Delivered extends Answered {
+interface Delivered extends CompletedRequest {
   readonly type: 'delivered'
   readonly deliveryCount: number
   /** Absent for a member that is not an SDK worker, because its locks do not survive a leader change. */
@@ -42,7 +42,7 @@ export type QueueEvent =
   /** A member sent an acknowledgement. */
   | (SeenRequest & SeenAcknowledgement & { readonly type: 'said' })
   /** The broker confirmed an acknowledgement. */
-  | (Answered & SeenAcknowledgement & { readonly type: 'taken' })
+  | (CompletedRequest & SeenAcknowledgement & { readonly type: 'taken' })
   | { readonly type: 'leaves'; readonly member: string; readonly askedAtMs: number }
   /** A handler completed successfully. */
   | { readonly type: 'handled'; readonly place: RecordName }
@@ -51,7 +51,7 @@ export type QueueEvent =
 interface RecordPast {
   readonly deliveries: Delivered[]
   readonly said: (SeenRequest & SeenAcknowledgement)[]
-  readonly renewals: (Answered & SeenAcknowledgement)[]
+  readonly renewals: (CompletedRequest & SeenAcknowledgement)[]
   closedAtMs: number
   isHandled: boolean
 }

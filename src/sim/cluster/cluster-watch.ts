@@ -98,7 +98,7 @@ export class ClusterWatch {
   }
 
   /** Inspects a response that a node is about to send. */
-  answered({ host, api, request, outcome }: ServedRequest): void {
+  onResponse({ host, api, request, outcome }: ServedRequest): void {
     if (!outcome.ok) return
     const { value } = outcome
     const said = (value as Partial<VoteResponse>).leader?.epoch

@@ -76,9 +76,9 @@ export async function leftLog(
   for (const node of cluster.nodes) {
     const broker = cluster.partsOf(node)?.broker()
     const context = { principal: '', listener: '', clientId: '', peer: '', deadlineAtMs: Infinity }
-    const answer = await broker?.handle('describe-log-dirs', {}, context)
-    if (answer?.ok !== true) continue
-    for (const { topic, partition } of answer.value.directories.flatMap(({ logs }) => logs)) {
+    const response = await broker?.handle('describe-log-dirs', {}, context)
+    if (response?.ok !== true) continue
+    for (const { topic, partition } of response.value.directories.flatMap(({ logs }) => logs)) {
       const id = image?.topicIds.get(topic)
       const registration =
         id === undefined ? undefined : image?.topics.get(id)?.partitions[partition]

@@ -117,8 +117,8 @@ function prepare<S extends ClusterShape>(
   const cluster: SimCluster = new SimCluster(scheduler, shape, {
     violate,
     portsOf: (_, process, ports) => present?.portsOf?.(process, ports) ?? ports,
-    onAnswer: (served) => {
-      watch.answered(served)
+    onResponse: (served) => {
+      watch.onResponse(served)
     },
     onLine: ({ event, fields }) => {
       const name = countedLines[event]

@@ -194,12 +194,12 @@ async function allExpired(
     const ends = await admin.listOffsets(topic, { type: 'latest' })
     return starts.every(({ offset }, index) => offset === ends[index]?.offset)
   }
-  const unanswered = (cause: unknown): boolean => {
+  const onError = (cause: unknown): boolean => {
     if (cause instanceof SluiceError) return false
     throw cause
   }
   for (const { name } of topics)
-    while (!(await isEmpty(name).catch(unanswered))) await sleep(clock, retryPauseMs)
+    while (!(await isEmpty(name).catch(onError))) await sleep(clock, retryPauseMs)
 }
 
 /** Disables a topic's retention, retrying until it succeeds. */

@@ -5,7 +5,7 @@
  * arrived before its request was sent.
  */
 import { type Violation } from '../checker/history.ts'
-import { type CounterAnswer, type CounterWish } from './counter-machine.ts'
+import { type CounterResult, type CounterWish } from './counter-machine.ts'
 
 /** A request to a counter, and its outcome. */
 interface CounterRequest {
@@ -13,8 +13,8 @@ interface CounterRequest {
   readonly askedAt: number
   /** ID of the preceding change. Set once the state machine has decided on the request. */
   after?: string
-  answer?: CounterAnswer
-  answeredAt?: number
+  response?: CounterResult
+  respondedAt?: number
   /** Set if the request was rejected, in which case it must not have taken effect. */
   isRejected?: boolean
 }
@@ -35,8 +35,8 @@ export class CounterHistory {
     this.#partition = partition
   }
 
-  answeredCount(): number {
-    return [...this.#asked.values()].filter(({ answer }) => answer !== undefined).length
+  responseCount(): number {
+    return [...this.#asked.values()].filter(({ response }) => response !== undefined).length
   }
 
   /** Records a new request. `id` is unique. */
@@ -49,8 +49,8 @@ export class CounterHistory {
     this.#of(id).after = after
   }
 
-  answered(id: string, answer: CounterAnswer): void {
-    Object.assign(this.#of(id), { answer, answeredAt: this.#tick() })
+  responded(id: string, response: CounterResult): void {
+    Object.assign(this.#of(id), { response, respondedAt: this.#tick() })
   }
 
   /** Records that a request was rejected, so it must not take effect. */
@@ -66,10 +66,10 @@ export class CounterHistory {
     const found: string[] = []
     const placed: PlacedRequest[] = []
     for (const [id, asked] of this.#asked) {
-      const { answer, isRejected, wish } = asked
+      const { response, isRejected, wish } = asked
       if (isRejected === true && places.has(id)) found.push(`${id} was rejected, but took effect`)
-      if (answer === undefined) continue
-      const place = places.get(wish.type === 'read' ? answer.after : id)
+      if (response === undefined) continue
+      const place = places.get(wish.type === 'read' ? response.after : id)
       if (place === undefined) found.push(`${id} (${wish.type}) is not in the true history`)
       else placed.push({ ...asked, id, place })
     }
@@ -89,19 +89,20 @@ export class CounterHistory {
 
   /** Finds responses whose count differs from a replay of the chain. */
   #miscounted(chain: readonly string[], placed: readonly PlacedRequest[]): readonly string[] {
-    const answersAt = new Map<number, PlacedRequest[]>()
-    for (const one of placed) answersAt.set(one.place, [...(answersAt.get(one.place) ?? []), one])
+    const responsesAt = new Map<number, PlacedRequest[]>()
+    for (const one of placed)
+      responsesAt.set(one.place, [...(responsesAt.get(one.place) ?? []), one])
     const counts = new Map<string, number>()
     const wrong: string[] = []
     for (let place = 0; place <= chain.length; place++) {
       const change = this.#asked.get(chain[place - 1] ?? '')?.wish
       if (change !== undefined)
         counts.set(change.name, change.type === 'add' ? (counts.get(change.name) ?? 0) + 1 : 0)
-      for (const { id, wish, answer } of answersAt.get(place) ?? []) {
+      for (const { id, wish, response } of responsesAt.get(place) ?? []) {
         const count = counts.get(wish.name) ?? 0
-        if (answer?.count === count) continue
+        if (response?.count === count) continue
         wrong.push(
-          `${id} (${wish.type} ${wish.name}) returned ${answer?.count ?? '?'}, expected ${count}`,
+          `${id} (${wish.type} ${wish.name}) returned ${response?.count ?? '?'}, expected ${count}`,
         )
       }
     }
@@ -122,14 +123,14 @@ export class CounterHistory {
 
 /** Finds responses that are older than a response that arrived before their request was sent. */
 function misplaced(placed: readonly PlacedRequest[]): readonly string[] {
-  const told = placed.toSorted((one, other) => (one.answeredAt ?? 0) - (other.answeredAt ?? 0))
+  const told = placed.toSorted((one, other) => (one.respondedAt ?? 0) - (other.respondedAt ?? 0))
   const wrong: string[] = []
   let newest = 0
   let next = 0
   for (const { id, wish, askedAt, place } of placed.toSorted((a, b) => a.askedAt - b.askedAt)) {
     for (
       let one = told[next];
-      one !== undefined && (one.answeredAt ?? 0) < askedAt;
+      one !== undefined && (one.respondedAt ?? 0) < askedAt;
       one = told[++next]
     )
       newest = Math.max(newest, one.place)

@@ -18,7 +18,7 @@ export interface CounterWish {
 }
 
 /** The count after an operation, and the ID of the newest change before it. */
-export interface CounterAnswer {
+export interface CounterResult {
   readonly count: number
   readonly after: string
 }
@@ -40,7 +40,7 @@ export class Counters implements Machine<CounterRecord> {
   }
 
   /** Decides on an operation. `change` is the ID to give the change. */
-  decide({ type, name }: CounterWish, change: string): Decision<CounterRecord, CounterAnswer> {
+  decide({ type, name }: CounterWish, change: string): Decision<CounterRecord, CounterResult> {
     const before = this.#counts.get(name) ?? 0
     const after = this.#last
     if (type === 'read') return decided([], { count: before, after })

@@ -19,7 +19,7 @@ export const counterTopic = 'counters'
 const nameCount = 5
 const burstMax = 6
 const pauseMsMax = 40
-const answerMsMax = 2000
+const timeoutMsMax = 2000
 
 type CounterShard = CoordinatorShard<Counters, CounterRecord>
 
@@ -79,7 +79,7 @@ export class CounterWork {
     const history = histories[shard.partition]
     const id = `${name}.${this.#count++}`
     history?.asked(id, wish)
-    const deadlineAtMs = clock.nowMs() + 50 + random.below(answerMsMax)
+    const deadlineAtMs = clock.nowMs() + 50 + random.below(timeoutMsMax)
     const outcome = await shard.ask(
       (counters) => {
         const decision = counters.decide(wish, id)
@@ -88,7 +88,7 @@ export class CounterWork {
       },
       { deadlineAtMs },
     )
-    if (outcome.ok) history?.answered(id, outcome.value)
+    if (outcome.ok) history?.responded(id, outcome.value)
     else if (outcomeOf(outcome.code) === 'refused') history?.refused(id)
     return outcome.ok ? id : undefined
   }

@@ -63,7 +63,7 @@ export const runCountersSeed: RunSeed = async ({ seed, host }) => {
     traceHash: scheduler.traceHash(),
     violations,
     counts: {
-      answered: histories.reduce((sum, history) => sum + history.answeredCount(), 0),
+      answered: histories.reduce((sum, history) => sum + history.responseCount(), 0),
       compactions: cluster.compactionCount(),
       ...Object.fromEntries(run.counts),
       ...faults.counts(),
@@ -83,8 +83,8 @@ function prepare(
   const works = new Map<string, CounterWork>()
   const cluster = new SimCluster(scheduler, shape, {
     violate,
-    onAnswer: (served) => {
-      watch.answered(served)
+    onResponse: (served) => {
+      watch.onResponse(served)
     },
     onStarted: ({ host, life }, deps, { clock }) => {
       const name = `${host}/${life}`

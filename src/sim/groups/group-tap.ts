@@ -25,7 +25,7 @@ export function tapped(transport: Transport, options: TapOptions): Transport {
     const askedAtMs = options.clock.nowMs()
     asked(options, api, request)
     const outcome = await channel.request(api, request, how)
-    if (outcome.ok) answered(options, { api, request, outcome, askedAtMs })
+    if (outcome.ok) recordResponse(options, { api, request, outcome, askedAtMs })
     return outcome
   })
 }
@@ -43,7 +43,7 @@ function asked(
   record({ type: 'keeps', member, atMs: clock.nowMs(), partitions, isOut })
 }
 
-function answered(
+function recordResponse(
   { member, clock, record, nameOf, partitions }: TapOptions,
   what: {
     readonly api: ApiName

@@ -73,11 +73,11 @@ interface Served {
   readonly api: Api
   /** The highest version that Kafka 2.4 and Kafka 4.3 support, in that order. */
   readonly newest: readonly [number, number]
-  readonly answer: (request: never, asked: SourceRequest) => unknown
+  readonly handle: (request: never, asked: SourceRequest) => unknown
 }
 
 /** Returns the response to a request frame or, for a fetch that has to wait, the maximum wait in ms. */
-export function answerFrame(
+export function handleFrame(
   kafka: KafkaState,
   { frame, ...asked }: Omit<SourceRequest, 'kafka'> & { readonly frame: Uint8Array },
 ): Uint8Array | number {
@@ -88,9 +88,9 @@ export function answerFrame(
     )
   const from = new WireReader(frame)
   const header = readRequestHeader(from, (key, version) => isFlexible(rowOf(key).api, version))
-  const { api, answer } = rowOf(header.apiKey)
+  const { api, handle } = rowOf(header.apiKey)
   const request = codecOf(api, api.request, header.version).read(from)
-  const response = answer(request as never, { ...asked, kafka })
+  const response = handle(request as never, { ...asked, kafka })
   if (typeof response === 'number') return response
   const to = new WireWriter()
   writeResponseHeader(to, header.correlationId, isFlexible(api, header.version))
@@ -101,9 +101,9 @@ export function answerFrame(
 function serve<A extends Api>(
   api: A,
   newest: Served['newest'],
-  answer: (request: Read<A['request']>, asked: SourceRequest) => Written<A['response']> | number,
+  handle: (request: Read<A['request']>, asked: SourceRequest) => Written<A['response']> | number,
 ): Served {
-  return { api, newest, answer }
+  return { api, newest, handle }
 }
 
 const defaults = {
@@ -239,7 +239,7 @@ function fetch(
   const responses = request.topics.map(({ topic, topicId, partitions }) => {
     const found =
       kafka.topics.get(topic) ?? [...kafka.topics.values()].find(({ id }) => id === topicId)
-    const answers = partitions.map(({ partition: partitionIndex, fetchOffset, ...wanted }) => {
+    const results = partitions.map(({ partition: partitionIndex, fetchOffset, ...wanted }) => {
       const log = ledLog(asked, found, partitionIndex, wanted.currentLeaderEpoch)
       const none = {
         partitionIndex,
@@ -256,7 +256,7 @@ function fetch(
       leftBytes -= records.length
       return { ...none, errorCode: 0, highWatermark, logStartOffset, records }
     })
-    return { topic, topicId, partitions: answers }
+    return { topic, topicId, partitions: results }
   })
   const hasErrors = responses.some(({ partitions }) =>
     partitions.some(({ errorCode }) => errorCode !== 0),

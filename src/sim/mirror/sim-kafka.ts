@@ -11,7 +11,7 @@ import { type KafkaLine, type KafkaLines } from '../../engine/ports/kafka-lines.
 import { simEntropy } from '../sim-entropy.ts'
 import { type SimProcess } from '../sim-process.ts'
 import { type Timeline } from '../timeline.ts'
-import { answerFrame, type KafkaState, type SimTopic } from './kafka-answers.ts'
+import { handleFrame, type KafkaState, type SimTopic } from './kafka-answers.ts'
 import { SourceLog } from './source-log.ts'
 
 /** The bootstrap address for starting a mirror. */
@@ -100,12 +100,12 @@ export class SimKafka implements KafkaState {
       })
       return new Promise<Uint8Array>((resolve, reject) => {
         waiting = reject
-        this.#serve(brokerId, concatBytes(request), (answer) => {
+        this.#serve(brokerId, concatBytes(request), (response) => {
           process.after(this.#delayMs(), () => {
-            if (answer === 'down') fail('refused', 'refuses connections')
+            if (response === 'down') fail('refused', 'refuses connections')
             else if (this.#random.chance(this.chances.reset))
               fail('disconnected', 'ended the connection')
-            else resolve(answer)
+            else resolve(response)
           })
         })
       }).finally(() => {
@@ -121,13 +121,13 @@ export class SimKafka implements KafkaState {
     }
   }
 
-  #serve(brokerId: number, frame: Uint8Array, send: (answer: Uint8Array | 'down') => void): void {
+  #serve(brokerId: number, frame: Uint8Array, send: (response: Uint8Array | 'down') => void): void {
     const look = (mayWait: boolean): void => {
       const away = this.brokerIds.includes(brokerId) ? this.away.get(brokerId) : 'down'
       if (away === 'silent') return
-      const answer = away ?? answerFrame(this, { brokerId, frame, mayWait })
-      if (typeof answer !== 'number') {
-        send(answer)
+      const response = away ?? handleFrame(this, { brokerId, frame, mayWait })
+      if (typeof response !== 'number') {
+        send(response)
         return
       }
       const wake = (): void => {
@@ -135,7 +135,7 @@ export class SimKafka implements KafkaState {
         this.#parked.delete(wake)
         look(false)
       }
-      const timer = this.#timeline.after(answer, wake)
+      const timer = this.#timeline.after(response, wake)
       this.#parked.add(wake)
     }
     this.#timeline.after(this.#delayMs(), () => {

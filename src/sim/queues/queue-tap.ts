@@ -43,9 +43,9 @@ export function tappedShares(transport: Transport, tap: QueueTap): Transport {
       throw new TransportFault('disconnected', 'the request is delayed')
     }
     const outcome = await channel.request(api, request, how)
-    const answer = outcome as Outcome<ShareFetchResponse>
-    if (!answer.ok || answer.value.partitions.length === 0) return outcome
-    noteAnswer(tap, { ...asked, broker: String(channel.peer()?.nodeId) }, answer.value)
+    const response = outcome as Outcome<ShareFetchResponse>
+    if (!response.ok || response.value.partitions.length === 0) return outcome
+    recordResponse(tap, { ...asked, broker: String(channel.peer()?.nodeId) }, response.value)
     if (random.chance(faultChance / 2))
       throw new TransportFault('disconnected', 'the response is lost')
     return outcome
@@ -71,13 +71,13 @@ function noteWords(
   return request.partitions.some(({ acknowledgements }) => acknowledgements.length > 0)
 }
 
-function noteAnswer(
+function recordResponse(
   { member, clock, record, nameOf }: QueueTap,
   { request, ...asked }: AskedShare & { readonly broker: string },
-  answer: ShareFetchResponse,
+  response: ShareFetchResponse,
 ): void {
-  const lock = request.worker && { lockMs: answer.lockMs }
-  for (const { topicId, partition, acknowledgeError, lost, acquired } of answer.partitions) {
+  const lock = request.worker && { lockMs: response.lockMs }
+  for (const { topicId, partition, acknowledgeError, lost, acquired } of response.partitions) {
     const about = (at: number) => {
       return { member, ...asked, atMs: clock.nowMs(), place: `${nameOf(topicId, partition)}@${at}` }
     }

@@ -5,7 +5,7 @@
  */
 import { type Epoch, type Offset } from '../../base/id.ts'
 import { type ReplicaKey } from '../../core/api/quorum.ts'
-import { type ChangeAnswer } from '../../core/raft/ready.ts'
+import { type VoterChangeResponse } from '../../core/raft/ready.ts'
 import { type RaftStatus } from '../../core/raft/raft.ts'
 import { isSameReplica, type VoterSet } from '../../core/raft/voter-set.ts'
 import { type Violation } from '../checker/history.ts'
@@ -169,7 +169,7 @@ export class RaftChecker {
   }
 
   /** Called when an operator receives the result of a voter change. A successful change must be committed. */
-  changed({ outcome }: ChangeAnswer): void {
+  changed({ outcome }: VoterChangeResponse): void {
     if (!outcome.ok) return
     const { voters } = outcome.value
     const isSet = (set: VoterSet): boolean =>

@@ -19,9 +19,9 @@ import { Raft } from '../../core/raft/raft.ts'
 import {
   mergeReady,
   nothingReady,
-  type ChangeAnswer,
+  type VoterChangeResponse,
   type LogOperation,
-  type RaftAnswer,
+  type OutboundResponse,
   type RaftSend,
   type Ready,
 } from '../../core/raft/ready.ts'
@@ -32,7 +32,7 @@ import { RaftSnapshots, type SimPiece } from './raft-snapshots.ts'
 import { chained, emptyState, runOf, type SimBatch, type SimSnapshot } from './sim-batch.ts'
 
 /** A response on the network. A fetch response carries its batches, and a snapshot response carries a chunk. */
-export type SimResponse = RaftAnswer & {
+export type SimResponse = OutboundResponse & {
   readonly batches?: readonly SimBatch[]
   readonly piece?: SimPiece
 }
@@ -50,7 +50,7 @@ export interface NodeWorld {
   readonly reply: (node: SimRaftNode, incomingId: number, response: SimResponse) => void
   readonly nextBatchId: () => number
   readonly acknowledged: (batch: SimBatch) => void
-  readonly changeAnswered: (answer: ChangeAnswer) => void
+  readonly onVoterChangeResult: (response: VoterChangeResponse) => void
 }
 
 export interface NodeMake {
@@ -238,16 +238,16 @@ export class SimRaftNode implements WatchedNode {
   }
 
   /** Delivers the response to one of this node's requests. */
-  answered(requestId: number, response: SimResponse): void {
+  onResponse(requestId: number, response: SimResponse): void {
     if (response.api === 'fetch-snapshot') {
       const { api, error, leader, piece } = response
       const gathered = piece ? this.#snapshots.gather(piece) : { position: 0 }
-      const answer = { api, leader, ...(error !== undefined && { error }), ...gathered }
+      const result = { api, leader, ...(error !== undefined && { error }), ...gathered }
       const step = (): void => {
-        this.step({ type: 'response', requestId, response: answer })
+        this.step({ type: 'response', requestId, response: result })
       }
-      if (answer.loaded === undefined) step()
-      else this.#afterKeeping(this.#snapshots.loaded(answer.loaded.snapshot), step)
+      if (result.loaded === undefined) step()
+      else this.#afterKeeping(this.#snapshots.loaded(result.loaded.snapshot), step)
       return
     }
     if (response.api !== 'quorum-fetch') {
@@ -256,9 +256,9 @@ export class SimRaftNode implements WatchedNode {
     }
     const batches = response.batches ?? []
     const run = runOf(batches)
-    const answer: RaftResponse = { ...withoutRead(response), ...(run && { run }) }
+    const result: RaftResponse = { ...withoutRead(response), ...(run && { run }) }
     if (run !== undefined) this.#fetched.set(run.baseOffset, batches)
-    this.step({ type: 'response', requestId, response: answer })
+    this.step({ type: 'response', requestId, response: result })
     this.#fetched = new Map()
   }
 
@@ -365,15 +365,15 @@ export class SimRaftNode implements WatchedNode {
     if (ready.highWatermark !== undefined || ready.log.length > 0) {
       this.#snapshots.applyTo(this.#committed)
     }
-    for (const answer of ready.answers) {
-      checker.told(this, answer.leader.epoch)
-      this.#world.reply(this, answer.requestId, this.#filled(answer))
+    for (const response of ready.responses) {
+      checker.told(this, response.leader.epoch)
+      this.#world.reply(this, response.requestId, this.#filled(response))
     }
     for (const send of ready.sends) {
       this.#checkSend(send.request)
       this.#world.post(this, send)
     }
-    for (const answer of ready.changeAnswers) this.#world.changeAnswered(answer)
+    for (const response of ready.changeResponses) this.#world.onVoterChangeResult(response)
     this.#isPerforming = false
     this.#perform()
   }
@@ -386,32 +386,32 @@ export class SimRaftNode implements WatchedNode {
     }
   }
 
-  #filled(answer: RaftAnswer): SimResponse {
-    if (answer.api === 'fetch-snapshot' && answer.read !== undefined) {
+  #filled(response: OutboundResponse): SimResponse {
+    if (response.api === 'fetch-snapshot' && response.read !== undefined) {
       const countMax = this.#world.batchesPerFetchMax() * 10
-      const piece = this.#snapshots.piece({ ...answer.read, countMax })
-      if (piece !== undefined) return { ...answer, piece }
+      const piece = this.#snapshots.piece({ ...response.read, countMax })
+      if (piece !== undefined) return { ...response, piece }
       this.takeSnapshot(false)
-      return { ...answer, error: 'SNAPSHOT_NOT_FOUND' }
+      return { ...response, error: 'SNAPSHOT_NOT_FOUND' }
     }
-    if (answer.api !== 'quorum-fetch' || answer.read === undefined) return answer
-    if (this.#raft?.leads(answer.leader.epoch) !== true) {
+    if (response.api !== 'quorum-fetch' || response.read === undefined) return response
+    if (this.#raft?.leads(response.leader.epoch) !== true) {
       return {
         api: 'quorum-fetch',
-        requestId: answer.requestId,
+        requestId: response.requestId,
         error: 'NOT_LEADER_OR_FOLLOWER',
-        leader: { epoch: answer.leader.epoch },
+        leader: { epoch: response.leader.epoch },
         highWatermark: offset(0),
         logStartOffset: offset(0),
       }
     }
-    const { from, upTo } = answer.read
+    const { from, upTo } = response.read
     const { batches: own } = this.#make.disk.contents()
     const first = own.findIndex((batch) => batch.endOffset > from)
     const batches = own
       .slice(first, first + this.#world.batchesPerFetchMax())
       .filter((batch) => batch.endOffset <= upTo)
-    return { ...answer, batches }
+    return { ...response, batches }
   }
 
   #batchesOf(

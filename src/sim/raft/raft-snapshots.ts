@@ -5,7 +5,7 @@
 import { present } from '../../base/assert.ts'
 import { offset, type Offset } from '../../base/id.ts'
 import { type SnapshotId } from '../../core/api/quorum.ts'
-import { type SnapshotAnswer } from '../../core/raft/event.ts'
+import { type FetchSnapshotResult } from '../../core/raft/event.ts'
 import { planStart, type RaftLog } from '../../core/raft/raft-start.ts'
 import { isSameSnapshot } from '../../core/raft/snapshots.ts'
 import { voterSetAt, type VoterSet } from '../../core/raft/voter-set.ts'
@@ -138,7 +138,7 @@ export class RaftSnapshots {
   }
 
   /** Adds a received chunk, and returns the download's progress. */
-  gather(piece: SimPiece): Pick<SnapshotAnswer, 'position' | 'loaded' | 'error'> {
+  gather(piece: SimPiece): Pick<FetchSnapshotResult, 'position' | 'loaded' | 'error'> {
     const { snapshot, sizeBytes, state, voters } = piece
     const before =
       this.#gathered !== undefined && isSameSnapshot(this.#gathered.snapshot, snapshot)

@@ -159,10 +159,10 @@ class RaftWorld {
         this.#acknowledged.push(batch)
         this.#count('acknowledged')
       },
-      changeAnswered: (answer) => {
+      onVoterChangeResult: (response) => {
         // Deferred to a new event, because the checker only learns of the commit when the current event ends.
-        this.#at(this.#nowMs, { work: this.#checker.changed.bind(this.#checker, answer) })
-        this.#count(answer.outcome.ok ? 'voters changed' : `change: ${answer.outcome.code}`)
+        this.#at(this.#nowMs, { work: this.#checker.changed.bind(this.#checker, response) })
+        this.#count(response.outcome.ok ? 'voters changed' : `change: ${response.outcome.code}`)
       },
     }
   }
@@ -306,7 +306,7 @@ class RaftWorld {
       this.#at(this.#nowMs + this.#delayMs(), {
         node: to,
         work: () => {
-          if (this.#outstanding.delete(name)) to.answered(incoming.requestId, response)
+          if (this.#outstanding.delete(name)) to.onResponse(incoming.requestId, response)
         },
       })
     }

@@ -59,7 +59,7 @@ class RecoveryRun {
     this.#random = scheduler.random.fork('operator')
     this.#violate = violate
     this.#ledger = new RecordLedger(this.#shape.topics.map(({ name }) => name))
-    this.cluster = new SimCluster(scheduler, this.#shape, { violate, onAnswer: () => undefined })
+    this.cluster = new SimCluster(scheduler, this.#shape, { violate, onResponse: () => undefined })
     this.#controllers = this.cluster.nodes.filter(({ planned }) =>
       planned.roles.includes('controller'),
     )

@@ -129,7 +129,7 @@ export class LogModel {
   }
 
   /** Records that the last change was acknowledged. In `ack` mode, no older timeline may be recovered after that. */
-  isAnswered(): void {
+  confirmChange(): void {
     if (this.flush !== 'ack') return
     this.#former = [...this.#former, ...this.#timelines.slice(0, -1)].slice(-timelinesMax)
     this.#timelines = [this.#current()]

@@ -32,7 +32,7 @@ export type ActorModel = Pick<
   | 'acknowledge'
   | 'cut'
   | 'restart'
-  | 'isAnswered'
+  | 'confirmChange'
   | 'keepOnlyNewest'
   | 'bytesFrom'
   | 'offsetAt'
@@ -243,7 +243,7 @@ export class StorageActor {
       await log.truncateTo(wanted)
     })
     if (log.endOffset() !== end) violated(`truncated to ${log.endOffset()}, not ${end}`)
-    model.isAnswered()
+    model.confirmChange()
     this.#epoch = Math.max(this.#epoch, log.lastEpoch() ?? 0) + 1
     count('truncations')
   }
@@ -262,7 +262,7 @@ export class StorageActor {
     for (const result of await Promise.allSettled(work))
       if (result.status === 'rejected') throw result.reason
     if (log.startOffset() < at) violated(`starts at ${log.startOffset()}, not ${at}`)
-    model.isAnswered()
+    model.confirmChange()
     if (isSaved) model.needsProducers?.()
     count('start moves')
   }
@@ -293,7 +293,7 @@ export class StorageActor {
       model.restart(at)
       await log.restartAt(at)
     })
-    model.isAnswered()
+    model.confirmChange()
     this.#epoch = Math.max(this.#epoch, log.lastEpoch() ?? epoch(0)) + 1
     count('restarts')
   }
@@ -309,7 +309,7 @@ export class StorageActor {
     model.flush = mode
     // A log that was already in that mode had nothing to checkpoint.
     if (wasKnown) model.keepOnlyNewest()
-    else model.isAnswered()
+    else model.confirmChange()
     model.isModeKnown = true
     count('flush-changes')
   }

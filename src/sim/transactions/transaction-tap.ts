@@ -48,20 +48,20 @@ export function tapped(
 function grantReaderOf(
   api: ApiName,
   request: Apis[ApiName]['request'],
-): (answer: unknown) => readonly Grant[] {
+): (response: unknown) => readonly Grant[] {
   if (api === 'produce') return writeReaderOf(request as ProduceRequest)
   const producer = producerOf(api, request)
-  return (answer) => (producer !== undefined && isGranted(answer) ? [producer] : [])
+  return (response) => (producer !== undefined && isGranted(response) ? [producer] : [])
 }
 
 function writeReaderOf({
   transactionalId,
   partitions,
-}: ProduceRequest): (answer: unknown) => readonly Grant[] {
+}: ProduceRequest): (response: unknown) => readonly Grant[] {
   if (transactionalId === undefined) return () => []
   const claims = partitions.map(({ records }) => claimOf(records))
-  return (answer) =>
-    (answer as ProduceResponse).partitions.flatMap((entry, index) => {
+  return (response) =>
+    (response as ProduceResponse).partitions.flatMap((entry, index) => {
       const claim = present(claims[index], 'the claim of an entry')
       if (entry.error !== undefined || claim === 'none') return []
       const partition = `${entry.topicId}-${entry.partition}`
@@ -83,7 +83,9 @@ function nameOf({ transactionalId, producerId: id, producerEpoch: epoch }: Produ
 }
 
 /** A response with per-partition results may have rejected every partition. */
-function isGranted(answer: unknown): boolean {
-  const { partitions } = answer as { readonly partitions?: readonly { readonly error?: unknown }[] }
+function isGranted(response: unknown): boolean {
+  const { partitions } = response as {
+    readonly partitions?: readonly { readonly error?: unknown }[]
+  }
   return partitions === undefined || partitions.some(({ error }) => error === undefined)
 }

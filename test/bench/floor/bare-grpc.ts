@@ -15,7 +15,7 @@ import {
 export type ByteStream = Pick<grpc.ClientDuplexStream<Buffer, Buffer>, 'on' | 'write' | 'end'>
 
 /** Returns the response to a frame. The frames of a stream may complete in any order. */
-export type AnswerFrame = (frame: Buffer) => Promise<Buffer>
+export type FrameHandler = (frame: Buffer) => Promise<Buffer>
 
 const connectLimitMs = 30_000
 /** The identity serializer and deserializer. */
@@ -35,16 +35,16 @@ const definition = { put: byteMethod('/floor.Floor/Put'), get: byteMethod('/floo
 const limits = { 'grpc.max_receive_message_length': -1, 'grpc.max_send_message_length': -1 }
 
 /** Serves both streams on a free loopback port, and returns the port. */
-export async function serveBytes(answers: {
-  readonly put: AnswerFrame
-  readonly get: AnswerFrame
+export async function serveBytes(handlers: {
+  readonly put: FrameHandler
+  readonly get: FrameHandler
 }): Promise<number> {
   const server = new grpc.Server(limits)
   const serve =
-    (answer: AnswerFrame): grpc.handleBidiStreamingCall<Buffer, Buffer> =>
+    (handler: FrameHandler): grpc.handleBidiStreamingCall<Buffer, Buffer> =>
     (stream) => {
       stream.on('data', (frame: Buffer) => {
-        answer(frame).then(
+        handler(frame).then(
           (bytes) => stream.write(bytes),
           (cause: unknown) => stream.destroy(cause instanceof Error ? cause : undefined),
         )
@@ -54,7 +54,7 @@ export async function serveBytes(answers: {
       })
       stream.on('error', () => undefined) // The peer disconnected.
     }
-  server.addService(definition, { put: serve(answers.put), get: serve(answers.get) })
+  server.addService(definition, { put: serve(handlers.put), get: serve(handlers.get) })
   const port = await new Promise<number>((resolve, reject) => {
     server.bindAsync('127.0.0.1:0', grpc.ServerCredentials.createInsecure(), (error, bound) => {
       if (error === null) resolve(bound)

@@ -58,10 +58,12 @@ export class Probe {
     for (const some of chunks(names, topicsAtOnce))
       await untilNoneLeft(some, async (left) => {
         const topics = left.map((name) => ({ name, ...shape }))
-        const answer = await this.#askAny(async (line) =>
+        const response = await this.#askAny(async (line) =>
           createTopicsV7.api.async(line, topics, timeoutMs, false),
         )
-        const made = answer?.topics.filter(({ errorCode }) => [0, topicExists].includes(errorCode))
+        const made = response?.topics.filter(({ errorCode }) =>
+          [0, topicExists].includes(errorCode),
+        )
         return left.filter((name) => made?.some((topic) => topic.name === name) !== true)
       })
   }
@@ -91,10 +93,10 @@ export class Probe {
           left,
           (record) => leaders.get(keyOf(record)),
           async (address, own) => {
-            const answer = await this.#ask(address, async (line) =>
+            const response = await this.#ask(address, async (line) =>
               produceV11.api.async(line, -1, timeoutMs, [...own]),
             )
-            const responses = typeof answer === 'object' ? answer.responses : []
+            const responses = typeof response === 'object' ? response.responses : []
             for (const { name, partitionResponses } of responses)
               for (const { index, errorCode } of partitionResponses)
                 if (errorCode === 0) written.add(`${name} ${index}`)
@@ -127,10 +129,10 @@ export class Probe {
     }))
     await this.#atCoordinators(groups, async (address, own) => {
       const done = await mapBounded(groupsAtOnce, own, async ({ groupId, topic }, index) => {
-        const answer = await this.#ask(`${address}:${index % committingCount}`, async (line) =>
+        const response = await this.#ask(`${address}:${index % committingCount}`, async (line) =>
           offsetCommitV9.api.async(line, groupId, -1, '', null, [{ name: topic, partitions }]),
         )
-        const isDone = answer?.topics[0]?.partitions.every(({ errorCode }) => errorCode === 0)
+        const isDone = response?.topics[0]?.partitions.every(({ errorCode }) => errorCode === 0)
         return isDone === true ? [groupId] : []
       })
       return done.flat()
@@ -145,10 +147,10 @@ export class Probe {
         memberEpoch: -1,
         topics: [{ name, partitionIndexes: committedIndexes }],
       }))
-      const answer = await this.#ask(address, async (line) =>
+      const response = await this.#ask(address, async (line) =>
         offsetFetchV9.api.async(line, asked, false),
       )
-      return (answer?.groups ?? []).flatMap(({ groupId, errorCode, topics }) => {
+      return (response?.groups ?? []).flatMap(({ groupId, errorCode, topics }) => {
         const partitions = topics.flatMap((topic) => topic.partitions)
         if (errorCode !== 0 || partitions.some((each) => each.errorCode !== 0)) return []
         const found = partitions.filter(({ committedOffset }) => committedOffset === 1n)
@@ -163,8 +165,8 @@ export class Probe {
     const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }]
     let leaderId = -1
     await untilNoneLeft(['the controller'], async (left) => {
-      const answer = await this.#askAny(async (line) => describeQuorumV2.api.async(line, topics))
-      const quorum = answer?.topics[0]?.partitions[0]
+      const response = await this.#askAny(async (line) => describeQuorumV2.api.async(line, topics))
+      const quorum = response?.topics[0]?.partitions[0]
       if (quorum?.errorCode === 0) ({ leaderId } = quorum)
       return leaderId < 0 ? left : []
     })
@@ -216,8 +218,8 @@ export class Probe {
 
   async #askAny<T>(ask: (line: Connection) => Promise<T>): Promise<T | undefined> {
     for (const address of this.#bootstrap) {
-      const answer = await this.#ask(address, ask)
-      if (answer !== undefined) return answer
+      const response = await this.#ask(address, ask)
+      if (response !== undefined) return response
     }
     return undefined
   }

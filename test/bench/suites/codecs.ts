@@ -13,7 +13,7 @@ import { median, type Row, rounded, type Suite } from '../row.ts'
 
 const version = 12
 const topicId = 'A'.repeat(22)
-const answer: Written<typeof metadataApi.response> = {
+const response: Written<typeof metadataApi.response> = {
   brokers: [1, 2, 3].map((nodeId) => ({ nodeId, host: 'localhost', port: 7092 })),
   clusterId: topicId,
   controllerId: 1,
@@ -40,7 +40,7 @@ const codec = codecOf(metadataApi, metadataApi.response, version)
 
 function write(): Uint8Array {
   const to = new WireWriter()
-  codec.write(to, answer)
+  codec.write(to, response)
   return concatBytes(to.finish())
 }
 

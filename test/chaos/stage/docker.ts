@@ -21,7 +21,7 @@ export interface Docker {
 /** Finds or starts a Docker engine and builds the image. If there is no engine, resolves with the reason. */
 export async function openDocker(): Promise<Docker | string> {
   const janitor = startJanitor()
-  if (!(await answers())) {
+  if (!(await isEngineRunning())) {
     const problem = await start(janitor)
     if (problem !== undefined) {
       await janitor.close()
@@ -38,7 +38,7 @@ async function start(janitor: Janitor): Promise<string | undefined> {
   await janitor.watch({ type: 'program', path: daemon })
   try {
     await until('the Docker engine responds', startMsMax, async () =>
-      (await answers()) ? true : undefined,
+      (await isEngineRunning()) ? true : undefined,
     )
     return undefined
   } catch (cause) {
@@ -46,7 +46,7 @@ async function start(janitor: Janitor): Promise<string | undefined> {
   }
 }
 
-async function answers(): Promise<boolean> {
+async function isEngineRunning(): Promise<boolean> {
   return run('docker', ['info']).then(
     () => true,
     () => false,

@@ -65,7 +65,7 @@ async function killed(name: string, nonce = ''): Promise<{ path: string; stale: 
     if (base === batchCount / 2) cpSync(join(path, 'journal'), stale, { recursive: true })
   }
   await vi.waitFor(async () => {
-    expect((await readMark(ports.files, path)).rings.ack.answered).toBeGreaterThanOrEqual(
+    expect((await readMark(ports.files, path)).rings.ack.acknowledged).toBeGreaterThanOrEqual(
       2 * batchCount,
     )
   }, 10_000)

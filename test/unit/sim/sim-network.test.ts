@@ -73,7 +73,7 @@ class Fixture {
 }
 
 async function ask(channel: Channel, timeoutMs = 1000, signal?: AbortSignal): Promise<unknown> {
-  const answer = await channel.request(
+  const response = await channel.request(
     'quorum-fetch',
     {
       clusterId: cluster,
@@ -87,7 +87,7 @@ async function ask(channel: Channel, timeoutMs = 1000, signal?: AbortSignal): Pr
     },
     { timeoutMs, ...(signal && { signal }) },
   )
-  return answer
+  return response
 }
 
 async function codeOf(work: Promise<unknown>): Promise<unknown> {

@@ -41,10 +41,10 @@ test("a deposed leader may answer a fenced producer's retry with the original of
         await successor
           .producer({ transactionalId: 'writer' })
           .transaction(async (next) => next.send('ledger', { value: 'new' }))
-        const answer = present(retry, 'a write')()
+        const response = present(retry, 'a write')()
         await sleep(10)
         stale.resume()
-        const outcome = await answer
+        const outcome = await response
         expect(outcome).toHaveProperty('value.partitions.0.baseOffset', 0)
         expect(outcome).not.toHaveProperty('value.partitions.0.error')
       })

@@ -8,7 +8,7 @@ import {
   HttpError,
   type Method,
   type RouteFamily,
-  type WebAnswer,
+  type WebResponse,
   type WebRequest,
 } from '../../../edge/http/routes.ts'
 import { type Reach } from '../reach.ts'
@@ -45,16 +45,16 @@ export const api: RouteFamily<Reach> = {
       method,
       path: `/api/v1${path}`,
       ...(name === 'POST /topics/{topic}/records' && { bodyBytesMax: recordsBodyBytesMax }),
-      answer: async (request, reach) => answer(name, request, reach),
+      handle: async (request, reach) => handle(name, request, reach),
     }
   }),
 }
 
-async function answer(
+async function handle(
   endpoint: EndpointName,
   request: WebRequest,
   reach: Reach,
-): Promise<WebAnswer> {
+): Promise<WebResponse> {
   const { takes, kind }: Endpoint = endpoints[endpoint]
   const { settings } = reach.shared.started
   if (kind === 'records' && !settings['http.records.enable'])

@@ -6,7 +6,7 @@
 import { type Takes } from '../../../core/web/endpoints.ts'
 import { cursorOf, offsetCountOf, type OffsetRange } from '../../../core/web/offset-ranges.ts'
 import { type RecordView, type StepView } from '../../../core/web/views.ts'
-import { HttpError, type WebAnswer, type WebRequest } from '../../../edge/http/routes.ts'
+import { HttpError, type WebResponse, type WebRequest } from '../../../edge/http/routes.ts'
 import { sleep } from '../../../engine/runtime/sleep.ts'
 import { type SeenTopic, topicOf } from '../known-topics.ts'
 import { type Reach } from '../reach.ts'
@@ -36,7 +36,7 @@ export async function followRecords(
   name: string,
   asked: Takes<'GET /topics/{topic}/records'>,
   { signal, header }: WebRequest,
-): Promise<WebAnswer> {
+): Promise<WebResponse> {
   const stranger = (['until', 'order'] as const).find((key) => asked[key] !== undefined)
   if (stranger !== undefined)
     throw invalid(`follow cannot be combined with ${stranger}: it streams records as they arrive.`)

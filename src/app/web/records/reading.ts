@@ -106,7 +106,7 @@ export async function rangesOf(
     typeof position === 'object' && 'timestampMs' in position
       ? offsetsAt(reach, places, { type: 'at-time', ...position })
       : []
-  const answers = await Promise.all([
+  const responses = await Promise.all([
     offsetsAt(reach, places, { type: 'earliest' }),
     offsetsAt(reach, places, { type: 'latest' }, isolation),
     times(from),
@@ -115,7 +115,7 @@ export async function rangesOf(
   const ranges: OffsetRange[] = []
   const problems: StepView['problems'][number][] = []
   for (const [index, { partition }] of places.entries()) {
-    const own = answers.map((outcomes) => outcomes[index])
+    const own = responses.map((outcomes) => outcomes[index])
     const rejection = own.find((outcome) => outcome?.ok === false)
     const [start = 0, end = 0, fromTime, untilTime] = own.map((outcome) =>
       outcome?.ok === true ? outcome.value : undefined,

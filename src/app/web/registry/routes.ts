@@ -58,19 +58,19 @@ class PlainText {
   }
 }
 
-function route(method: Method, path: string, answer: RouteHandler): Route<RegistryReach> {
+function route(method: Method, path: string, handler: RouteHandler): Route<RegistryReach> {
   return {
     method,
     path,
     bodyBytesMax,
-    answer: async (request, reach) => {
+    handle: async (request, reach) => {
       const ask: Ask = async (api, asked) => {
         if (!reach.allowsChanges && operationOf(api).isRead !== true) throw changeForbidden()
         const outcome = await reach.ask(api, asked)
         if (outcome.ok) return outcome.value
         throw registryErrorOf(outcome)
       }
-      const json = await answer(request, ask, reach)
+      const json = await handler(request, ask, reach)
       return json instanceof PlainText ? { bytes: json.text } : { json }
     },
   }

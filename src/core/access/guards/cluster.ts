@@ -18,8 +18,8 @@ export const metadata: Guard<'metadata'> = (access, request) => {
     return {
       request,
       complete: (response) => ({
-        ...answered(response),
-        topics: answered(response).topics.filter(
+        ...requireResponse(response),
+        topics: requireResponse(response).topics.filter(
           ({ id }) => id !== undefined && access.denialByTopicId('describe', id) === undefined,
         ),
       }),
@@ -46,14 +46,14 @@ export const metadata: Guard<'metadata'> = (access, request) => {
   return {
     request: { ...request, topics: allowed, ...(createsNothing && { createsNothing }) },
     complete: (response) => {
-      const described = answered(response)
+      const described = requireResponse(response)
       return { ...described, topics: sorted?.weave(described.topics) ?? described.topics }
     },
   }
 }
 
 /** The metadata request is always executed, because any caller may see the brokers. So there is always a response. */
-function answered<T>(response: T | undefined): T {
+function requireResponse<T>(response: T | undefined): T {
   return present(response, 'a response to the allowed part of the request')
 }
 

@@ -51,32 +51,32 @@ export function needsTransaction(
 }
 
 /** The items of a request, some of which were denied. */
-interface Sorted<Item, Answer> {
+interface Sorted<Item, Denied> {
   readonly allowed: readonly Item[]
   /** Merges the errors of the denied items with the results of the allowed items, in request order. */
-  readonly weave: <Full>(answers: readonly Full[]) => readonly (Full | Answer)[]
+  readonly weave: <Full>(results: readonly Full[]) => readonly (Full | Denied)[]
 }
 
 /** Separates the allowed items from the denied ones. Returns undefined if no item is denied. */
-export function sortOut<Item, Answer>(
+export function sortOut<Item, Denied>(
   items: readonly Item[],
   denialOf: (item: Item) => Rejection | undefined,
-  toDenied: (item: Item, error: ItemError) => Answer,
-): Sorted<Item, Answer> | undefined {
+  toDenied: (item: Item, error: ItemError) => Denied,
+): Sorted<Item, Denied> | undefined {
   // Most requests are fully allowed, so check that first without allocating an array.
   if (items.every((item) => denialOf(item) === undefined)) return undefined
   const denials = items.map(denialOf)
   return {
     allowed: items.filter((_, index) => denials[index] === undefined),
-    weave: <Full>(answers: readonly Full[]) => {
+    weave: <Full>(results: readonly Full[]) => {
       let next = 0
-      const woven = items.flatMap((item, index): readonly (Full | Answer)[] => {
+      const woven = items.flatMap((item, index): readonly (Full | Denied)[] => {
         const rejection = denials[index]
-        if (rejection === undefined) return answers.slice(next, ++next)
+        if (rejection === undefined) return results.slice(next, ++next)
         const { code, message } = rejection
         return [toDenied(item, { code, message })]
       })
-      return [...woven, ...answers.slice(next)]
+      return [...woven, ...results.slice(next)]
     },
   }
 }
@@ -87,12 +87,12 @@ export interface TopicIdPartition {
 }
 
 /** Like `splitAllowed`, for partitions: each requires the permission on its topic. */
-export function sortPartitions<Item extends TopicIdPartition, Answer>(
+export function sortPartitions<Item extends TopicIdPartition, Denied>(
   access: Access,
   operation: AskedOperation,
   partitions: readonly Item[],
-  toDenied: (place: TopicIdPartition, error: ItemError) => Answer,
-): Sorted<Item, Answer> | undefined {
+  toDenied: (place: TopicIdPartition, error: ItemError) => Denied,
+): Sorted<Item, Denied> | undefined {
   return sortOut(
     partitions,
     ({ topicId }) => access.denialByTopicId(operation, topicId),

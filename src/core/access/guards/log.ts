@@ -25,13 +25,13 @@ interface OfPartitions<Item> {
 }
 
 /** Requires a permission on the topic of each partition. */
-export function needsTopics<Answer>(
+export function needsTopics<Denied>(
   operation: AskedOperation,
-  toDenied: (place: TopicIdPartition, error: ItemError) => Answer,
+  toDenied: (place: TopicIdPartition, error: ItemError) => Denied,
 ): <Request extends OfPartitions<TopicIdPartition>>(
   access: Access,
   request: Request,
-) => AllowedPart<Request, OfPartitions<Answer>> | undefined {
+) => AllowedPart<Request, OfPartitions<Denied>> | undefined {
   return (access, request) => {
     const sorted = sortPartitions(access, operation, request.partitions, toDenied)
     if (sorted === undefined) return undefined

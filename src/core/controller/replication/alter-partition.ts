@@ -62,7 +62,7 @@ function alter(
   const rejection = validateAlteration(view, { place, before, alteration, from })
   if (rejection !== undefined) {
     const { code, message } = rejection
-    return answerOf(place, before, { error: { code, message } })
+    return resultOf(place, before, { error: { code, message } })
   }
   const change = planChange(
     view,
@@ -74,12 +74,12 @@ function alter(
           ...(alteration.lacking !== undefined && { unclean: alteration.lacking }),
         },
   )
-  if (change === undefined) return answerOf(place, before, {})
+  if (change === undefined) return resultOf(place, before, {})
   draft.add([change])
-  return answerOf(place, changedPartition(before, change), {})
+  return resultOf(place, changedPartition(before, change), {})
 }
 
-function answerOf(
+function resultOf(
   place: PartitionPlace,
   partition: PartitionRegistration,
   error: Pick<AlteredIsr, 'error'>,

@@ -175,10 +175,10 @@ export class ClassicGroup {
       this.#syncs.push([ticket, rejection ?? this.#rejoin()])
       return
     }
-    this.#answerSync(member, this.#rejoin(), nowMs)
+    this.#completeSync(member, this.#rejoin(), nowMs)
     member.hasSynced = true
     member.sync = ticket
-    if (this.#phase === 'stable') this.#answerSync(member, undefined, nowMs)
+    if (this.#phase === 'stable') this.#completeSync(member, undefined, nowMs)
     else if (member.id === this.#members.leaderId) this.#storeAssignments(request)
   }
 
@@ -268,7 +268,7 @@ export class ClassicGroup {
 
   /** Starts a rebalance, in which all members must rejoin. */
   rebalance(nowMs: number): void {
-    for (const member of this.#members.all()) this.#answerSync(member, this.#rejoin(), nowMs)
+    for (const member of this.#members.all()) this.#completeSync(member, this.#rejoin(), nowMs)
     const isFirst = this.#phase === 'empty'
     this.#phase = 'joining'
     this.#phaseEndsAtMs = nowMs + this.#members.rebalanceTimeoutMs()
@@ -341,7 +341,7 @@ export class ClassicGroup {
   #replace(holder: ClassicMember, member: ClassicMember, nowMs: number): void {
     const rejection = fenced(holder.id, member)
     if (holder.join !== undefined) this.#joins.push([holder.join, rejection])
-    this.#answerSync(holder, rejection, nowMs)
+    this.#completeSync(holder, rejection, nowMs)
     this.#members.replace(holder, member)
     if (this.#phase !== 'stable' || chooseProtocol(this.#members.all()) !== this.#protocol) {
       this.#membersChanged(nowMs)
@@ -451,12 +451,12 @@ export class ClassicGroup {
       this.#phase = 'stable'
       for (const member of this.#members.all()) {
         member.assignment = assignmentOf(member.id)
-        this.#answerSync(member, undefined, nowMs)
+        this.#completeSync(member, undefined, nowMs)
       }
     })
   }
 
-  #answerSync(member: ClassicMember, rejection: Rejection | undefined, nowMs: number): void {
+  #completeSync(member: ClassicMember, rejection: Rejection | undefined, nowMs: number): void {
     if (member.sync === undefined) return
     const { assignment } = member
     const value = { protocolType: this.#protocolType, protocol: this.#protocol ?? '', assignment }

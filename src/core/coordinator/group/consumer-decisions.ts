@@ -37,11 +37,11 @@ export function decideConsumerGroupHeartbeat(
     const message = `Group ${groupId} is not a consumer group.`
     return reject('INCONSISTENT_GROUP_PROTOCOL', message)
   }
-  const answer = heartbeat(draft, request, caller)
-  if ('code' in answer) return answer
+  const response = heartbeat(draft, request, caller)
+  if ('code' in response) return response
   const ended = group === undefined || group.type === 'consumer' ? [] : groupTombstones(group)
   const next = memberEpoch === leavingEpoch ? recordsOfDowngrade(draft.group, view.timeMs) : []
-  return decided([...ended, ...draft.records, ...next], answer)
+  return decided([...ended, ...draft.records, ...next], response)
 }
 
 /**

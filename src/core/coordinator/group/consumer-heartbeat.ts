@@ -167,11 +167,11 @@ export function validateMemberEpoch(
 ): Rejection | undefined {
   // The response with the new epoch may have been lost. Accept the previous epoch if the member owns only partitions
   // that are still assigned to it.
-  const isAnswerLost =
+  const isResponseLost =
     memberEpoch === member.previousEpoch &&
     owned !== undefined &&
     without(owned, member.assigned).size === 0
-  if (memberEpoch === member.epoch || isAnswerLost) return undefined
+  if (memberEpoch === member.epoch || isResponseLost) return undefined
   return reject(
     'FENCED_MEMBER_EPOCH',
     `Member ${member.id} is at epoch ${member.epoch}, not ${memberEpoch}. It must revoke all its partitions and rejoin.`,

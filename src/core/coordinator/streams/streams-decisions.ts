@@ -42,8 +42,8 @@ export function decideStreamsGroupHeartbeat(
   const draft = new StreamsDraft(group?.type === 'streams' ? group : newStreamsGroup(groupId), view)
   if (memberEpoch < 0) {
     const { heartbeatIntervalMs } = view.settings
-    const answer = { memberId, memberEpoch, heartbeatIntervalMs, recoveryLagMax, statuses: [] }
-    return decided(recordsOfRemoval(view, draft.group, memberId), answer)
+    const response = { memberId, memberEpoch, heartbeatIntervalMs, recoveryLagMax, statuses: [] }
+    return decided(recordsOfRemoval(view, draft.group, memberId), response)
   }
   // All members share one topology, so a pattern cannot be narrowed to the topics that one member may read.
   const lack = (request.topology ?? draft.group.topology)?.subtopologies

@@ -44,13 +44,13 @@ export class Candidate implements Role {
     return undefined
   }
 
-  answered(requestId: number, response: RaftResponse): Next {
-    if (response.api === 'vote') this.#round.answered(requestId, response)
+  onResponse(requestId: number, response: RaftResponse): Next {
+    if (response.api === 'vote') this.#round.onResponse(requestId, response)
     return undefined
   }
 
-  unanswered(requestId: number, _isRejected: boolean, nowMs: number): Next {
-    this.#round.unanswered(requestId, nowMs)
+  onNoResponse(requestId: number, _isRejected: boolean, nowMs: number): Next {
+    this.#round.onNoResponse(requestId, nowMs)
     return undefined
   }
 

@@ -9,7 +9,7 @@
 import { type Offset } from '../../../base/id.ts'
 import { type ErrorCode } from '../../api/error-code.ts'
 import { type SnapshotId } from '../../api/quorum.ts'
-import { type FetchAnswer, type RaftResponse, type SnapshotAnswer } from '../event.ts'
+import { type QuorumFetchResult, type RaftResponse, type FetchSnapshotResult } from '../event.ts'
 import { type KnownLeader, type QuorumState } from '../quorum-state.ts'
 import { type Next, type Role } from './role.ts'
 
@@ -59,7 +59,7 @@ export class Follower implements Role {
     return undefined
   }
 
-  answered(requestId: number, response: RaftResponse, nowMs: number): Next {
+  onResponse(requestId: number, response: RaftResponse, nowMs: number): Next {
     if (requestId !== this.#requestId) return undefined
     if (response.api !== 'quorum-fetch' && response.api !== 'fetch-snapshot') return undefined
     this.#requestId = undefined
@@ -74,7 +74,7 @@ export class Follower implements Role {
     return undefined
   }
 
-  unanswered(requestId: number, isRejected: boolean, nowMs: number): Next {
+  onNoResponse(requestId: number, isRejected: boolean, nowMs: number): Next {
     if (requestId !== this.#requestId) return undefined
     this.#requestId = undefined
     this.#failureCount += 1
@@ -148,7 +148,7 @@ export class Follower implements Role {
     })
   }
 
-  #take(response: FetchAnswer): void {
+  #take(response: QuorumFetchResult): void {
     if (response.diverging !== undefined) {
       // Ignore this response's high watermark, because the logs may still diverge below it.
       this.#state.truncateTo(response.diverging)
@@ -163,7 +163,7 @@ export class Follower implements Role {
     this.#state.raiseHighWatermark(response.highWatermark)
   }
 
-  #takePiece({ position, loaded }: SnapshotAnswer): void {
+  #takePiece({ position, loaded }: FetchSnapshotResult): void {
     if (this.#snapshot !== undefined) this.#state.snapshots().noteLoaded(this.#snapshot, position)
     if (loaded === undefined) return
     this.#snapshot = undefined

@@ -100,22 +100,22 @@ export class Leader implements Role {
     }
     this.#state.patience.heldFor(nowMs - this.#electedAtMs)
     this.#commit()
-    this.#answerChange()
+    this.#completeChange()
     const isOutside = !this.#state.isVoter() && this.#state.isVoterSetCommitted()
     if (isOutside) return this.resign()
     const news = { logEndOffset: this.#state.logEnd(), highWatermark: this.#state.highWatermark() }
-    for (const fetch of this.#parked.takeNews(news)) this.#answer(fetch)
-    for (const fetch of this.#parked.takeLate(nowMs)) this.#answer(fetch)
+    for (const fetch of this.#parked.takeNews(news)) this.#completeFetch(fetch)
+    for (const fetch of this.#parked.takeLate(nowMs)) this.#completeFetch(fetch)
     for (const one of this.#announcements) this.#announce(one, nowMs)
     return undefined
   }
 
-  answered(requestId: number, _response: unknown, nowMs: number): Next {
-    return this.unanswered(requestId, false, nowMs)
+  onResponse(requestId: number, _response: unknown, nowMs: number): Next {
+    return this.onNoResponse(requestId, false, nowMs)
   }
 
   /** BeginQuorumEpoch is resent, whether or not it got a response, unless the voter fetches in the meantime. */
-  unanswered(requestId: number, _isRejected: boolean, nowMs: number): Next {
+  onNoResponse(requestId: number, _isRejected: boolean, nowMs: number): Next {
     const one = this.#announcements.find((candidate) => candidate.requestId === requestId)
     if (one === undefined) return undefined
     one.requestId = undefined
@@ -131,7 +131,7 @@ export class Leader implements Role {
   changeVoters(requestId: number, change: VoterChange, nowMs: number): void {
     const planned = this.#planChange(change, nowMs)
     if (!planned.ok) {
-      this.#state.answerChange(requestId, planned)
+      this.#state.respondToChange(requestId, planned)
       return
     }
     this.#change = { requestId, endOffset: this.#state.appendVoters(planned.value) }
@@ -167,7 +167,7 @@ export class Leader implements Role {
     const deadlineAtMs = nowMs + Math.min(request.waitMsMax, this.#state.times().fetchTimeoutMs)
     const { highWatermark, bytesMax } = request
     const waiting = { requestId, replica, fetchOffset, highWatermark, bytesMax, deadlineAtMs }
-    for (const earlier of this.#parked.park(waiting)) this.#answer(earlier)
+    for (const earlier of this.#parked.park(waiting)) this.#completeFetch(earlier)
   }
 
   /** Responds with a chunk of a snapshot. Like a fetch, the request counts toward check quorum. */
@@ -175,10 +175,10 @@ export class Leader implements Role {
     const { snapshot, position, bytesMax, replica } = request
     const progress = this.#progressOf(replica, nowMs)
     progress.lastFetchAtMs = nowMs
-    const leader = this.#state.leaderAnswer()
+    const leader = this.#state.currentLeader()
     const isKept = this.#state.snapshots().has(snapshot)
     progress.loading = isKept ? snapshot : undefined
-    this.#state.answer({
+    this.#state.respond({
       api: 'fetch-snapshot',
       requestId,
       leader,
@@ -208,14 +208,14 @@ export class Leader implements Role {
     if (this.#change !== undefined) {
       const message =
         'The leader changed before the voter change was committed, so its outcome is unknown. To check, run: sluice quorum status'
-      this.#state.answerChange(this.#change.requestId, reject('UNKNOWN_OUTCOME', message))
+      this.#state.respondToChange(this.#change.requestId, reject('UNKNOWN_OUTCOME', message))
     }
     for (const { requestId } of this.#parked.takeAll()) {
-      this.#state.answer({
+      this.#state.respond({
         api: 'quorum-fetch',
         requestId,
         error: 'NOT_LEADER_OR_FOLLOWER',
-        leader: this.#state.leaderAnswer(),
+        leader: this.#state.currentLeader(),
         highWatermark: this.#state.highWatermark(),
         logStartOffset: this.#state.snapshots().start().endOffset,
       })
@@ -273,13 +273,13 @@ export class Leader implements Role {
     return planVoterChange(change, { voters: this.#state.voters(), replicas })
   }
 
-  #answerChange(): void {
+  #completeChange(): void {
     const change = this.#change
     if (change === undefined || change.endOffset > this.#state.highWatermark()) return
     this.#change = undefined
     const { voters } = this.#state.voters()
     const keys = voters.map(({ nodeId, directoryId }) => ({ nodeId, directoryId }))
-    this.#state.answerChange(change.requestId, { ok: true, value: { voters: keys } })
+    this.#state.respondToChange(change.requestId, { ok: true, value: { voters: keys } })
   }
 
   #note(progress: VoterProgress, request: QuorumFetchRequest, nowMs: number): void {
@@ -401,7 +401,7 @@ export class Leader implements Role {
     )
   }
 
-  #answer(fetch: {
+  #completeFetch(fetch: {
     readonly requestId: number
     readonly fetchOffset: Offset
     readonly bytesMax: number
@@ -418,10 +418,10 @@ export class Leader implements Role {
   ): void {
     const upTo = this.#state.logEnd()
     const hasEntries = 'from' in what && what.from < upTo
-    this.#state.answer({
+    this.#state.respond({
       api: 'quorum-fetch',
       requestId,
-      leader: this.#state.leaderAnswer(),
+      leader: this.#state.currentLeader(),
       highWatermark: this.#state.highWatermark(),
       logStartOffset: this.#state.snapshots().start().endOffset,
       ...('diverging' in what && { diverging: what.diverging }),

@@ -38,13 +38,13 @@ export class Prospective implements Role {
     return undefined
   }
 
-  answered(requestId: number, response: RaftResponse): Next {
-    if (response.api === 'vote') this.#round.answered(requestId, response)
+  onResponse(requestId: number, response: RaftResponse): Next {
+    if (response.api === 'vote') this.#round.onResponse(requestId, response)
     return undefined
   }
 
-  unanswered(requestId: number, _isRejected: boolean, nowMs: number): Next {
-    this.#round.unanswered(requestId, nowMs)
+  onNoResponse(requestId: number, _isRejected: boolean, nowMs: number): Next {
+    this.#round.onNoResponse(requestId, nowMs)
     return undefined
   }
 

@@ -34,12 +34,12 @@ export class Resigned implements Role {
       : undefined
   }
 
-  answered(requestId: number): Next {
+  onResponse(requestId: number): Next {
     this.#waiting.delete(requestId)
     return undefined
   }
 
-  unanswered(requestId: number): Next {
+  onNoResponse(requestId: number): Next {
     this.#waiting.delete(requestId)
     return undefined
   }

@@ -44,9 +44,9 @@ export interface Role {
   /** Performs any work that is due. Called after every event. Returning a transition ends the role. */
   readonly act: (nowMs: number) => Next
   /** Handles the response to one of the role's own requests, and ignores any other. */
-  readonly answered: (requestId: number, response: RaftResponse, nowMs: number) => Next
+  readonly onResponse: (requestId: number, response: RaftResponse, nowMs: number) => Next
   /** Handles a request that failed without a response. */
-  readonly unanswered: (requestId: number, isRejected: boolean, nowMs: number) => Next
+  readonly onNoResponse: (requestId: number, isRejected: boolean, nowMs: number) => Next
   /** Whether to grant a pre-vote to an up-to-date candidate. False while the node believes that a leader is alive. */
   readonly grantsPreVote: () => boolean
 }

@@ -35,12 +35,12 @@ export class Unattached implements Role {
   }
 
   /** `raft.ts` reads the leader from every response, so this only allows the next attempt. */
-  answered(requestId: number): Next {
+  onResponse(requestId: number): Next {
     if (requestId === this.#requestId) this.#requestId = undefined
     return undefined
   }
 
-  unanswered(requestId: number): Next {
+  onNoResponse(requestId: number): Next {
     if (requestId === this.#requestId) this.#requestId = undefined
     return undefined
   }

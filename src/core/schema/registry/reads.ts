@@ -16,7 +16,7 @@ import { type Registry } from './registry.ts'
 type ListRequest = Apis['list-schemas']['request']
 
 /** Maximum total length of the schema texts in one response or in one request to the schema checker. */
-const answerLengthMax = 16_000_000
+const responseLengthMax = 16_000_000
 const findingCountMax = 20
 
 /** Returns the versions of a subject, or SUBJECT_NOT_FOUND if it has none. */
@@ -68,9 +68,9 @@ export function listVersions(
     )
     .filter(({ subject }, at, all) => !isLatestOnly || all[at + 1]?.subject !== subject)
     .map((one) => shownVersion(withTexts ? one : { ...one, schema: { ...one.schema, text: '' } }))
-  if (shown.reduce((sum, { schema }) => sum + schema.text.length, 0) <= answerLengthMax)
+  if (shown.reduce((sum, { schema }) => sum + schema.text.length, 0) <= responseLengthMax)
     return { ok: true, value: shown }
-  const message = `These schemas have more than ${answerLengthMax} characters. Request fewer subjects at once.`
+  const message = `These schemas have more than ${responseLengthMax} characters. Request fewer subjects at once.`
   return reject('INVALID_REQUEST', message)
 }
 
@@ -170,9 +170,9 @@ export function sourceOf(registry: Registry, schema: SchemaText): Outcome<TypedS
   }
   const wrong = visit(schema.references, [])
   const value = { type: schema.type, text: schema.text, imports }
-  if (wrong === undefined && lengthOf(value) <= answerLengthMax / 4) return { ok: true, value }
+  if (wrong === undefined && lengthOf(value) <= responseLengthMax / 4) return { ok: true, value }
   const why =
-    wrong ?? `including its references, it has more than ${answerLengthMax / 4} characters`
+    wrong ?? `including its references, it has more than ${responseLengthMax / 4} characters`
   return reject('INVALID_SCHEMA', `The schema is invalid: ${why}.`)
 }
 

@@ -4,14 +4,14 @@
  */
 import { checkName, storeNameOf } from '../graph.ts'
 import {
-  answerAll,
-  answerSerde,
-  answerSubscriptions,
-  resolveAnswers,
+  propagateRightChanges,
+  responseSerde,
+  receiveSubscriptions,
+  resolveResponses,
   subscribe,
   subscriptions,
   subscriptionSerde,
-  type PartnerAnswer,
+  type SubscriptionResponse,
 } from '../operators/foreign-key-join.ts'
 import { joinedWindows } from '../operators/suppress.ts'
 import { joinedPlan, joinedTable, joinTable, type JoinSide } from '../operators/table-join.ts'
@@ -141,27 +141,27 @@ function byForeignKey(
     parents: [left.node],
     functions,
   })
-  writeInternal(left, asked, { operator: name, parents: [subscribing], isAnswer: false })
-  const answering = graph.add(answerSubscriptions(known, rightView), {
+  writeInternal(left, asked, { operator: name, parents: [subscribing], isResponse: false })
+  const respondNode = graph.add(receiveSubscriptions(known, rightView), {
     name: `${name}-answer`,
     parents: [readInternal(graph, asked)],
     stores: () => [known, ...rightView.stores()],
   })
-  const answeringAll = graph.add(answerAll(known, right.rows), {
+  const rightChangeNode = graph.add(propagateRightChanges(known, right.rows), {
     name: `${name}-answer-all`,
     parents: [right.node],
     stores: () => [known],
   })
-  const answers = { name: `${store}-answers`, key, value: answerSerde<unknown>(partner) }
-  const parents = [answering, answeringAll]
-  writeInternal(left, answers, { operator: name, parents, isAnswer: true })
-  const resolving = graph.add(resolveAnswers(shape, leftView, joiner), {
+  const responseTopic = { name: `${store}-answers`, key, value: responseSerde<unknown>(partner) }
+  const parents = [respondNode, rightChangeNode]
+  writeInternal(left, responseTopic, { operator: name, parents, isResponse: true })
+  const resolving = graph.add(resolveResponses(shape, leftView, joiner), {
     name: `${name}-resolve`,
-    parents: [readInternal(graph, answers)],
+    parents: [readInternal(graph, responseTopic)],
     stores: leftView.stores,
   })
   graph.coPartitions.push({ operator: name, topics: [asked.name, ...right.topics] })
-  graph.coPartitions.push({ operator: name, topics: [answers.name, ...left.topics] })
+  graph.coPartitions.push({ operator: name, topics: [responseTopic.name, ...left.topics] })
 
   const joined = needSerde(options.value, name, 'values')
   const rows = keepingPlan({
@@ -189,13 +189,15 @@ function writeInternal(
   from: {
     readonly operator: string
     readonly parents: readonly Face['node'][]
-    readonly isAnswer: boolean
+    readonly isResponse: boolean
   },
 ): void {
-  const { operator, parents, isAnswer } = from
+  const { operator, parents, isResponse } = from
   const name = `${topic.name}-sink`
   graph.addInternalTopic({ name: topic.name, partitionCount: undefined }, operator)
-  const partitionOf = isAnswer ? (answer: PartnerAnswer<unknown>) => answer.partition : undefined
+  const partitionOf = isResponse
+    ? (response: SubscriptionResponse<unknown>) => response.partition
+    : undefined
   graph.add(
     writeTopic<unknown, never>(name, () => topic, { partitionOf }),
     { name, role: { type: 'sink', topic: topic.name, serdes: topic }, parents },

@@ -27,18 +27,18 @@ import { type TablePlan, type TableView } from './table.ts'
  * requests a response and `leave` unsubscribes. `answer-if-found` responds only if the right row exists: the left row
  * referenced no other row before, so there is no earlier result to delete.
  */
-type AnswerPolicy = 'answer' | 'answer-if-found' | 'leave' | 'leave-and-answer'
-const wishes: readonly AnswerPolicy[] = ['answer', 'answer-if-found', 'leave', 'leave-and-answer']
+type Instruction = 'answer' | 'answer-if-found' | 'leave' | 'leave-and-answer'
+const wishes: readonly Instruction[] = ['answer', 'answer-if-found', 'leave', 'leave-and-answer']
 
 export interface Subscription<K> {
-  readonly wish: AnswerPolicy
+  readonly wish: Instruction
   readonly key: K
   readonly partition: number
   /** A hash of the left row's value. Undefined if the row was deleted. */
   readonly version: number | undefined
 }
 
-export interface PartnerAnswer<V> {
+export interface SubscriptionResponse<V> {
   readonly partition: number
   readonly version: number | undefined
   /** The value of the right row. Undefined if there is no such row. */
@@ -73,7 +73,7 @@ export function subscribe<K, V, KO>(
       const next = namedBy(copyOf(value), key)
       const last = namedBy(old, key)
       const version = versionOf(shape.value, value)
-      const send = (to: KO | undefined, wish: AnswerPolicy): void => {
+      const send = (to: KO | undefined, wish: Instruction): void => {
         const subscription = { wish, key: copyOf(key), partition, version }
         forward({ key: to, value: subscription, timestampMs, headers })
       }
@@ -147,10 +147,10 @@ export function subscriptions<K, KO>(
 }
 
 /** Stores the subscriptions to this partition's right rows, and responds to those that request it. */
-export function answerSubscriptions<K, KO, VO>(
+export function receiveSubscriptions<K, KO, VO>(
   store: StoreSpec<Subscriptions<K, KO>>,
   partners: TableView<KO, VO>,
-): Operator<KO | undefined, Subscription<K>, K, PartnerAnswer<VO>> {
+): Operator<KO | undefined, Subscription<K>, K, SubscriptionResponse<VO>> {
   return (context) => {
     const known = context.open(store)
     const { get } = partners.open(context)
@@ -172,10 +172,10 @@ export function answerSubscriptions<K, KO, VO>(
 }
 
 /** Sends a response to every subscriber when a row of the right table changes. */
-export function answerAll<K, KO, VO>(
+export function propagateRightChanges<K, KO, VO>(
   store: StoreSpec<Subscriptions<K, KO>>,
   plan: Pick<TablePlan<KO, VO>, 'isVersioned'>,
-): Operator<KO, Change<VO>, K, PartnerAnswer<VO>> {
+): Operator<KO, Change<VO>, K, SubscriptionResponse<VO>> {
   return (context) => {
     const known = context.open(store)
     return ({ key: to, value: change, timestampMs, headers }) => {
@@ -192,21 +192,21 @@ export function answerAll<K, KO, VO>(
 }
 
 /** Joins each response with the left row that it was created for. Stale responses are dropped. */
-export function resolveAnswers<K, V, VO, V2>(
+export function resolveResponses<K, V, VO, V2>(
   shape: ForeignKeyShape<K, V>,
   rows: TableView<K, V>,
   joiner: (value: V, partner: VO | undefined, key: K) => V2,
-): Operator<K, PartnerAnswer<VO>, K, V2 | undefined> {
+): Operator<K, SubscriptionResponse<VO>, K, V2 | undefined> {
   return (context: OperatorContext<K, V2 | undefined>) => {
     const { get } = rows.open(context)
-    return ({ key, value: answer, timestampMs, headers }) => {
+    return ({ key, value: response, timestampMs, headers }) => {
       const row = get(key)
-      if (versionOf(shape.value, row?.value) !== answer.version) {
+      if (versionOf(shape.value, row?.value) !== response.version) {
         context.drop()
         return
       }
-      const isJoined = row !== undefined && (answer.value !== undefined || shape.isLeft)
-      const value = isJoined ? atOnce(joiner(row.value, answer.value, copyOf(key))) : undefined
+      const isJoined = row !== undefined && (response.value !== undefined || shape.isLeft)
+      const value = isJoined ? atOnce(joiner(row.value, response.value, copyOf(key))) : undefined
       context.forward({ key, value, timestampMs, headers })
     }
   }
@@ -240,11 +240,14 @@ export function subscriptionSerde<K>(key: Serde<K>): Serde<Subscription<K>> {
   return around(serde, key, subscriptionSerde)
 }
 
-export function answerSerde<V>(value: Serde<V>): Serde<PartnerAnswer<V>> {
-  const serde: Serde<PartnerAnswer<V>> = {
-    serialize: (answer) => {
-      const writer = new ByteWriter(32).int32(answer.partition).varint(answer.version ?? -1)
-      writeOptional(writer, answer.value === undefined ? undefined : value.serialize(answer.value))
+export function responseSerde<V>(value: Serde<V>): Serde<SubscriptionResponse<V>> {
+  const serde: Serde<SubscriptionResponse<V>> = {
+    serialize: (response) => {
+      const writer = new ByteWriter(32).int32(response.partition).varint(response.version ?? -1)
+      writeOptional(
+        writer,
+        response.value === undefined ? undefined : value.serialize(response.value),
+      )
       return writer.finish()
     },
     deserialize: (bytes) => {
@@ -259,7 +262,7 @@ export function answerSerde<V>(value: Serde<V>): Serde<PartnerAnswer<V>> {
       }
     },
   }
-  return around(serde, value, answerSerde)
+  return around(serde, value, responseSerde)
 }
 
 /** Returns a function that maps equal keys to the same value, for use with `===` and `Map`. */

@@ -170,9 +170,9 @@ export const deleteAcls = kafkaApi(deleteAclsApi, {
           filterResults: asked.spread(
             outcome,
             ({ results }) => results.map((result): Deleted => result),
-            (_, error, answered) => ({
+            (_, error, result) => ({
               ...errorFields(error),
-              matchingAcls: (answered?.deleted ?? []).map((acl) => {
+              matchingAcls: (result?.deleted ?? []).map((acl) => {
                 const { resource, entry } = fieldsOf(acl)
                 return { ...errorFields(undefined), ...resource, ...entry }
               }),

@@ -14,8 +14,8 @@ export interface ByItem<T, E> {
    */
   readonly spread: <V, A extends { readonly error?: ItemError }, R>(
     outcome: Outcome<V>,
-    answersIn: (value: V) => readonly A[],
-    answer: (item: T, error: ItemError | undefined, answered: A | undefined) => R,
+    resultsIn: (value: V) => readonly A[],
+    toResponse: (item: T, error: ItemError | undefined, result: A | undefined) => R,
   ) => readonly R[]
 }
 
@@ -32,11 +32,11 @@ export function byItem<T, E extends object>(
   })
   return {
     entries,
-    spread: (outcome, answersIn, answer) => {
-      const answers = outcome.ok ? answersIn(outcome.value) : []
+    spread: (outcome, resultsIn, toResponse) => {
+      const results = outcome.ok ? resultsIn(outcome.value) : []
       return places.map(({ item, asked }) => {
-        if (typeof asked !== 'number') return answer(item, asked, undefined)
-        return answer(item, topLevelErrorOf(outcome) ?? answers[asked]?.error, answers[asked])
+        if (typeof asked !== 'number') return toResponse(item, asked, undefined)
+        return toResponse(item, topLevelErrorOf(outcome) ?? results[asked]?.error, results[asked])
       })
     },
   }

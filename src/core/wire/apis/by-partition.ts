@@ -22,7 +22,7 @@ interface AskedPartition<P> {
   readonly asked: number | ItemError
 }
 
-interface Answers<A> {
+interface PartitionResults<A> {
   readonly partitions: readonly A[]
 }
 
@@ -34,9 +34,13 @@ export interface ByPartition<T extends NamedTopic, E> {
    * by topic.
    */
   readonly spread: <A extends { readonly error?: ItemError }, R>(
-    outcome: Outcome<Answers<A>>,
-    answer: (partition: PartitionOf<T>, error: ItemError | undefined, answered: A | undefined) => R,
-  ) => readonly { readonly topic: T; readonly answers: readonly R[] }[]
+    outcome: Outcome<PartitionResults<A>>,
+    toResponse: (
+      partition: PartitionOf<T>,
+      error: ItemError | undefined,
+      result: A | undefined,
+    ) => R,
+  ) => readonly { readonly topic: T; readonly results: readonly R[] }[]
 }
 
 /** Builds the entries. `entryOf` rejects a partition by returning an error. */
@@ -65,14 +69,14 @@ export function byPartition<T extends NamedTopic, E extends object>(
   })
   return {
     entries,
-    spread: (outcome, answer) =>
+    spread: (outcome, toResponse) =>
       placed.map(({ topic, places }) => ({
         topic,
-        answers: places.map(({ partition, asked }) => {
-          if (typeof asked !== 'number') return answer(partition, asked, undefined)
-          const answered = outcome.ok ? outcome.value.partitions[asked] : undefined
-          const error = topLevelErrorOf(outcome) ?? answered?.error
-          return answer(partition, error && asNamed(topic, error), answered)
+        results: places.map(({ partition, asked }) => {
+          if (typeof asked !== 'number') return toResponse(partition, asked, undefined)
+          const result = outcome.ok ? outcome.value.partitions[asked] : undefined
+          const error = topLevelErrorOf(outcome) ?? result?.error
+          return toResponse(partition, error && asNamed(topic, error), result)
         }),
       })),
   }

@@ -145,7 +145,7 @@ interface AlteredResource extends NamedResource {
   readonly inPart?: readonly string[]
 }
 
-interface AlterAnswer {
+interface AlterResponse {
   readonly responses: readonly (NamedResource & ReturnType<typeof errorFields>)[]
 }
 
@@ -155,7 +155,7 @@ type AlteredEntry = Pick<AlteredResource, 'changes'> & { readonly resource: Conf
 function alter(
   resources: readonly AlteredResource[],
   options: { readonly validateOnly: boolean; readonly dependsOnPresent: boolean },
-): Step<AlterAnswer> {
+): Step<AlterResponse> {
   const asked = byItem(resources, (altered): AlteredEntry | ItemError => {
     const resource = resourceOf(altered)
     if ('code' in resource) return resource
@@ -166,7 +166,7 @@ function alter(
       message: `${whole} is not a list: it can only be set or removed`,
     }
   })
-  const respond = (outcome: Outcome<AlterConfigsResponse>): Step<AlterAnswer> => ({
+  const respond = (outcome: Outcome<AlterConfigsResponse>): Step<AlterResponse> => ({
     response: {
       responses: asked.spread(
         outcome,
@@ -179,7 +179,7 @@ function alter(
       ),
     },
   })
-  const apply = (present: DescribeConfigsResponse['resources']): Step<AlterAnswer> => ({
+  const apply = (present: DescribeConfigsResponse['resources']): Step<AlterResponse> => ({
     operation: 'alter-configs',
     request: {
       resources: asked.entries.map(({ resource, changes }, index) => ({

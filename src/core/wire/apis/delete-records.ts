@@ -32,7 +32,7 @@ export const deleteRecords = kafkaApi(deleteRecordsApi, {
               lowWatermark: error === undefined ? (deleted?.lowWatermark ?? -1) : -1,
               errorCode: errorNumber(error?.code),
             }))
-            .map(({ topic, answers }) => ({ name: topic.name, partitions: answers })),
+            .map(({ topic, results }) => ({ name: topic.name, partitions: results })),
         },
       }),
     }

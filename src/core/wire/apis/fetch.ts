@@ -16,8 +16,8 @@ import {
   topicIdOf,
 } from './step.ts'
 
-type FetchAnswer = Written<typeof fetchApi.response>
-type PartitionAnswer = FetchAnswer['responses'][number]['partitions'][number]
+type KafkaFetchResponse = Written<typeof fetchApi.response>
+type PartitionResponse = KafkaFetchResponse['responses'][number]['partitions'][number]
 
 export const fetch = kafkaApi(fetchApi, {
   needs: ['fetch', 'list-offsets'],
@@ -33,7 +33,7 @@ export const fetch = kafkaApi(fetchApi, {
       request: {
         waitMsMax: hasErrors ? 0 : Math.max(0, request.maxWaitMs),
         bytesMin: request.minBytes,
-        bytesMax: Math.min(Math.max(0, request.maxBytes), surroundings.answerBytesMax),
+        bytesMax: Math.min(Math.max(0, request.maxBytes), surroundings.responseBytesMax),
         isolation: request.isolationLevel === 1 ? 'committed' : 'uncommitted',
         skipsAborted: true,
         partitions: entries,
@@ -44,25 +44,25 @@ export const fetch = kafkaApi(fetchApi, {
         const fetched = new Map(
           outcome.ok ? outcome.value.partitions.map((news) => [keyOf(news), news]) : [],
         )
-        const answers = asked.map(({ wanted, entry }): Answered => {
-          if ('code' in entry) return { wanted, answer: failed(wanted, entry) }
-          if (error !== undefined) return { wanted, answer: failed(wanted, error) }
+        const results = asked.map(({ wanted, entry }): PartitionResult => {
+          if ('code' in entry) return { wanted, response: failed(wanted, entry) }
+          if (error !== undefined) return { wanted, response: failed(wanted, error) }
           const news = fetched.get(keyOf(entry))
           if (news === undefined) return { wanted, entry }
           if (news.records.length > 0) surroundings.sessions.sent(wanted)
-          return { wanted, answer: answerOf(wanted, news) }
+          return { wanted, response: responseOf(wanted, news) }
         })
-        if (opened.isIncremental) return respond(opened, answers)
-        return withEnds(opened, answers)
+        if (opened.isIncremental) return respond(opened, results)
+        return withEnds(opened, results)
       },
     }
   },
 })
 
 /** A requested partition and its response, which is absent if the partition has nothing new. */
-interface Answered {
+interface PartitionResult {
   readonly wanted: WantedPartition
-  readonly answer?: PartitionAnswer
+  readonly response?: PartitionResponse
   readonly entry?: PartitionFetch
 }
 
@@ -70,9 +70,12 @@ interface Answered {
  * A full (non-incremental) response must list every partition, including those with nothing new, because clients use
  * the watermarks to detect that they have read everything.
  */
-function withEnds(opened: OpenedFetch, answers: readonly Answered[]): Step<FetchAnswer> {
-  const quiet = answers.flatMap(({ entry }) => entry ?? [])
-  if (quiet.length === 0) return respond(opened, answers)
+function withEnds(
+  opened: OpenedFetch,
+  results: readonly PartitionResult[],
+): Step<KafkaFetchResponse> {
+  const quiet = results.flatMap(({ entry }) => entry ?? [])
+  if (quiet.length === 0) return respond(opened, results)
   return {
     operation: 'list-offsets',
     request: {
@@ -85,34 +88,37 @@ function withEnds(opened: OpenedFetch, answers: readonly Answered[]): Step<Fetch
     next: (outcome) => {
       const listed = outcome.ok ? outcome.value.partitions : []
       const places = new Map(quiet.map((entry, index) => [entry, 2 * index]))
-      const all = answers.map(({ wanted, answer, entry }) => {
-        if (entry === undefined) return { wanted, ...(answer && { answer }) }
+      const all = results.map(({ wanted, response, entry }) => {
+        if (entry === undefined) return { wanted, ...(response && { response }) }
         const place = places.get(entry) ?? 0
         const [start, end] = listed.slice(place, place + 2)
         const error = topLevelErrorOf(outcome) ?? start?.error ?? end?.error
         if (error !== undefined || start === undefined || end === undefined)
-          return { wanted, answer: failed(wanted, error) }
+          return { wanted, response: failed(wanted, error) }
         const { highWatermark, offset: lastStableOffset = highWatermark } = end
         const ends = { highWatermark, lastStableOffset, logStartOffset: start.offset ?? -1 }
-        return { wanted, answer: { ...failed(wanted, undefined), ...ends } }
+        return { wanted, response: { ...failed(wanted, undefined), ...ends } }
       })
       return respond(opened, all)
     },
   }
 }
 
-function respond(opened: OpenedFetch, answers: readonly Answered[]): Step<FetchAnswer> {
+function respond(
+  opened: OpenedFetch,
+  results: readonly PartitionResult[],
+): Step<KafkaFetchResponse> {
   const topics = new Map<
     string,
-    { topic: string; topicId: string; partitions: PartitionAnswer[] }
+    { topic: string; topicId: string; partitions: PartitionResponse[] }
   >()
-  for (const { wanted, answer } of answers) {
-    if (answer === undefined) continue
+  for (const { wanted, response } of results) {
+    if (response === undefined) continue
     const { topic, topicId } = wanted
     const key = topic + topicId
     const group = topics.get(key)
-    if (group === undefined) topics.set(key, { topic, topicId, partitions: [answer] })
-    else group.partitions.push(answer)
+    if (group === undefined) topics.set(key, { topic, topicId, partitions: [response] })
+    else group.partitions.push(response)
   }
   const { sessionId } = opened
   return { response: { errorCode: 0, sessionId, responses: [...topics.values()] } }
@@ -146,7 +152,7 @@ function errorNumberOf({ topic, topicId }: WantedPartition, error: ItemError | u
   return errorNumber(error && asNamed({ name: topic, topicId }, error).code)
 }
 
-function failed(wanted: WantedPartition, error: ItemError | undefined): PartitionAnswer {
+function failed(wanted: WantedPartition, error: ItemError | undefined): PartitionResponse {
   return {
     partitionIndex: wanted.asked.partition,
     errorCode: errorNumberOf(wanted, error),
@@ -156,7 +162,7 @@ function failed(wanted: WantedPartition, error: ItemError | undefined): Partitio
   }
 }
 
-function answerOf(wanted: WantedPartition, news: PartitionFetched): PartitionAnswer {
+function responseOf(wanted: WantedPartition, news: PartitionFetched): PartitionResponse {
   const { error, highWatermark, lastStableOffset, logStartOffset, records, aborted } = news
   return {
     partitionIndex: wanted.asked.partition,

@@ -65,10 +65,10 @@ export const offsetCommit = kafkaApi(offsetCommitApi, {
                   : error?.code,
               ),
             }))
-            .map(({ topic: { name, topicId }, answers }) => ({
+            .map(({ topic: { name, topicId }, results }) => ({
               name,
               topicId,
-              partitions: answers,
+              partitions: results,
             })),
         },
       }),
@@ -77,8 +77,8 @@ export const offsetCommit = kafkaApi(offsetCommitApi, {
 })
 
 type FetchQuestion = Read<typeof offsetFetchApi.request>['groups'][number]
-type FetchAnswer = Written<typeof offsetFetchApi.response>
-type GroupAnswer = FetchAnswer['groups'][number]
+type OffsetFetchResponse = Written<typeof offsetFetchApi.response>
+type GroupResponse = OffsetFetchResponse['groups'][number]
 
 /** The first version that fetches several groups in one request. */
 const fetchByGroupFrom = 8
@@ -92,14 +92,14 @@ export const offsetFetch = kafkaApi(offsetFetchApi, {
         const rejected = groups.map((group) => ({ groupId: group.groupId, errorCode, topics: [] }))
         return { response: { topics: [], groups: rejected } }
       }
-      return fetchEach(groups, { isStableRequired: requireStable, topics }, (answers) => ({
-        response: { topics: [], groups: answers },
+      return fetchEach(groups, { isStableRequired: requireStable, topics }, (results) => ({
+        response: { topics: [], groups: results },
       }))
     }
     const listed = named?.map((topic) => ({ ...topic, topicId: noTopicId })) ?? null
     const group = { groupId, memberId: null, memberEpoch: -1, topics: listed }
-    return fetchEach([group], { isStableRequired: requireStable, topics }, ([answer]) => ({
-      response: { errorCode: answer?.errorCode ?? 0, topics: answer?.topics ?? [], groups: [] },
+    return fetchEach([group], { isStableRequired: requireStable, topics }, ([result]) => ({
+      response: { errorCode: result?.errorCode ?? 0, topics: result?.topics ?? [], groups: [] },
     }))
   },
 })
@@ -113,11 +113,11 @@ interface FetchFacts {
 function fetchEach(
   groups: readonly FetchQuestion[],
   facts: FetchFacts,
-  respond: (answers: readonly GroupAnswer[]) => Step<FetchAnswer>,
-  answers: GroupAnswer[] = [],
-): Step<FetchAnswer> {
-  const group = groups[answers.length]
-  if (group === undefined) return respond(answers)
+  respond: (results: readonly GroupResponse[]) => Step<OffsetFetchResponse>,
+  results: GroupResponse[] = [],
+): Step<OffsetFetchResponse> {
+  const group = groups[results.length]
+  if (group === undefined) return respond(results)
   const { groupId, memberId, memberEpoch } = group
   const asked = group.topics === null ? undefined : askedOf(facts.topics, group.topics)
   const isMember = memberId !== null && memberEpoch >= 0
@@ -132,8 +132,8 @@ function fetchEach(
     next: (outcome) => {
       const errorCode = coordinatorErrorOf(outcome)
       const topics = asked === undefined ? allOf(facts.topics, outcome) : spread(asked, outcome)
-      answers.push({ groupId, errorCode, topics })
-      return fetchEach(groups, facts, respond, answers)
+      results.push({ groupId, errorCode, topics })
+      return fetchEach(groups, facts, respond, results)
     },
   }
 }
@@ -158,18 +158,18 @@ function askedOf(names: TopicNames, topics: NonNullable<FetchQuestion['topics']>
 function spread(
   asked: AskedOffsets,
   outcome: Outcome<FetchOffsetsResponse>,
-): GroupAnswer['topics'] {
+): GroupResponse['topics'] {
   return asked
-    .spread(outcome, (partition, error, answered: FetchedOffset | undefined) =>
-      offsetFields(partition, error, answered?.committed),
+    .spread(outcome, (partition, error, result: FetchedOffset | undefined) =>
+      offsetFields(partition, error, result?.committed),
     )
-    .map(({ topic: { name, topicId }, answers }) => ({ name, topicId, partitions: answers }))
+    .map(({ topic: { name, topicId }, results }) => ({ name, topicId, partitions: results }))
 }
 
 /** Converts the result of a request for all of a group's offsets. */
-function allOf(names: TopicNames, outcome: Outcome<FetchOffsetsResponse>): GroupAnswer['topics'] {
+function allOf(names: TopicNames, outcome: Outcome<FetchOffsetsResponse>): GroupResponse['topics'] {
   if (!outcome.ok) return []
-  const found = outcome.value.partitions.map((answer) => ({ ...answer, topic: answer.topicId }))
+  const found = outcome.value.partitions.map((result) => ({ ...result, topic: result.topicId }))
   return groupByTopic(found, ({ partition, error, committed }) =>
     offsetFields(partition, error, committed),
   ).flatMap(({ topic: topicId, partitions }) => {
@@ -182,7 +182,7 @@ function offsetFields(
   partitionIndex: number,
   error: ItemError | undefined,
   committed: FetchedOffset['committed'],
-): GroupAnswer['topics'][number]['partitions'][number] {
+): GroupResponse['topics'][number]['partitions'][number] {
   return {
     partitionIndex,
     committedOffset: committed?.isFromStart === true ? startOfLog : (committed?.offset ?? -1),
@@ -210,14 +210,14 @@ export const offsetDelete = kafkaApi(offsetDeleteApi, {
         if (topLevelErrorOf(outcome) !== undefined) {
           return { response: { errorCode: coordinatorErrorOf(outcome), topics: [] } }
         }
-        const answered = asked.spread(outcome, ({ partitionIndex }, error) => ({
+        const result = asked.spread(outcome, ({ partitionIndex }, error) => ({
           partitionIndex,
           errorCode: coordinatorErrorNumber(error?.code),
         }))
         return {
           response: {
             errorCode: 0,
-            topics: answered.map(({ topic: { name }, answers }) => ({ name, partitions: answers })),
+            topics: result.map(({ topic: { name }, results }) => ({ name, partitions: results })),
           },
         }
       },

@@ -43,16 +43,16 @@ export const listOffsets = kafkaApi(listOffsetsApi, {
       next: (outcome) => ({
         response: {
           topics: asked
-            .spread(outcome, ({ partitionIndex }, error, answered) => ({
+            .spread(outcome, ({ partitionIndex }, error, result) => ({
               partitionIndex,
               errorCode: errorNumber(error?.code),
               ...(error === undefined && {
-                timestamp: answered?.timestampMs ?? -1,
-                offset: answered?.offset ?? -1,
-                leaderEpoch: answered?.leaderEpoch ?? -1,
+                timestamp: result?.timestampMs ?? -1,
+                offset: result?.offset ?? -1,
+                leaderEpoch: result?.leaderEpoch ?? -1,
               }),
             }))
-            .map(({ topic, answers }) => ({ name: topic.name, partitions: answers })),
+            .map(({ topic, results }) => ({ name: topic.name, partitions: results })),
         },
       }),
     }

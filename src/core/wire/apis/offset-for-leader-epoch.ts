@@ -28,13 +28,13 @@ export const offsetForLeaderEpoch = kafkaApi(offsetForLeaderEpochApi, {
       next: (outcome) => ({
         response: {
           topics: asked
-            .spread(outcome, ({ partition }, error, answered) => ({
+            .spread(outcome, ({ partition }, error, result) => ({
               errorCode: errorNumber(error?.code),
               partition,
-              leaderEpoch: answered?.end?.epoch ?? -1,
-              endOffset: answered?.end?.endOffset ?? -1,
+              leaderEpoch: result?.end?.epoch ?? -1,
+              endOffset: result?.end?.endOffset ?? -1,
             }))
-            .map(({ topic, answers }) => ({ topic: topic.topic, partitions: answers })),
+            .map(({ topic, results }) => ({ topic: topic.topic, partitions: results })),
         },
       }),
     }

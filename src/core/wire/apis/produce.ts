@@ -46,7 +46,7 @@ export const produce = kafkaApi(produceApi, {
       },
       timeoutMs: request.timeoutMs,
       next: (outcome) => {
-        const responses = asked.spread(outcome, ({ index }, error, answered) => {
+        const responses = asked.spread(outcome, ({ index }, error, result) => {
           return {
             index,
             ...errorFields(
@@ -54,24 +54,24 @@ export const produce = kafkaApi(produceApi, {
                 ? { ...error, code: 'INVALID_PRODUCER_EPOCH' }
                 : error,
             ),
-            baseOffset: error === undefined ? (answered?.baseOffset ?? -1) : -1,
-            logAppendTimeMs: answered?.logAppendTimeMs ?? -1,
-            logStartOffset: error === undefined ? (answered?.logStartOffset ?? -1) : -1,
-            recordErrors: (answered?.wrongRecords ?? []).map((batchIndex) => ({ batchIndex })),
+            baseOffset: error === undefined ? (result?.baseOffset ?? -1) : -1,
+            logAppendTimeMs: result?.logAppendTimeMs ?? -1,
+            logStartOffset: error === undefined ? (result?.logStartOffset ?? -1) : -1,
+            recordErrors: (result?.wrongRecords ?? []).map((batchIndex) => ({ batchIndex })),
           }
         })
         if (acks === 0) {
-          const isDone = responses.every(({ answers }) =>
-            answers.every(({ errorCode }) => errorCode === 0),
+          const isDone = responses.every(({ results }) =>
+            results.every(({ errorCode }) => errorCode === 0),
           )
           return { end: isDone ? 'silent' : 'close' }
         }
         return {
           response: {
-            responses: responses.map(({ topic, answers }) => ({
+            responses: responses.map(({ topic, results }) => ({
               name: topic.name,
               topicId: topic.topicId,
-              partitionResponses: answers,
+              partitionResponses: results,
             })),
           },
         }

@@ -32,12 +32,12 @@ export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsA
       request: { partitions: asked.entries, ...(!mayChange && { keepsReplicaCount: true }) },
       timeoutMs,
       next: (outcome) => {
-        const answered = asked.spread(
+        const results = asked.spread(
           outcome,
           ({ partitions }) => partitions,
           ({ topic, index }, error) => ({ topic, index, ...errorFields(error) }),
         )
-        const responses = groupByTopic(answered, ({ index, errorCode, errorMessage }) => ({
+        const responses = groupByTopic(results, ({ index, errorCode, errorMessage }) => ({
           partitionIndex: index,
           errorCode,
           errorMessage,

@@ -34,7 +34,7 @@ interface NamedPlace extends SharedPlace {
 }
 
 /** The result for a partition, before it is converted to a ShareFetch or ShareAcknowledge response. */
-interface PlaceAnswer extends Pick<PartitionShared, 'acquired' | 'records'> {
+interface PartitionResult extends Pick<PartitionShared, 'acquired' | 'records'> {
   readonly topic: string
   readonly partitionIndex: number
   readonly fetched: ErrorFields
@@ -56,7 +56,7 @@ export const shareFetch = kafkaApi(shareFetchApi, {
   plan: (request, surroundings) => {
     const wish = {
       waitMsMax: Math.max(0, request.maxWaitMs),
-      bytesMax: Math.min(Math.max(0, request.maxBytes), surroundings.answerBytesMax),
+      bytesMax: Math.min(Math.max(0, request.maxBytes), surroundings.responseBytesMax),
       recordCountMax:
         request.isRenewAck || request.maxBytes === 0 ? 0 : Math.max(0, request.maxRecords),
       ...(request.shareAcquireMode !== recordLimitMode && { takesWholeBatches: true as const }),
@@ -64,14 +64,14 @@ export const shareFetch = kafkaApi(shareFetchApi, {
     const forgotten = request.forgottenTopicsData.flatMap(({ topicId, partitions }) =>
       partitions.map((partitionIndex) => ({ topicId, partitionIndex })),
     )
-    return exchange(request, { surroundings, wish, forgotten }, (answer) => ({
-      partitionIndex: answer.partitionIndex,
-      ...answer.fetched,
-      acknowledgeErrorCode: answer.acknowledged.errorCode,
-      acknowledgeErrorMessage: answer.acknowledged.errorMessage,
+    return exchange(request, { surroundings, wish, forgotten }, (result) => ({
+      partitionIndex: result.partitionIndex,
+      ...result.fetched,
+      acknowledgeErrorCode: result.acknowledged.errorCode,
+      acknowledgeErrorMessage: result.acknowledged.errorMessage,
       currentLeader,
-      records: answer.records,
-      acquiredRecords: answer.acquired.map(({ first, last, deliveryCount }) => {
+      records: result.records,
+      acquiredRecords: result.acquired.map(({ first, last, deliveryCount }) => {
         return {
           firstOffset: first,
           lastOffset: last,
@@ -90,7 +90,7 @@ export const shareAcknowledge = kafkaApi(shareAcknowledgeApi, {
     }),
 })
 
-interface ShareAnswer<P> extends ErrorFields {
+interface ShareResponse<P> extends ErrorFields {
   readonly acquisitionLockTimeoutMs: number
   readonly responses: readonly { readonly topicId: string; readonly partitions: readonly P[] }[]
   readonly nodeEndpoints: readonly never[]
@@ -107,10 +107,10 @@ function exchange<P>(
     readonly wish?: FetchBounds
     readonly forgotten?: readonly SharedPlace[]
   },
-  fieldsOf: (answer: PlaceAnswer) => P,
-): Step<ShareAnswer<P>> {
-  const respond = (error: ErrorFields, lockMs = 0, answers: readonly PlaceAnswer[] = []) => {
-    const responses = groupByTopic(answers, fieldsOf).map(({ topic, partitions }) => {
+  fieldsOf: (result: PartitionResult) => P,
+): Step<ShareResponse<P>> {
+  const respond = (error: ErrorFields, lockMs = 0, results: readonly PartitionResult[] = []) => {
+    const responses = groupByTopic(results, fieldsOf).map(({ topic, partitions }) => {
       return { topicId: topic, partitions }
     })
     return {
@@ -139,11 +139,11 @@ function exchange<P>(
       const byKey = new Map(
         news.map((one) => [placeKey({ ...one, partitionIndex: one.partition }), one]),
       )
-      const answers = asked.flatMap(({ place, entry }) => {
+      const results = asked.flatMap(({ place, entry }) => {
         const error = 'code' in entry ? entry : outcome.ok ? undefined : outcome
-        return answerOf(place, error ?? byKey.get(placeKey(place)))
+        return resultOf(place, error ?? byKey.get(placeKey(place)))
       })
-      return respond(errorFields(undefined), lockMs, answers)
+      return respond(errorFields(undefined), lockMs, results)
     },
   }
 }
@@ -224,10 +224,10 @@ const tooLate = {
   errorMessage: 'The member does not hold these records: their acquisition locks have expired.',
 }
 
-function answerOf(
+function resultOf(
   { topicId: topic, partitionIndex, batches, isWanted }: NamedPlace,
   news: PartitionShared | ItemError | undefined,
-): readonly PlaceAnswer[] {
+): readonly PartitionResult[] {
   if (news === undefined && isWanted) return []
   const isError = news !== undefined && 'code' in news
   const {

@@ -69,8 +69,8 @@ export const shareGroupDescribe = kafkaApi(shareGroupDescribeApi, {
 })
 
 type AskedGroup = Read<typeof describeShareGroupOffsetsApi.request>['groups'][number]
-type OffsetsAnswer = Written<typeof describeShareGroupOffsetsApi.response>
-type GroupAnswer = OffsetsAnswer['groups'][number]
+type OffsetsResponse = Written<typeof describeShareGroupOffsetsApi.response>
+type GroupResponse = OffsetsResponse['groups'][number]
 
 export const describeShareGroupOffsets = kafkaApi(describeShareGroupOffsetsApi, {
   needs: ['describe-share-offsets'],
@@ -78,8 +78,8 @@ export const describeShareGroupOffsets = kafkaApi(describeShareGroupOffsetsApi, 
     const rejection = rejectIds(asked.map(({ groupId }) => groupId))
     if (rejection !== undefined)
       return { response: { groups: asked.map((group) => offsetsOf(group, rejection, topics)) } }
-    const groups: GroupAnswer[] = []
-    const askNext = (): Step<OffsetsAnswer> => {
+    const groups: GroupResponse[] = []
+    const askNext = (): Step<OffsetsResponse> => {
       const group = asked[groups.length]
       if (group === undefined) return { response: { groups } }
       return {
@@ -99,7 +99,7 @@ function offsetsOf(
   { groupId, topics: asked }: AskedGroup,
   outcome: Outcome<DescribeShareOffsetsResponse>,
   names: TopicNames,
-): GroupAnswer {
+): GroupResponse {
   if (!outcome.ok) return { groupId, topics: [], ...groupErrorFields(outcome) }
   const all = outcome.value.partitions.map((one) => ({
     ...one,
@@ -146,7 +146,7 @@ export const alterShareGroupOffsets = kafkaApi(alterShareGroupOffsetsApi, {
             partitionIndex,
             ...errorFields(error),
           }))
-          .map(({ topic: { name }, answers: partitions }) => {
+          .map(({ topic: { name }, results: partitions }) => {
             return { topicName: name, topicId: names.idOf(name) ?? noTopicId, partitions }
           })
         const error = groupErrorFields(topLevelErrorOf(outcome))
@@ -156,13 +156,13 @@ export const alterShareGroupOffsets = kafkaApi(alterShareGroupOffsetsApi, {
   },
 })
 
-type DeleteAnswer = Written<typeof deleteShareGroupOffsetsApi.response>
+type DeleteResponse = Written<typeof deleteShareGroupOffsetsApi.response>
 
 /** The request names only topics, so their partitions are looked up first. */
 export const deleteShareGroupOffsets = kafkaApi(deleteShareGroupOffsetsApi, {
   needs: ['alter-share-offsets', 'metadata'],
   plan: ({ groupId, topics }, { topics: names }) => {
-    const rejected = (error: ItemError): Step<DeleteAnswer> => ({
+    const rejected = (error: ItemError): Step<DeleteResponse> => ({
       response: { ...groupErrorFields(error), responses: [] },
     })
     return {

@@ -58,9 +58,9 @@ export const describeTransactions = kafkaApi(describeTransactionsApi, {
     next: (outcome) => ({
       response: {
         transactionStates: transactionalIds.map((transactionalId, index) => {
-          const answered = outcome.ok ? outcome.value.transactions[index] : undefined
-          const { transaction } = answered ?? {}
-          const code = outcome.ok ? answered?.error?.code : outcome.code
+          const result = outcome.ok ? outcome.value.transactions[index] : undefined
+          const { transaction } = result ?? {}
+          const code = outcome.ok ? result?.error?.code : outcome.code
           return {
             errorCode: coordinatorErrorNumber(code),
             transactionalId,
@@ -96,10 +96,10 @@ export const describeProducers = kafkaApi(describeProducersApi, {
       next: (outcome) => ({
         response: {
           topics: asked
-            .spread(outcome, (partitionIndex, error, answered) => ({
+            .spread(outcome, (partitionIndex, error, result) => ({
               partitionIndex,
               ...errorFields(error),
-              activeProducers: (answered?.producers ?? []).map((producer) => ({
+              activeProducers: (result?.producers ?? []).map((producer) => ({
                 producerId: producer.producerId,
                 producerEpoch: producer.producerEpoch,
                 lastSequence: producer.lastSequence ?? -1,
@@ -108,7 +108,7 @@ export const describeProducers = kafkaApi(describeProducersApi, {
                 currentTxnStartOffset: producer.transactionStart ?? -1,
               })),
             }))
-            .map(({ topic, answers }) => ({ name: topic.name, partitions: answers })),
+            .map(({ topic, results }) => ({ name: topic.name, partitions: results })),
         },
       }),
     }
@@ -145,7 +145,7 @@ export const writeTxnMarkers = kafkaApi(writeTxnMarkersApi, {
         if (!isPossible(marker) || partition < 0) return errorNumber('INVALID_REQUEST')
         return errorNumber(failed.get(`${marker.producerId} ${partition} ${topic}`))
       }
-      const answers = markers.map((marker) => ({
+      const results = markers.map((marker) => ({
         producerId: marker.producerId,
         topics: marker.topics.map(({ name, partitionIndexes }) => ({
           name,
@@ -155,7 +155,7 @@ export const writeTxnMarkers = kafkaApi(writeTxnMarkersApi, {
           })),
         })),
       }))
-      return { response: { markers: answers } }
+      return { response: { markers: results } }
     },
   }),
 })

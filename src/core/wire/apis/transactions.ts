@@ -144,7 +144,7 @@ export const txnOffsetCommit = kafkaApi(txnOffsetCommitApi, {
               partitionIndex,
               errorCode: commitErrorNumber(error?.code, version),
             }))
-            .map(({ topic, answers }) => ({ name: topic.name, partitions: answers })),
+            .map(({ topic, results }) => ({ name: topic.name, partitions: results })),
         },
       }),
     }

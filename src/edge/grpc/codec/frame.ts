@@ -36,14 +36,14 @@ export interface CallFrame {
 }
 
 /** The body of a server frame. */
-export type AnswerBody<A extends ApiName> =
+export type ResponseBody<A extends ApiName> =
   | { readonly type: 'hello'; readonly hello: HelloAnswer }
   | { readonly type: 'outcome'; readonly outcome: Outcome<Apis[A]['response']> }
 
 /** A decoded server frame. */
-export interface AnswerFrame<A extends ApiName> {
+export interface ResponseFrame<A extends ApiName> {
   readonly correlationId: number
-  readonly body: AnswerBody<A>
+  readonly body: ResponseBody<A>
 }
 
 const field = { correlationId: 1, timeoutMs: 2, hello: 3, content: 4, ending: 5 } as const
@@ -97,12 +97,12 @@ export function readCall(file: ServiceFile, bytes: Buffer): CallFrame {
 }
 
 /** Encodes the frame that accepts a Hello. */
-export function helloAnswerFrame(file: ServiceFile, answer: HelloAnswer): WireMessage {
-  return frame({ correlationId: 0, field: field.hello, body: helloAnswerBytes(file, answer) })
+export function helloResponseFrame(file: ServiceFile, response: HelloAnswer): WireMessage {
+  return frame({ correlationId: 0, field: field.hello, body: helloResponseBytes(file, response) })
 }
 
 /** Encodes the response to a request, or its rejection. */
-export function answerFrame<A extends ApiName>(
+export function responseFrame<A extends ApiName>(
   mapping: Mapping<A>,
   correlationId: number,
   outcome: Outcome<Apis[A]['response']>,
@@ -113,14 +113,17 @@ export function answerFrame<A extends ApiName>(
 }
 
 /** Decodes a server frame. */
-export function readAnswer<A extends ApiName>(mapping: Mapping<A>, bytes: Buffer): AnswerFrame<A> {
+export function readResponseFrame<A extends ApiName>(
+  mapping: Mapping<A>,
+  bytes: Buffer,
+): ResponseFrame<A> {
   const reader = new ProtobufReader(bytes)
   let correlationId = 0
-  let body: AnswerBody<A> | undefined
+  let body: ResponseBody<A> | undefined
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 8) correlationId = reader.int()
     else if (tag === 26) {
-      body = { type: 'hello', hello: readHelloAnswer(mapping.file, reader.bytes()) }
+      body = { type: 'hello', hello: readHelloResponse(mapping.file, reader.bytes()) }
     } else if (tag === 34) {
       const value = mapping.readResponse(reader.bytes())
       body = { type: 'outcome', outcome: { ok: true, value } }
@@ -169,11 +172,11 @@ export function readHello(file: ServiceFile, bytes: Buffer): Hello {
 }
 
 /** Encodes a Hello response without an envelope, as the metadata of a unary call carries it. */
-export function helloAnswerBytes(file: ServiceFile, answer: HelloAnswer): Buffer {
-  return shapeCodec(helloAnswer, file, 'HelloAnswer').write(answer)
+export function helloResponseBytes(file: ServiceFile, response: HelloAnswer): Buffer {
+  return shapeCodec(helloAnswer, file, 'HelloAnswer').write(response)
 }
 
-export function readHelloAnswer(file: ServiceFile, bytes: Buffer): HelloAnswer {
+export function readHelloResponse(file: ServiceFile, bytes: Buffer): HelloAnswer {
   return shapeCodec(helloAnswer, file, 'HelloAnswer').read(bytes)
 }
 

@@ -72,19 +72,19 @@ export function readProduceRequest(bytes: Buffer): ProduceRequest {
 export function produceResponseMessage(response: ProduceResponse): WireMessage {
   const errors = response.partitions.map(({ error }) => error && rejectionMessage(error))
   let length = 0
-  response.partitions.forEach((answer, index) => {
-    length += messageSize(answerSize(answer, errors[index]))
+  response.partitions.forEach((result, index) => {
+    length += messageSize(resultSize(result, errors[index]))
   })
   return new SizedMessage(length, (writer) => {
-    response.partitions.forEach((answer, index) => {
+    response.partitions.forEach((result, index) => {
       const error = errors[index]
-      writer.head(1, answerSize(answer, error))
-      writer.ascii(1, answer.topicId)
-      writer.int(2, answer.partition)
+      writer.head(1, resultSize(result, error))
+      writer.ascii(1, result.topicId)
+      writer.int(2, result.partition)
       if (error !== undefined) writer.message(3, error)
-      writer.int(4, answer.baseOffset)
-      writer.optionalInt(5, answer.logAppendTimeMs)
-      writer.int(6, answer.logStartOffset)
+      writer.int(4, result.baseOffset)
+      writer.optionalInt(5, result.logAppendTimeMs)
+      writer.int(6, result.logStartOffset)
     })
   })
 }
@@ -93,7 +93,7 @@ export function readProduceResponse(bytes: Buffer): ProduceResponse {
   const reader = new ProtobufReader(bytes)
   const partitions: PartitionProduced[] = []
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 10) partitions.push(readAnswer(reader.message()))
+    if (tag === 10) partitions.push(readResult(reader.message()))
     else reader.skip(tag)
   }
   return { partitions }
@@ -122,18 +122,18 @@ function readEntry(reader: ProtobufReader): PartitionProduce {
   }
 }
 
-function answerSize(answer: PartitionProduced, error: WireMessage | undefined): number {
+function resultSize(result: PartitionProduced, error: WireMessage | undefined): number {
   return (
-    bytesSize(answer.topicId.length) +
-    intSize(answer.partition) +
+    bytesSize(result.topicId.length) +
+    intSize(result.partition) +
     (error === undefined ? 0 : messageSize(error.length)) +
-    intSize(answer.baseOffset) +
-    optionalIntSize(answer.logAppendTimeMs) +
-    intSize(answer.logStartOffset)
+    intSize(result.baseOffset) +
+    optionalIntSize(result.logAppendTimeMs) +
+    intSize(result.logStartOffset)
   )
 }
 
-function readAnswer(reader: ProtobufReader): PartitionProduced {
+function readResult(reader: ProtobufReader): PartitionProduced {
   let id = ''
   let partition = 0
   let error: ItemError | undefined

@@ -10,16 +10,16 @@ import {
   type ScramMechanism,
   scramMechanisms,
 } from '../../../core/security/scram.ts'
-import type { LoginAnswer, LoginMessage } from './login-messages.ts'
+import type { SaslResult, LoginMessage } from './login-messages.ts'
 import { toBase64 } from '../../../base/base64.ts'
 import { systemPasswords } from '../../system/system-passwords.ts'
 
 /** Sends one SASL message to the server and returns its response. */
-export type Exchange = (message: LoginMessage) => Promise<LoginAnswer>
+export type Exchange = (message: LoginMessage) => Promise<SaslResult>
 
 /** The result of a successful authentication. */
 export type CallerSession = Pick<
-  Extract<LoginAnswer, { ok: true }>['value'],
+  Extract<SaslResult, { ok: true }>['value'],
   'session' | 'lifetimeMs'
 >
 
@@ -76,10 +76,10 @@ export class PasswordLogin implements CallerLogin {
         `The server sent an invalid ${mechanism} message.`,
       )
     const proof = client.finish(authBytes, await this.#saltedBy(mechanism, salting))
-    const answer = await exchange({ mechanism, session, authBytes: proof })
-    if (!answer.ok) return answer
-    const { lifetimeMs } = answer.value
-    if (client.isGenuine(answer.value.authBytes))
+    const response = await exchange({ mechanism, session, authBytes: proof })
+    if (!response.ok) return response
+    const { lifetimeMs } = response.value
+    if (client.isGenuine(response.value.authBytes))
       return { ok: true, value: { session, lifetimeMs } }
     const sentence = `The server failed SCRAM verification for the user ${username}: it may be an impostor.`
     return reject('SASL_AUTHENTICATION_FAILED', sentence)

@@ -5,16 +5,16 @@ import type { GrpcService } from '../service.ts'
 import { overStatus } from '../status.ts'
 import {
   authenticatePath,
-  type LoginAnswer,
+  type SaslResult,
   type LoginMessage,
   readLogin,
-  writeLoginAnswer,
+  writeSaslResult,
 } from './login-messages.ts'
 
 export function registerLogin(server: Server, service: GrpcService): void {
   const handler = (
-    call: ServerUnaryCall<LoginMessage, LoginAnswer>,
-    callback: sendUnaryData<LoginAnswer>,
+    call: ServerUnaryCall<LoginMessage, SaslResult>,
+    callback: sendUnaryData<SaslResult>,
   ): void => {
     const peer = call.getPeer()
     service.callers.authenticate(peer, call.request).then(
@@ -27,5 +27,5 @@ export function registerLogin(server: Server, service: GrpcService): void {
       },
     )
   }
-  server.register(authenticatePath, handler, writeLoginAnswer, readLogin, 'unary')
+  server.register(authenticatePath, handler, writeSaslResult, readLogin, 'unary')
 }

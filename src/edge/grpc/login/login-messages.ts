@@ -17,7 +17,7 @@ function requestCodec(): MessageCodec<Written<wire.AuthenticateRequest>, wire.Au
   return codecOf(file, 'sluice.v1.AuthenticateRequest')
 }
 
-function answerCodec(): MessageCodec<Written<wire.AuthenticateAnswer>, wire.AuthenticateAnswer> {
+function resultCodec(): MessageCodec<Written<wire.AuthenticateAnswer>, wire.AuthenticateAnswer> {
   return codecOf(file, 'sluice.v1.AuthenticateAnswer')
 }
 
@@ -30,7 +30,7 @@ export interface LoginMessage {
 }
 
 /** The server's SASL response, or the reason why authentication failed. */
-export type LoginAnswer = Outcome<
+export type SaslResult = Outcome<
   Pick<LoginMessage, 'session' | 'authBytes'> & {
     /** The session lifetime, set in the final response. 0 means that the session lasts as long as the connection. */
     readonly lifetimeMs: number
@@ -45,14 +45,14 @@ export function readLogin(bytes: Buffer): LoginMessage {
   return requestCodec().deserialize(smallRequest(bytes))
 }
 
-export function writeLoginAnswer(outcome: LoginAnswer): Buffer {
-  if (!outcome.ok) return answerCodec().serialize({ refusal: errorOut(outcome) })
+export function writeSaslResult(outcome: SaslResult): Buffer {
+  if (!outcome.ok) return resultCodec().serialize({ refusal: errorOut(outcome) })
   const { authBytes, ...rest } = outcome.value
-  return answerCodec().serialize({ response: { ...rest, authBytes: Buffer.from(authBytes) } })
+  return resultCodec().serialize({ response: { ...rest, authBytes: Buffer.from(authBytes) } })
 }
 
-export function readLoginAnswer(bytes: Buffer): LoginAnswer {
-  const { response, refusal: rejection } = answerCodec().deserialize(bytes)
+export function readSaslResult(bytes: Buffer): SaslResult {
+  const { response, refusal: rejection } = resultCodec().deserialize(bytes)
   if (response !== undefined) return { ok: true, value: response }
   if (rejection === undefined) return reject('UNKNOWN_SERVER_ERROR', 'an empty response')
   const { code, message } = errorIn(rejection)

@@ -13,7 +13,7 @@ import type { Clock } from '../../../engine/ports/clock.ts'
 import type { Login, Logins, LoginStep } from '../../../engine/ports/logins.ts'
 import { systemPasswords } from '../../system/system-passwords.ts'
 import { loginMs } from '../../listener/login-time.ts'
-import type { LoginAnswer, LoginMessage } from './login-messages.ts'
+import type { SaslResult, LoginMessage } from './login-messages.ts'
 import { sessionKey } from '../metadata-keys.ts'
 
 /** The identity of an accepted client. */
@@ -105,7 +105,7 @@ export class ServerLogins {
       then(this.#refuseMechanism(proof.mechanism))
       return
     }
-    login.answer(proof.message).then(
+    login.evaluate(proof.message).then(
       (outcome) => {
         if (!outcome.ok) {
           then(outcome)
@@ -122,7 +122,7 @@ export class ServerLogins {
   }
 
   /** Handles one message of a SASL exchange. */
-  async authenticate(peer: string, message: LoginMessage): Promise<LoginAnswer | Stranger> {
+  async authenticate(peer: string, message: LoginMessage): Promise<SaslResult | Stranger> {
     const { logins, connectionOf } = this.#options
     if (logins === undefined) {
       const sentence =
@@ -164,7 +164,7 @@ export class ServerLogins {
     login: Login,
     message: Uint8Array,
   ): Promise<Outcome<LoginStep>> {
-    const outcome = await login.answer(message)
+    const outcome = await login.evaluate(message)
     if (!outcome.ok || outcome.value.principal === undefined) return outcome
     const { principal } = outcome.value
     if (session.principal !== undefined && session.principal !== principal)

@@ -22,7 +22,7 @@ export class TokenLogin implements CallerLogin {
       return reject('SASL_AUTHENTICATION_FAILED', `Cannot obtain an access token: ${reason}.`)
     }
     const authBytes = bearerMessage(token)
-    const answer = await exchange({ mechanism: 'OAUTHBEARER', session, authBytes })
-    return answer.ok ? { ok: true, value: answer.value } : answer
+    const response = await exchange({ mechanism: 'OAUTHBEARER', session, authBytes })
+    return response.ok ? { ok: true, value: response.value } : response
   }
 }

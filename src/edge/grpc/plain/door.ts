@@ -24,7 +24,7 @@ import type { GrpcService } from '../service.ts'
 import type * as wire from '../messages.ts'
 import type { Written } from '../messages.ts'
 import type { Drainable } from '../health.ts'
-import { answerStallMsMax, subscribedBytesMax } from '../limits.ts'
+import { responseStallMsMax, subscribedBytesMax } from '../limits.ts'
 import type { Identity } from '../login/server-logins.ts'
 import { errorOut } from '../mapping/errors.ts'
 import { messageCodec } from '../proto.ts'
@@ -114,29 +114,29 @@ function servePublish(
   const peer = call.getPeer()
   const share = service.shareOf(peer)
   const releaseFrame = share.hand(call.request.length)
-  const answer = (answered: Written<wire.PublishAnswer>): void => {
+  const respond = (result: Written<wire.PublishAnswer>): void => {
     releaseFrame()
-    callback(null, answered)
+    callback(null, result)
   }
   service.callers.identifyOnce(peer, call.metadata, (identity) => {
     if (!identity.ok) {
-      answer(rejectionToWire(identity))
+      respond(rejectionToWire(identity))
       return
     }
     const admitted = admitRequest(service.itemBudget, share, publishDecoder, call.request)
     if (!admitted.ok) {
-      answer(rejectionToWire(admitted))
+      respond(rejectionToWire(admitted))
       return
     }
     const { request, release } = admitted.value
     publish(leaders, request, contextOf(service, peer, identity, limits)).then(
       (outcome) => {
         release()
-        answer(outcome.ok ? { response: outcome.value } : rejectionToWire(outcome))
+        respond(outcome.ok ? { response: outcome.value } : rejectionToWire(outcome))
       },
       (cause: unknown) => {
         release()
-        answer(rejectionToWire(failureOf(service, cause, { api: 'publish', peer })))
+        respond(rejectionToWire(failureOf(service, cause, { api: 'publish', peer })))
       },
     )
   })
@@ -171,7 +171,7 @@ class CallSink {
   async send(record: Written<wire.SubscribedRecord>): Promise<void> {
     if (this.signal.aborted || this.#call.write({ record })) return
     await new Promise<void>((resolve) => {
-      const stalled = this.#clock.after(answerStallMsMax, () => {
+      const stalled = this.#clock.after(responseStallMsMax, () => {
         breakOff(this.#call)
       })
       const go = (): void => {

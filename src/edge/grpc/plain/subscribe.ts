@@ -166,8 +166,8 @@ class SubscribedPartition {
     const call = { api: 'list-offsets', request: { partitions: [entry] } } as const
     const outcome = await leaders.ask(place, call, contextOf(patienceMs))
     if (!outcome.ok) return outcome
-    const answer = outcome.value.partitions[0]
-    return { ok: true, value: answer?.offset ?? answer?.highWatermark ?? offset(0) }
+    const result = outcome.value.partitions[0]
+    return { ok: true, value: result?.offset ?? result?.highWatermark ?? offset(0) }
   }
 
   async #fetch(): Promise<Outcome<PartitionFetched | undefined>> {

@@ -132,7 +132,7 @@ function ofSchemas<A extends RegistryApi>(api: A): Handler<A> {
 const handlerOf: { readonly [A in ApiName]?: Handler<A> } = handlers
 
 /** Handlers run in call order up to their first `await`. */
-export async function answer<A extends ApiName>(
+export async function dispatch<A extends ApiName>(
   deps: HandlerDeps,
   api: A,
   request: Apis[A]['request'],

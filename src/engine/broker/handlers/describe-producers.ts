@@ -12,10 +12,13 @@ export function describeProducers(
   deps: BrokerDeps,
   { partitions }: DescribeProducersRequest,
 ): Outcome<DescribeProducersResponse> {
-  return { ok: true, value: { partitions: partitions.map((asked) => answer(deps, asked)) } }
+  return {
+    ok: true,
+    value: { partitions: partitions.map((asked) => describePartition(deps, asked)) },
+  }
 }
 
-function answer(
+function describePartition(
   deps: BrokerDeps,
   asked: DescribeProducersRequest['partitions'][number],
 ): DescribedProducers {

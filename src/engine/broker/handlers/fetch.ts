@@ -135,7 +135,7 @@ interface FirstLook {
 }
 
 /** The byte limit of a response and how much of it remains. */
-interface AnswerRoom {
+interface ResponseBudget {
   readonly bytesMax: number
   bytesLeft: number
 }
@@ -151,7 +151,7 @@ async function readAll(
 ): Promise<readonly PartitionFetched[]> {
   const fetchBytesMax = dynamicSetting(deps.metadata.current(), deps.viewer, 'fetch.max.bytes')
   const bytesMax = Math.min(request.bytesMax, fetchBytesMax)
-  const room: AnswerRoom = { bytesMax, bytesLeft: bytesMax }
+  const room: ResponseBudget = { bytesMax, bytesLeft: bytesMax }
   const fetched: PartitionFetched[] = []
   let looks: FirstLook[] = []
   let wanted = { count: 0, bytes: 0 }
@@ -222,7 +222,7 @@ function resignIfUnsure(deps: BrokerDeps, hosted: HostedPartition, entry: Partit
 async function readTogether(
   deps: BrokerDeps,
   request: FetchRequest,
-  { looks, room }: { readonly looks: readonly FirstLook[]; readonly room: AnswerRoom },
+  { looks, room }: { readonly looks: readonly FirstLook[]; readonly room: ResponseBudget },
 ): Promise<readonly PartitionFetched[]> {
   const hasRoom = room.bytesLeft >= room.bytesMax * roomShareMin
   const reads = await Promise.all(

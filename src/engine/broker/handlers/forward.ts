@@ -11,7 +11,7 @@ import { faultOutcome, TransportFault } from '../../ports/fault.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 
 const retryMs = 100
-const answerMarginMsMax = 100
+const responseMarginMsMax = 100
 
 export async function forward<A extends ApiName>(
   deps: BrokerDeps,
@@ -22,9 +22,9 @@ export async function forward<A extends ApiName>(
   const { clock } = deps.ports
   const budgetMs = context.deadlineAtMs - clock.nowMs()
   // Reserves time to respond that no controller was found.
-  const answerMarginMs = Math.min(answerMarginMsMax, budgetMs / 10)
+  const responseMarginMs = Math.min(responseMarginMsMax, budgetMs / 10)
   for (;;) {
-    const leftMs = context.deadlineAtMs - clock.nowMs() - answerMarginMs
+    const leftMs = context.deadlineAtMs - clock.nowMs() - responseMarginMs
     if (leftMs <= 0 || context.signal?.aborted === true) {
       return reject(
         'NOT_CONTROLLER',

@@ -37,12 +37,12 @@ export async function listOffsets(
   const openByMs = Math.min(deadlineAtMs, deps.ports.clock.nowMs() + openingMsMax)
   for (const asked of request.partitions) {
     if (deps.partitions.find(asked) === undefined) await deps.replicas.opened(asked, openByMs)
-    partitions.push(await answer(deps, asked, { deadlineAtMs, isolation }))
+    partitions.push(await listOne(deps, asked, { deadlineAtMs, isolation }))
   }
   return { ok: true, value: { partitions } }
 }
 
-async function answer(
+async function listOne(
   deps: BrokerDeps,
   asked: AskedOffset,
   how: { readonly deadlineAtMs: number; readonly isolation: Isolation | undefined },

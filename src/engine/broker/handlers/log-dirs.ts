@@ -102,12 +102,12 @@ export function alterReplicaLogDirs(
   { moves }: AlterReplicaLogDirsRequest,
 ): Outcome<AlterReplicaLogDirsResponse> {
   if (!knowsPresent(deps)) return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
-  const answers = moves.map((move) => {
+  const results = moves.map((move) => {
     const error = takeOn(deps, move)
     const { topic, partition } = move
     return { topic, partition, ...(error !== undefined && { error }) }
   })
-  return { ok: true, value: { moves: answers } }
+  return { ok: true, value: { moves: results } }
 }
 
 function takeOn(

@@ -18,10 +18,10 @@ export function offsetForLeaderEpoch(
   deps: BrokerDeps,
   { partitions }: OffsetForLeaderEpochRequest,
 ): Outcome<OffsetForLeaderEpochResponse> {
-  return { ok: true, value: { partitions: partitions.map((asked) => answer(deps, asked)) } }
+  return { ok: true, value: { partitions: partitions.map((asked) => lookUp(deps, asked)) } }
 }
 
-function answer(deps: BrokerDeps, asked: EpochQuestion): LeaderEpochEnd {
+function lookUp(deps: BrokerDeps, asked: EpochQuestion): LeaderEpochEnd {
   const { topicId, partition, epoch } = asked
   const place = { topicId, partition }
   const hosted = deps.partitions.find(asked)

@@ -57,8 +57,8 @@ interface ProduceRun {
 }
 
 /** The response for one partition. It is replaced if the append fails later. */
-interface AnsweredEntry {
-  answer: PartitionProduced
+interface EntryResult {
+  response: PartitionProduced
   readonly append?: Appended
 }
 
@@ -72,7 +72,7 @@ export async function produce(
   }
   const { acks, transactionalId, addsPartitions = false } = request
   const run: ProduceRun = { deps, acks, deadlineAtMs: context.deadlineAtMs, caller: context }
-  const entries = request.partitions.map((entry): AnsweredEntry | Promise<AnsweredEntry> => {
+  const entries = request.partitions.map((entry): EntryResult | Promise<EntryResult> => {
     const hosted = deps.partitions.find(entry)
     if (hosted !== undefined && deps.verifier.mustWait(hosted, entry.records, transactionalId)) {
       const writing = transactionalId !== undefined && { transactionalId, addsPartitions }
@@ -84,7 +84,7 @@ export async function produce(
   })
   const atOnce = entries.flatMap((entry) => (entry instanceof Promise ? [] : [entry]))
   const [, ...placed] = await Promise.all([settle(run, atOnce), ...entries])
-  return { ok: true, value: { partitions: placed.map(({ answer }) => answer) } }
+  return { ok: true, value: { partitions: placed.map(({ response }) => response) } }
 }
 
 function mustBeRepacked(
@@ -103,18 +103,18 @@ async function placeInTransaction(
     readonly hosted: HostedPartition
     readonly writing: Omit<WritingTransaction, 'deadlineAtMs'> | false
   },
-): Promise<AnsweredEntry> {
+): Promise<EntryResult> {
   const { entry, hosted, writing } = what
   const { deps, deadlineAtMs } = run
   if (writing === false) {
     const message = `${nameOf(hosted)}: transactional records were sent without a transactional ID`
-    return { answer: answerOf(entry, { error: itemError('INVALID_REQUEST', message) }) }
+    return { response: responseOf(entry, { error: itemError('INVALID_REQUEST', message) }) }
   }
   const asked = { ...writing, deadlineAtMs, records: entry.records }
   return deps.verifier.run(hosted, asked, async (rejected) => {
     if (rejected !== undefined) {
       const error = itemError(rejected.code, `${nameOf(hosted)}: ${rejected.message}`)
-      return { answer: answerOf(entry, { error }) }
+      return { response: responseOf(entry, { error }) }
     }
     if (mustBeRepacked(run, hosted, entry)) return placeLater(run, entry, hosted)
     const placed = place(run, entry)
@@ -138,10 +138,10 @@ function isScheduled(hosted: HostedPartition): boolean {
   return hosted.isInternal && hosted.topicName === scheduledTopic
 }
 
-function place(run: ProduceRun, entry: PartitionProduce): AnsweredEntry {
+function place(run: ProduceRun, entry: PartitionProduce): EntryResult {
   const outcome = appendEntry(run, entry)
-  if ('code' in outcome) return { answer: answerOf(entry, { error: outcome }) }
-  return { answer: answerOf(entry, { append: outcome }), append: outcome }
+  if ('code' in outcome) return { response: responseOf(entry, { error: outcome }) }
+  return { response: responseOf(entry, { append: outcome }), append: outcome }
 }
 
 /** Appends an entry and waits for its acks, after recompression and after the partition's earlier entries. */
@@ -149,28 +149,30 @@ async function placeLater(
   run: ProduceRun,
   entry: PartitionProduce,
   hosted: HostedPartition,
-): Promise<AnsweredEntry> {
+): Promise<EntryResult> {
   const { repacker } = run.deps
   const placed = await repacker.run(
     repackFor(run, hosted),
     entry.records,
-    (records): AnsweredEntry => {
+    (records): EntryResult => {
       if (!('ok' in records)) return place(run, { ...entry, records })
       const error = itemError(records.code, `${nameOf(hosted)}: ${records.message}`)
       const { wrongRecords } = records
-      return { answer: { ...answerOf(entry, { error }), ...(wrongRecords && { wrongRecords }) } }
+      return {
+        response: { ...responseOf(entry, { error }), ...(wrongRecords && { wrongRecords }) },
+      }
     },
   )
   if (placed === undefined) {
     const message = `${nameOf(hosted)}: too many records are waiting for recompression`
-    return { answer: answerOf(entry, { error: itemError('REQUEST_TIMED_OUT', message) }) }
+    return { response: responseOf(entry, { error: itemError('REQUEST_TIMED_OUT', message) }) }
   }
   await settle(run, [placed])
   return placed
 }
 
 /** Wakes followers and consumers, waits according to `acks`, and replaces the responses of appends that fail. */
-async function settle(run: ProduceRun, entries: readonly AnsweredEntry[]): Promise<void> {
+async function settle(run: ProduceRun, entries: readonly EntryResult[]): Promise<void> {
   const { deps, acks, deadlineAtMs } = run
   const appends = entries.flatMap((placed) =>
     placed.append === undefined ? [] : [{ placed, append: placed.append }],
@@ -187,7 +189,7 @@ async function settle(run: ProduceRun, entries: readonly AnsweredEntry[]): Promi
         until: acks === 'all' ? 'committed' : 'durable',
         deadlineAtMs,
         settle: (end) => {
-          if (end !== 'done') placed.answer = failedAnswer(append, end)
+          if (end !== 'done') placed.response = failedResponse(append, end)
           leftCount -= 1
           if (leftCount === 0) resolve()
         },
@@ -281,7 +283,7 @@ function append(
   return { hosted, logAppendTimeMs, ...placed }
 }
 
-function answerOf(
+function responseOf(
   entry: PartitionProduce,
   outcome: { readonly append: Appended } | { readonly error: ItemError },
 ): PartitionProduced {
@@ -301,7 +303,7 @@ function answerOf(
 }
 
 /** The error response for records that are, or may be, in the log. Every code means that the outcome is unknown. */
-function failedAnswer(append: Appended, end: AppendEnd): PartitionProduced {
+function failedResponse(append: Appended, end: AppendEnd): PartitionProduced {
   const { hosted } = append
   const { topicId, partition } = hosted
   const hasMovedOn =

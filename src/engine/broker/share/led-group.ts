@@ -156,9 +156,9 @@ export class LedGroup {
       return { api: 'claim-share-state', request: { groupId, claimId, partitions } }
     })
     for (const [index, { hosted, leader }] of unclaimed.entries()) {
-      const answer = outcome.ok ? outcome.value.partitions[index] : undefined
-      if (answer === undefined || answer.error !== undefined) {
-        const { code, message } = outcome.ok ? (answer?.error ?? notLed) : outcome
+      const result = outcome.ok ? outcome.value.partitions[index] : undefined
+      if (result === undefined || result.error !== undefined) {
+        const { code, message } = outcome.ok ? (result?.error ?? notLed) : outcome
         errors.set(hosted.key, { code, message })
         continue
       }
@@ -171,7 +171,7 @@ export class LedGroup {
         hosted,
         leader,
         claimId,
-        state: answer.state,
+        state: result.state,
         config: () => this.config(),
         tend: (one) => {
           this.#tend(one)

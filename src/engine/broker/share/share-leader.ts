@@ -34,7 +34,7 @@ const lockBoundsMs = { min: 1000, max: 3_600_000 }
 /** The retry interval for records that exist but are not readable yet, such as remote records. */
 const readAgainMs = 50
 /** The part of a request's timeout that is reserved for the save. */
-const answerMs = 250
+const saveMarginMs = 250
 
 /** The progress of one partition of a request. */
 interface Visit {
@@ -83,8 +83,8 @@ export class ShareLeader {
     group.userCount += 1
     try {
       const call = this.#callOf(request, context, group.config())
-      const answers = await this.#serve(group, call)
-      return { ok: true, value: { lockMs: call.holder.lockMs, partitions: answers } }
+      const responses = await this.#serve(group, call)
+      return { ok: true, value: { lockMs: call.holder.lockMs, partitions: responses } }
     } finally {
       group.userCount -= 1
       forgetIfUnused()
@@ -106,7 +106,7 @@ export class ShareLeader {
     const isUnsaved = ({ share, version }: Visit): boolean =>
       share?.whyUnsaved(version) !== undefined
     if (left.length > 0 || visits.some(isUnsaved)) await group.save()
-    return visits.flatMap((visit) => answerOf(visit, call))
+    return visits.flatMap((visit) => responseOf(visit, call))
   }
 
   /** Acquires records, waiting if none is available. */
@@ -117,7 +117,7 @@ export class ShareLeader {
   ): Promise<void> {
     const { ports, metadata, viewer } = this.#deps
     const { clock } = ports
-    const untilMs = Math.min(context.deadlineAtMs - answerMs, clock.nowMs() + request.waitMsMax)
+    const untilMs = Math.min(context.deadlineAtMs - saveMarginMs, clock.nowMs() + request.waitMsMax)
     const bytesMax = dynamicSetting(metadata.current(), viewer, 'fetch.max.bytes')
     const room: HandOutRoom = {
       holder,
@@ -242,7 +242,7 @@ async function takeFrom(
 }
 
 /** Builds a partition's response, if it has anything to report. Releases acquired records that cannot be sent. */
-function answerOf(visit: Visit, { holder, context }: ShareCall): readonly PartitionShared[] {
+function responseOf(visit: Visit, { holder, context }: ShareCall): readonly PartitionShared[] {
   const { asked, share, lost } = visit
   const unsaved = share?.whyUnsaved(visit.version)
   let { given } = visit

@@ -66,7 +66,8 @@ export class Commits {
    */
   async clearWayFor(partitions: readonly GroupPartition[]): Promise<void> {
     const isInTheWay = (due: DueCommit): boolean =>
-      partitions.includes(due.partition) && (due.partition.unanswered !== undefined || isBack(due))
+      partitions.includes(due.partition) &&
+      (due.partition.unacknowledged !== undefined || isBack(due))
     if (this.#due().some(isInTheWay)) await this.flush()
   }
 
@@ -128,7 +129,7 @@ export class Commits {
         metadata: partition.commitMetadata(),
       }))
       for (const { partition, offset } of due)
-        if (offset >= (partition.unanswered ?? 0)) partition.unanswered = offset
+        if (offset >= (partition.unacknowledged ?? 0)) partition.unacknowledged = offset
       const request = {
         groupId: calls.key,
         member,
@@ -162,13 +163,13 @@ export class Commits {
 }
 
 /** Whether the committed offset is known to equal `offset`. */
-function isAt({ committed, unanswered }: GroupPartition, offset: Offset): boolean {
-  return offset === committed && unanswered === undefined
+function isAt({ committed, unacknowledged }: GroupPartition, offset: Offset): boolean {
+  return offset === committed && unacknowledged === undefined
 }
 
 /** Whether the committed offset is, or may be, beyond the offset to commit. */
 function isBack({ partition, offset }: DueCommit): boolean {
-  return offset < Math.max(partition.committed ?? 0, partition.unanswered ?? 0)
+  return offset < Math.max(partition.committed ?? 0, partition.unacknowledged ?? 0)
 }
 
 function settle(
@@ -180,7 +181,7 @@ function settle(
     const error = partitions[index]?.error
     if (error === undefined) {
       partition.committed = offset
-      partition.unanswered = undefined
+      partition.unacknowledged = undefined
     } else if (error.code === 'STALE_MEMBER_EPOCH') partition.lose()
     else errors.set(partition, new SluiceError(error.code, error.message))
   }

@@ -5,7 +5,7 @@
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
 import { type Outcome, type Rejection } from '../../../core/api/error-code.ts'
 import { type Asking, type CoordinatorCalls } from '../coordinator-calls.ts'
-import { type MemberAnswer, type MemberReport, type MemberTalk } from './membership.ts'
+import { type HeartbeatResult, type MemberReport, type MemberTalk } from './membership.ts'
 
 /** The subscription that a consumer sends to its coordinator. */
 export interface ConsumerTalkOptions {
@@ -49,7 +49,7 @@ export class ConsumerTalk implements MemberTalk {
     report: MemberReport,
     { isFull, isOwnedNew }: { readonly isFull: boolean; readonly isOwnedNew: boolean },
     until: Asking,
-  ): Promise<Outcome<MemberAnswer>> {
+  ): Promise<Outcome<HeartbeatResult>> {
     const { topicNames, rebalanceTimeoutMs, assignor = '' } = this.#options
     const request = {
       ...report,
@@ -58,12 +58,12 @@ export class ConsumerTalk implements MemberTalk {
     }
     const outcome = await this.#calls.ask('consumer-group-heartbeat', request, until)
     if (!outcome.ok) return outcome
-    const { assignment, ...answer } = outcome.value
+    const { assignment, ...response } = outcome.value
     const take = (): boolean => {
       if (assignment !== undefined) this.#host.assign(assignment)
       return true
     }
-    return { ok: true, value: { ...answer, take } }
+    return { ok: true, value: { ...response, take } }
   }
 
   lost(why: Rejection): void {

@@ -8,7 +8,7 @@ import {
   type GroupType,
   type ListedGroup,
 } from '../../../core/api/consumer-groups.ts'
-import { type AnsweredBy } from '../../../core/api/operations.ts'
+import { type HandledBy } from '../../../core/api/operations.ts'
 import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
 import { type ShareProgress } from '../../../core/api/share-groups.ts'
 import { type TaskSets } from '../../../core/api/streams-groups.ts'
@@ -281,7 +281,7 @@ export class GroupAdmin {
     return deadlineOf(this.#deps.cluster.ports.clock, options, this.#deps.timeoutMs)
   }
 
-  async #ask<A extends AnsweredBy<'group-coordinator'>>(
+  async #ask<A extends HandledBy<'group-coordinator'>>(
     group: string,
     api: A,
     request: Apis[A]['request'],
@@ -296,16 +296,16 @@ export class GroupAdmin {
   }
 
   async #describe(group: string, deadline: Deadline): Promise<DescribedGroup> {
-    const answer = await this.#ask(group, 'describe-groups', { groupIds: [group] }, deadline)
-    const [described] = answer.groups
+    const response = await this.#ask(group, 'describe-groups', { groupIds: [group] }, deadline)
+    const [described] = response.groups
     throwItem(described?.error)
     if (described !== undefined) return described
     throw new SluiceError('GROUP_ID_NOT_FOUND', `there is no group ${group}`)
   }
 
   async #isShare(group: string, deadline: Deadline): Promise<boolean> {
-    const answer = await this.#ask(group, 'describe-groups', { groupIds: [group] }, deadline)
-    return answer.groups[0]?.type === 'share'
+    const response = await this.#ask(group, 'describe-groups', { groupIds: [group] }, deadline)
+    return response.groups[0]?.type === 'share'
   }
 
   /** The committed offsets of the group, by `keyOf`. */
@@ -315,8 +315,13 @@ export class GroupAdmin {
     deadline: Deadline,
   ): Promise<ReadonlyMap<string, Committed>> {
     if (isShare) {
-      const answer = await this.#ask(group, 'describe-share-offsets', { groupId: group }, deadline)
-      const places = answer.partitions.flatMap((one) => sharedPlace(one, topics))
+      const response = await this.#ask(
+        group,
+        'describe-share-offsets',
+        { groupId: group },
+        deadline,
+      )
+      const places = response.partitions.flatMap((one) => sharedPlace(one, topics))
       return new Map(places.map((place) => [keyOf(place), place]))
     }
     const request = { groupId: group, partitions: 'all', isStableRequired: false } as const

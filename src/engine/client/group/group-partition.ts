@@ -49,7 +49,7 @@ export class GroupPartition {
   /** The group's committed offset. */
   committed: Offset | undefined
   /** The highest offset of the commits sent since the last acknowledged one. The coordinator may have applied it. */
-  unanswered: Offset | undefined
+  unacknowledged: Offset | undefined
   /**
    * The topic's partition count when the group first consumed it. Partitions added later are consumed from the
    * beginning.

@@ -32,7 +32,7 @@ export type MemberReport = Pick<
 >
 
 /** A heartbeat response. `apply` passes on its assignment, and returns false if that is still incomplete. */
-export interface MemberAnswer extends Pick<
+export interface HeartbeatResult extends Pick<
   ConsumerGroupHeartbeatResponse,
   'memberEpoch' | 'heartbeatIntervalMs' | 'sessionTimeoutMs' | 'repeatFor'
 > {
@@ -48,7 +48,7 @@ export interface MemberTalk {
     report: MemberReport,
     what: { readonly isFull: boolean; readonly isOwnedNew: boolean },
     until: Asking,
-  ) => Promise<Outcome<MemberAnswer>>
+  ) => Promise<Outcome<HeartbeatResult>>
   /** Called when the member was removed from the group. It can no longer commit. */
   readonly lost: (why: Rejection) => void
 }
@@ -90,7 +90,7 @@ export class Membership {
   #rejectedSinceMs: number | undefined
   #epoch = joiningEpoch
   /** The `ownedText` of the last acknowledged heartbeat. If undefined, the next heartbeat must be a full one. */
-  #answered: string | undefined
+  #acknowledgedOwned: string | undefined
   #isReportDue = false
   /**
    * When the session that the last acknowledged heartbeat renewed expires. The process may have been paused since then.
@@ -105,7 +105,7 @@ export class Membership {
   /** Epoch of the last coordinator that requested a repeated heartbeat. */
   #coordinatorEpoch = 0
   /** Number of the newest acknowledged heartbeat, counted from 1. */
-  #answeredReport = 0
+  #acknowledgedHeartbeat = 0
   /** Aborts the heartbeat that is long-polling. */
   #waiting: AbortController | undefined
 
@@ -145,7 +145,7 @@ export class Membership {
 
   /** Sends a full heartbeat immediately. */
   reportAll(): void {
-    this.#answered = undefined
+    this.#acknowledgedOwned = undefined
     this.reportSoon()
   }
 
@@ -163,7 +163,7 @@ export class Membership {
   async confirm(signal: AbortSignal): Promise<void> {
     const before = this.#reportCount
     this.reportSoon()
-    await this.#heard(() => this.#answeredReport > before, signal)
+    await this.#heard(() => this.#acknowledgedHeartbeat > before, signal)
   }
 
   /** Waits for a heartbeat response. Heartbeats do not keep the process alive, but this wait does. */
@@ -228,7 +228,10 @@ export class Membership {
     signal.addEventListener('abort', stop, { once: true })
     if (waitMsMax > 0) this.#waiting = waiting
     const ownedText = talk.ownedText()
-    const what = { isFull: this.#answered === undefined, isOwnedNew: ownedText !== this.#answered }
+    const what = {
+      isFull: this.#acknowledgedOwned === undefined,
+      isOwnedNew: ownedText !== this.#acknowledgedOwned,
+    }
     const waits = waitMsMax > 0 && { waitMsMax }
     const report = {
       groupId,
@@ -238,7 +241,7 @@ export class Membership {
       coordinatorEpoch: this.#coordinatorEpoch,
       ...waits,
     }
-    this.#answered = undefined // if the response is lost, the coordinator's view is unknown
+    this.#acknowledgedOwned = undefined // if the response is lost, the coordinator's view is unknown
     const sentAtMs = this.#ports.clock.nowMs()
     const atMs = sentAtMs + heartbeatPatienceMs
     try {
@@ -255,10 +258,10 @@ export class Membership {
       this.#isCutOff = false
       this.#rejectedCount = 0
       this.#rejectedSinceMs = undefined
-      this.#answeredReport = number
+      this.#acknowledgedHeartbeat = number
       this.#epoch = memberEpoch
       // The response to a full heartbeat is complete too.
-      this.#answered = take() ? ownedText : undefined
+      this.#acknowledgedOwned = take() ? ownedText : undefined
       this.changed.notify()
       return heartbeatIntervalMs
     } catch (cause) {

@@ -92,7 +92,7 @@ export async function learnEnds(
   })
   const found = await askOffsets(cluster, inquiries, until)
   for (const [index, { reader }] of partitions.entries()) {
-    const answer = found[index]
-    if (answer?.ok === true) reader.highWatermark = answer.value.highWatermark
+    const result = found[index]
+    if (result?.ok === true) reader.highWatermark = result.value.highWatermark
   }
 }

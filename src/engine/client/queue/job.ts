@@ -125,14 +125,17 @@ interface Opening {
 export async function openDelivery<K, V>(
   cluster: ClusterView,
   source: JobSource<K, V>,
-  answer: { readonly acquired: readonly AcquiredRange[]; readonly records: readonly Uint8Array[] },
+  response: {
+    readonly acquired: readonly AcquiredRange[]
+    readonly records: readonly Uint8Array[]
+  },
   { signal, stalled, roomBytes }: Opening,
 ): Promise<Delivery<K, V>> {
   const { ports } = cluster
-  const { acquired } = answer
+  const { acquired } = response
   const reader = new PartitionReader(source.topic.name, source.partition)
   reader.seek(offset(0))
-  for (const run of answer.records) {
+  for (const run of response.records) {
     const wrong = reader.take(run)
     if (wrong !== undefined)
       throw new SluiceError('CORRUPT_MESSAGE', `${reader.topic}-${reader.partition}: ${wrong}`)

@@ -54,7 +54,7 @@ const bytesMax = 1_048_576
  */
 const inflatedBytesMax = 16 * bytesMax
 /** Time for the leader to take ownership of the share state and persist it, in addition to its wait for records. */
-const answerMs = 9000
+const responseTimeoutMs = 9000
 const leaveMs = 2000
 /**
  * A worker with capacity for one record requests one from every leader, starts the first to arrive and returns the
@@ -233,16 +233,20 @@ export class ShareFetcher<K, V> {
     this.#fetching.add(leader)
     try {
       const wish = { partitions: asked.map((one) => entryOf(one, [])), ...room }
-      const outcome = await this.#ask(leader, wish, { timeoutMs: waitMsMax + answerMs, signal })
+      const outcome = await this.#ask(leader, wish, {
+        timeoutMs: waitMsMax + responseTimeoutMs,
+        signal,
+      })
       if (signal.aborted) return
-      const answers = byKey(outcome)
+      const responses = byKey(outcome)
       const unopened = new Map<SharedPartition<K, V>, PartitionShared>()
       for (const partition of asked) {
-        const answer = answers.get(partition.source.key)
-        const error = outcome.ok ? answer?.error : outcome
+        const response = responses.get(partition.source.key)
+        const error = outcome.ok ? response?.error : outcome
         if (error === undefined) partition.reached()
         else this.#failed(partition, [], error)
-        if (answer !== undefined && answer.acquired.length > 0) unopened.set(partition, answer)
+        if (response !== undefined && response.acquired.length > 0)
+          unopened.set(partition, response)
       }
       await this.#open(unopened, signal)
     } finally {
@@ -267,9 +271,9 @@ export class ShareFetcher<K, V> {
       this.lookSoon()
     }
     let roomBytes = inflatedBytesMax
-    for (const [partition, answer] of unopened) {
+    for (const [partition, response] of unopened) {
       const opening = { signal, stalled, roomBytes }
-      const delivery = await openDelivery(cluster, partition.source, answer, opening)
+      const delivery = await openDelivery(cluster, partition.source, response, opening)
       if (!unopened.delete(partition)) return
       // Otherwise an earlier partition in the response could use up the budget every time.
       if (roomBytes <= 0) partition.isPassedOver = true
@@ -302,14 +306,15 @@ export class ShareFetcher<K, V> {
     const told = asked.map((partition) => ({ partition, words: partition.takeWords() }))
     const partitions = told.map(({ partition, words }) => entryOf(partition, words))
     const wish = { partitions, recordCountMax: 0, waitMsMax: 0 }
-    const outcome = await this.#ask(leader, wish, { timeoutMs: answerMs, signal })
+    const outcome = await this.#ask(leader, wish, { timeoutMs: responseTimeoutMs, signal })
     if (signal.aborted) return
-    const answers = byKey(outcome)
+    const responses = byKey(outcome)
     for (const { partition, words } of told) {
-      const answer = answers.get(partition.source.key)
-      const error = outcome.ok ? answer?.acknowledgeError : outcome
+      const response = responses.get(partition.source.key)
+      const error = outcome.ok ? response?.acknowledgeError : outcome
       partition.isTelling = false
-      if (error === undefined) this.#deps.lost(partition.answered(words, answer?.lost ?? []))
+      if (error === undefined)
+        this.#deps.lost(partition.onAcknowledged(words, response?.lost ?? []))
       else this.#failed(partition, words, error)
     }
     this.#telling.delete(leader)

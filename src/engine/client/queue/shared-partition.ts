@@ -68,7 +68,10 @@ export class SharedPartition<K, V> {
    * Called when the leader has accepted the acknowledgements. Drops and returns the records whose locks it could not
    * renew.
    */
-  answered(words: readonly Acknowledgement[], lost: readonly OffsetRange[]): readonly Job<K, V>[] {
+  onAcknowledged(
+    words: readonly Acknowledgement[],
+    lost: readonly OffsetRange[],
+  ): readonly Job<K, V>[] {
     this.reached()
     if (lost.length === 0) return []
     const gone = [...this.held.values()].filter(({ record: { offset }, deliveryCount }) => {

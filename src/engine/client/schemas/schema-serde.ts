@@ -164,11 +164,11 @@ export class SchemaUse<T> {
   #readerFor(id: number, known: readonly KnownSchemas[]): (bytes: Uint8Array) => T {
     const { codec } = this
     if (id === noId && known.length === 0) return codec.readerFor(undefined)
-    const answers = known.map((one) => one.get(id))
-    const writer = answers.find((one) => typeof one === 'object')
+    const lookups = known.map((one) => one.get(id))
+    const writer = lookups.find((one) => typeof one === 'object')
     if (writer === undefined)
       throw unreadable(
-        answers.find((one) => typeof one === 'string') ?? `the schema ${id} is unknown`,
+        lookups.find((one) => typeof one === 'string') ?? `the schema ${id} is unknown`,
       )
     if (writer.schema.type !== codec.type)
       throw unreadable(

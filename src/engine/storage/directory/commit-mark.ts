@@ -34,7 +34,7 @@ export interface RingMark {
    * For `ack`, the last acknowledged group. For `interval`, the last group that is synced with all the data it
    * references.
    */
-  readonly answered: number
+  readonly acknowledged: number
   /** The first group that recovery may still need. */
   readonly floor: number
 }
@@ -55,7 +55,7 @@ export interface MarkState {
   readonly end: MarkedEnd | undefined
 }
 
-const unused: RingMark = { answered: 0, floor: 1 }
+const unused: RingMark = { acknowledged: 0, floor: 1 }
 const initial: MarkState = {
   rings: { ack: unused, interval: unused },
   tableNumber: 0,
@@ -202,7 +202,7 @@ function stateIn(file: TwoSlotFile): MarkState {
 function encode(state: MarkState): Uint8Array {
   const { rings, ids, end } = state
   const writer = new ByteWriter(128).uint8(formatNumber)
-  for (const ring of [rings.ack, rings.interval]) writer.int64(ring.answered).int64(ring.floor)
+  for (const ring of [rings.ack, rings.interval]) writer.int64(ring.acknowledged).int64(ring.floor)
   writer.int64(state.tableNumber).int64(ids.file).int64(ids.log).int64(ids.life)
   writer.uint8(end === undefined ? 0 : 1)
   if (end !== undefined) writer.int32(end.epoch).int64(end.endOffset)
@@ -212,7 +212,7 @@ function encode(state: MarkState): Uint8Array {
 function decode(bytes: Uint8Array): MarkState {
   const reader = new ByteReader(bytes)
   reader.uint8()
-  const ring = (): RingMark => ({ answered: reader.int64(), floor: reader.int64() })
+  const ring = (): RingMark => ({ acknowledged: reader.int64(), floor: reader.int64() })
   return {
     rings: { ack: ring(), interval: ring() },
     tableNumber: reader.int64(),

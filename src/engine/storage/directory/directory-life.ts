@@ -247,8 +247,8 @@ export class DirectoryLife {
 
   async #openCommit(mode: FlushMode): Promise<GroupCommit> {
     const { guard, mark } = this.#found
-    const { answered, floor } = mark.state().rings[mode]
-    const lastGroup = Math.max(answered, floor - 1)
+    const { acknowledged, floor } = mark.state().rings[mode]
+    const lastGroup = Math.max(acknowledged, floor - 1)
     const unused = { lives: [], freeFiles: [], lastLife: 0, lastCrc: 0, fileCount: 0 }
     const recovered = { ...unused, lastGroup, nextGroup: lastGroup + 1 }
     await guard.run(async () => (await this.openRing(mode, recovered)).beginRetiring())

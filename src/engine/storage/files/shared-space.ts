@@ -38,7 +38,7 @@ export class SharedSpace {
   /** True if bytes may have become dead since the last call of `filesToEvacuate`. */
   #mayWaste = true
   /** True if `filesToEvacuate` has run for a full disk and no file has changed since. */
-  #isFullAnswered = false
+  #isCheckedWhileFull = false
   /** No file is deleted during replay, because the journal may reference bytes that have no row yet. */
   #isReplaying = true
 
@@ -92,7 +92,7 @@ export class SharedSpace {
   close(fileId: number): void {
     this.#of(fileId).isOpen = false
     this.#closed.add(fileId)
-    this.#isFullAnswered = false
+    this.#isCheckedWhileFull = false
   }
 
   /**
@@ -113,10 +113,10 @@ export class SharedSpace {
    */
   wasteful(isDiskFull: boolean): ReadonlySet<number> {
     const found = new Set<number>()
-    const isDue = isDiskFull ? !this.#isFullAnswered : this.#mayWaste
+    const isDue = isDiskFull ? !this.#isCheckedWhileFull : this.#mayWaste
     if (this.#isReplaying || !isDue) return found
     this.#mayWaste = false
-    this.#isFullAnswered = isDiskFull
+    this.#isCheckedWhileFull = isDiskFull
     let waste = 0
     for (const [fileId, file] of this.#files) {
       if (file.isOpen || file.pending > 0 || !isMostlyDead(file) || file.live <= file.stuck)
@@ -159,7 +159,7 @@ export class SharedSpace {
       }
     }
     this.#mayWaste ||= removed.size > 0 || this.#closed.size > 0
-    this.#isFullAnswered = false
+    this.#isCheckedWhileFull = false
     if (!this.#isReplaying) this.#closed.clear()
     return { operations, doomed }
   }

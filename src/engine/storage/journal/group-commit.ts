@@ -84,10 +84,10 @@ export class GroupCommit {
   // eslint-disable-next-line @typescript-eslint/promise-function-async -- one promise a batch: async would add two
   append(log: LogState, entry: TailEntry): Promise<Offset> {
     return new Promise<Offset>((resolve, reject) => {
-      const answer = (): void => {
+      const acknowledge = (): void => {
         resolve(log.durable)
       }
-      this.#submit({ log, entry, cut: undefined, resolve: answer, reject })
+      this.#submit({ log, entry, cut: undefined, resolve: acknowledge, reject })
     })
   }
 
@@ -345,7 +345,7 @@ export class GroupCommit {
    */
   async #mark({ place, journaled, direct }: WriteGroup): Promise<void> {
     const { mark } = this.#deps
-    mark.noteRing('ack', { answered: place.header.number })
+    mark.noteRing('ack', { acknowledged: place.header.number })
     if (!this.#deps.markEachGroup) return
     const items = [...journaled, ...direct.flatMap((each) => each.items)]
     const last = items.findLast(({ entry }) => entry !== undefined)?.entry
@@ -381,8 +381,8 @@ export class GroupCommit {
     // Schedule checkpoints only after the entire group is recorded, because the table tracks their progress by group.
     for (const { log } of journaled)
       if (log.isSettleDue(settings.settleBytes)) settler.settleInTime(log)
-    for (const item of journaled) answer(item, done)
-    for (const { items } of direct) for (const item of items) answer(item, done)
+    for (const item of journaled) acknowledge(item, done)
+    for (const { items } of direct) for (const item of items) acknowledge(item, done)
   }
 
   /**
@@ -434,7 +434,7 @@ function advance({ log, entry }: WaitingWrite): void {
   if (entry !== undefined) log.survives(entry.run.next)
 }
 
-function answer({ log, resolve }: WaitingWrite, group: CommittedGroup): void {
+function acknowledge({ log, resolve }: WaitingWrite, group: CommittedGroup): void {
   resolve(group)
   log.finish()
 }

@@ -141,8 +141,8 @@ export class IntervalFlush {
     const { mark } = this.#deps
     const through = this.#lastGroup
     await mapBounded(syncsAtOnce, [...this.#dirty.values()], async ({ syncing }) => syncing.run())
-    if (through > mark.state().rings.interval.answered)
-      mark.noteRing('interval', { answered: through })
+    if (through > mark.state().rings.interval.acknowledged)
+      mark.noteRing('interval', { acknowledged: through })
   }
 
   #dirtyOf(file: File): Dirty {

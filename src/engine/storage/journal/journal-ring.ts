@@ -200,7 +200,7 @@ export class JournalRing {
     const header: GroupHeader = {
       life: life.life,
       number,
-      answered: this.#deps.mark.state().rings[this.mode].answered,
+      answered: this.#deps.mark.state().rings[this.mode].acknowledged,
       previousLife: this.#previousLife,
       keptThrough: this.#keptThrough,
       previousCrc: this.#previousCrc,
@@ -242,7 +242,7 @@ export class JournalRing {
     const newest = this.#newest()
     if (this.#lives.length > 1 || newest.heldCount > 0) return
     const last = this.lastGroup()
-    this.#deps.mark.noteRing(this.mode, { answered: last, floor: last + 1 })
+    this.#deps.mark.noteRing(this.mode, { acknowledged: last, floor: last + 1 })
   }
 
   async close(): Promise<void> {
@@ -286,9 +286,9 @@ export class JournalRing {
     }
     const next = this.#lives[retired.length]
     if (retired.length === 0 || next === undefined) return false
-    const { answered } = this.#deps.mark.state().rings[this.mode]
+    const { acknowledged } = this.#deps.mark.state().rings[this.mode]
     const floor = next.firstGroup
-    this.#deps.mark.noteRing(this.mode, { answered: Math.max(answered, floor - 1), floor })
+    this.#deps.mark.noteRing(this.mode, { acknowledged: Math.max(acknowledged, floor - 1), floor })
     await this.#deps.mark.writeBoth()
     this.#lives.splice(0, retired.length)
     for (const life of retired) {

@@ -83,7 +83,7 @@ export async function readRing(
   const chosen = await choose(chain(groups), judge)
   const last = chosen.groups.at(-1)
   const { mark, wasClean } = judge
-  const lastGroup = last?.number ?? Math.max(mark.floor - 1, wasClean ? mark.answered : 0)
+  const lastGroup = last?.number ?? Math.max(mark.floor - 1, wasClean ? mark.acknowledged : 0)
   const usedBy = new Map<RingFile, RecoveredRing['lives'][number]>()
   for (const { file, life, number } of chosen.groups)
     if (!usedBy.has(file)) usedBy.set(file, { life, file, firstGroup: number })
@@ -144,26 +144,26 @@ async function choose(
   judge: JudgeRing,
 ): Promise<Pick<RingImage, 'groups' | 'isHoled'>> {
   if (judge.wasClean) return { groups: [], isHoled: false }
-  const { floor, answered } = judge.mark
+  const { floor, acknowledged } = judge.mark
   const kept: FoundGroup[] = []
   let expected = floor
   let isHoled = false
   for (const group of groups) {
-    if (judge.trustsOnlyMark && group.number > answered)
-      return { groups: kept, isHoled: isHoled || expected <= answered }
+    if (judge.trustsOnlyMark && group.number > acknowledged)
+      return { groups: kept, isHoled: isHoled || expected <= acknowledged }
     const previous = kept.at(-1)
     // The numbers of discarded groups are not reused, so a new generation records which group it follows.
     const isNext = group.number === expected || group.keptThrough === expected - 1
     const isMissing = !isNext || (previous !== undefined && previous.crc !== group.previousCrc)
-    if (isMissing && judge.mayHaveHoles && expected > answered) return { groups: kept, isHoled }
+    if (isMissing && judge.mayHaveHoles && expected > acknowledged) return { groups: kept, isHoled }
     isHoled ||= isMissing
     // Replay verifies the bodies of acknowledged groups, and truncates a log where they are corrupt.
-    const isProven = group.number <= answered || isFollowed(groups, group, judge)
+    const isProven = group.number <= acknowledged || isFollowed(groups, group, judge)
     if (!isProven && !(await isComplete(group, judge))) return { groups: kept, isHoled }
     kept.push(group)
     expected = group.number + 1
   }
-  return { groups: kept, isHoled: isHoled || expected <= answered }
+  return { groups: kept, isHoled: isHoled || expected <= acknowledged }
 }
 
 /** Verifies all parts of a group: its bodies in the journal, and the segment file ranges that it references. */

@@ -258,7 +258,7 @@ async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promis
   const holding = life.all().flatMap(({ state }) => (state.held.length > 0 ? [state] : []))
   if (rings.some(({ isHoled }) => isHoled)) await settler.settle(holding)
   await table.flush()
-  for (const { ring } of opened) mark.noteRing(ring.mode, { answered: ring.lastGroup() })
+  for (const { ring } of opened) mark.noteRing(ring.mode, { acknowledged: ring.lastGroup() })
   await mark.writeBoth()
   for (const { ring } of opened) await ring.beginRetiring()
   life.begin()

@@ -64,11 +64,13 @@ test.each(apisOfBrokers())(
       const outcome = { ok: false, ...error } as const
       expect(auditEvents({ api, request, outcome, ...caller }, undefined)).toEqual([deniedEvent])
       const expected: object[] = []
-      const answer = withItems(response, (item) => {
+      const deniedResponse = withItems(response, (item) => {
         expected.push(deniedEvent)
         return { ...item, error }
       })
-      expect(eventsOf(api, request, answer).filter(({ isAllowed }) => !isAllowed)).toEqual(expected)
+      expect(eventsOf(api, request, deniedResponse).filter(({ isAllowed }) => !isAllowed)).toEqual(
+        expected,
+      )
     }
   },
 )

@@ -14,7 +14,11 @@ import { MetadataCache } from '../../../../src/core/client/metadata-cache.ts'
 
 const id = topicId('AAAAAAAAAAAAAAAAAAAABQ')
 
-function answer(at: number, leader: number, cluster = 'AAAAAAAAAAAAAAAAAAAACQ'): MetadataResponse {
+function response(
+  at: number,
+  leader: number,
+  cluster = 'AAAAAAAAAAAAAAAAAAAACQ',
+): MetadataResponse {
   return {
     clusterId: clusterId(cluster),
     metadataOffset: offset(at),
@@ -41,23 +45,23 @@ function answer(at: number, leader: number, cluster = 'AAAAAAAAAAAAAAAAAAAACQ'):
 
 test('a response from a lagging broker never replaces a newer one', () => {
   const cache = new MetadataCache()
-  expect(cache.learn(answer(10, 1))).toBe(true)
-  expect(cache.learn(answer(5, 2))).toBe(true)
+  expect(cache.learn(response(10, 1))).toBe(true)
+  expect(cache.learn(response(5, 2))).toBe(true)
   expect(cache.leaderOf('t', 0)).toEqual({ topicId: id, leader: 1, leaderEpoch: 10 })
-  cache.learn(answer(11, 3))
+  cache.learn(response(11, 3))
   expect(cache.leaderOf('t', 0)?.leader).toBe(3)
 })
 
 test('a response from another cluster is ignored', () => {
   const cache = new MetadataCache()
-  cache.learn(answer(10, 1))
-  expect(cache.learn(answer(20, 2, 'AAAAAAAAAAAAAAAAAAAADQ'))).toBe(false)
+  cache.learn(response(10, 1))
+  expect(cache.learn(response(20, 2, 'AAAAAAAAAAAAAAAAAAAADQ'))).toBe(false)
   expect(cache.leaderOf('t', 0)?.leader).toBe(1)
 })
 
 test('a topic or partition that no response mentioned is unknown', () => {
   const cache = new MetadataCache()
-  cache.learn(answer(10, 1))
+  cache.learn(response(10, 1))
   expect(cache.leaderOf('t', 1)).toBeUndefined()
   expect(cache.topic('other')).toBeUndefined()
 })

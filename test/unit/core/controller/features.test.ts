@@ -69,12 +69,12 @@ test.each<{
   readonly who: string
   readonly brokers?: readonly [number, readonly FeatureLevels[]][]
   readonly controllers?: readonly FollowingController[]
-  readonly answer: RegExp
+  readonly expected: RegExp
 }>([
   {
     who: 'controllers that report support',
     controllers: [controller(8, { metadataVersionMax: 3 })],
-    answer: /^ok$/,
+    expected: /^ok$/,
   },
   {
     who: 'a controller that reports a lower level',
@@ -82,34 +82,34 @@ test.each<{
       controller(7, { metadataVersionMax: 3 }),
       controller(8, { metadataVersionMax: 2 }),
     ],
-    answer: /: controller 8 supports level 2 at most\.[^]*^ {2}sluice quorum remove-voter 8$/m,
+    expected: /: controller 8 supports level 2 at most\.[^]*^ {2}sluice quorum remove-voter 8$/m,
   },
   {
     who: 'a controller that reports no level supports only the current one',
     controllers: [controller(8)],
-    answer: /: controller 8 supports level 2 at most\./,
+    expected: /: controller 8 supports level 2 at most\./,
   },
   {
     who: 'a controller that reports no level, but whose broker does',
     brokers: [[8, supportedFeatures]],
     controllers: [controller(8)],
-    answer: /^ok$/,
+    expected: /^ok$/,
   },
   {
     who: 'a controller that is down',
     controllers: [controller(8, silent)],
-    answer: /: controller 8 is not responding\./,
+    expected: /: controller 8 is not responding\./,
   },
   {
     who: 'an observer',
     controllers: [controller(8, { isVoter: false })],
-    answer: /: controller 8 supports level 2 at most\./,
+    expected: /: controller 8 supports level 2 at most\./,
   },
   {
     who: 'an old broker that is down, and an old controller',
     brokers: [[4, older]],
     controllers: [controller(8)],
-    answer:
+    expected:
       /: broker 4, which is down, supports level 2 at most, controller 8 supports level 2 at most\.[^]*^ {2}sluice broker decommission 4$/m,
   },
 ])('a metadata.version upgrade checks every node: $who', (given) => {
@@ -118,8 +118,8 @@ test.each<{
   update(clerk, 'metadata.version', 2, true)
   for (const [id, features] of given.brokers ?? []) clerk.register(id, { features })
   clerk.controllers = given.controllers ?? []
-  expect(update(clerk, 'metadata.version', 3)).toMatch(given.answer)
-  expect(levelOf(clerk, 'metadata.version')).toBe(given.answer.test('ok') ? 3 : 2)
+  expect(update(clerk, 'metadata.version', 3)).toMatch(given.expected)
+  expect(levelOf(clerk, 'metadata.version')).toBe(given.expected.test('ok') ? 3 : 2)
 })
 
 test('at level 1 the error does not suggest decommissioning an old broker, which is unsupported', () => {

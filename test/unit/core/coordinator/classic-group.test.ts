@@ -12,7 +12,7 @@ import { groupSettings } from './group-clerk.ts'
  */
 class Stage {
   readonly group: ClassicGroup
-  readonly answers = new Map<string, string>()
+  readonly responses = new Map<string, string>()
   readonly #askers: string[] = []
   isStoreHeld = false
   nowMs = 0
@@ -33,7 +33,7 @@ class Stage {
       canSkipAssignment: true,
       ...change,
     }
-    this.answers.delete(name)
+    this.responses.delete(name)
     const ticket = this.#askers.push(name) - 1
     const joining = { request, clientId: 'c', host: 'h', ticket }
     this.group.join(joining, `id-${name}`, this.nowMs)
@@ -42,7 +42,7 @@ class Stage {
 
   sync(name: string, generation: number, assignments: Readonly<Record<string, string>> = {}): void {
     const ticket = this.#askers.push(name) - 1
-    this.answers.delete(name)
+    this.responses.delete(name)
     const request = {
       groupId: 'g',
       memberId: `id-${name}`,
@@ -66,11 +66,11 @@ class Stage {
     for (const [ticket, outcome] of joins) {
       const { generation = 0, leaderId = '', members = [] } = outcome.ok ? outcome.value : {}
       const text = `generation ${generation} of ${leaderId}, ${members.length} members`
-      this.answers.set(this.#askers[ticket] ?? '', outcome.ok ? text : outcome.code)
+      this.responses.set(this.#askers[ticket] ?? '', outcome.ok ? text : outcome.code)
     }
     for (const [ticket, outcome] of syncs) {
       const text = outcome.ok ? new TextDecoder().decode(outcome.value.assignment) : outcome.code
-      this.answers.set(this.#askers[ticket] ?? '', text)
+      this.responses.set(this.#askers[ticket] ?? '', text)
     }
     if (this.isStoreHeld || stores.length === 0) return
     for (const { id } of stores) {
@@ -94,17 +94,17 @@ function stablePair(): Stage {
 test('the leader receives all members, and assignments are withheld until they are persisted', () => {
   const stage = new Stage()
   stage.join('a')
-  expect(stage.answers.get('a')).toBe('generation 1 of id-a, 1 members')
+  expect(stage.responses.get('a')).toBe('generation 1 of id-a, 1 members')
   stage.join('b')
-  expect(stage.answers.get('b')).toBeUndefined()
+  expect(stage.responses.get('b')).toBeUndefined()
   expect(heartbeatOf(stage, 'a', 1)).toBe('REBALANCE_IN_PROGRESS')
   stage.join('a', { memberId: 'id-a' })
-  expect(stage.answers.get('a')).toBe('generation 2 of id-a, 2 members')
-  expect(stage.answers.get('b')).toBe('generation 2 of id-a, 0 members')
+  expect(stage.responses.get('a')).toBe('generation 2 of id-a, 2 members')
+  expect(stage.responses.get('b')).toBe('generation 2 of id-a, 0 members')
   stage.isStoreHeld = true
   stage.sync('b', 2)
   stage.sync('a', 2, { a: 'left', b: 'right' })
-  expect([...stage.answers.keys()]).toEqual([])
+  expect([...stage.responses.keys()]).toEqual([])
   expect(stage.group.state()).toBe('CompletingRebalance')
 })
 
@@ -115,11 +115,11 @@ function heartbeatOf(stage: Stage, name: string, generation: number): string | u
 
 test('a follower that rejoins gets its assignment without a rebalance', () => {
   const stage = stablePair()
-  expect(Object.fromEntries(stage.answers)).toEqual({ a: 'left', b: 'right' })
+  expect(Object.fromEntries(stage.responses)).toEqual({ a: 'left', b: 'right' })
   stage.join('b', { memberId: 'id-b' })
-  expect(stage.answers.get('b')).toBe('generation 2 of id-a, 0 members')
+  expect(stage.responses.get('b')).toBe('generation 2 of id-a, 0 members')
   stage.sync('b', 2)
-  expect(stage.answers.get('b')).toBe('right')
+  expect(stage.responses.get('b')).toBe('right')
   expect(stage.group.state()).toBe('Stable')
 })
 
@@ -131,7 +131,7 @@ test('a member whose session expires is removed, and the group rebalances', () =
   expect(heartbeatOf(stage, 'b', 2)).toBe('UNKNOWN_MEMBER_ID')
   expect(heartbeatOf(stage, 'a', 2)).toBe('REBALANCE_IN_PROGRESS')
   stage.join('a', { memberId: 'id-a' })
-  expect(stage.answers.get('a')).toBe('generation 3 of id-a, 1 members')
+  expect(stage.responses.get('a')).toBe('generation 3 of id-a, 1 members')
 })
 
 test('a member that does not rejoin within the rebalance timeout is removed', () => {
@@ -141,7 +141,7 @@ test('a member that does not rejoin within the rebalance timeout is removed', ()
   stage.nowMs = 59_999
   expect(heartbeatOf(stage, 'a', 2)).toBe('REBALANCE_IN_PROGRESS')
   stage.tick(60_000)
-  expect(stage.answers.get('b')).toBe('generation 3 of id-b, 2 members')
+  expect(stage.responses.get('b')).toBe('generation 3 of id-b, 2 members')
   expect(heartbeatOf(stage, 'a', 2)).toBe('UNKNOWN_MEMBER_ID')
 })
 
@@ -153,7 +153,7 @@ test('an assignment that failed to persist is never sent to members', () => {
   stage.isStoreHeld = false
   stage.group.stored(0, reject('NOT_ENOUGH_REPLICAS', ''), 0)
   stage.settle()
-  expect(stage.answers.get('a')).toBe('REBALANCE_IN_PROGRESS')
+  expect(stage.responses.get('a')).toBe('REBALANCE_IN_PROGRESS')
 })
 
 test('a static member that rejoins keeps its assignment without a rebalance, and fences its old member ID', () => {
@@ -161,9 +161,9 @@ test('a static member that rejoins keeps its assignment without a rebalance, and
   stage.join('a', { instanceId: 'one' })
   stage.sync('a', 1, { a: 'all' })
   stage.join('z', { instanceId: 'one' })
-  expect(stage.answers.get('z')).toBe('generation 1 of id-z, 1 members')
+  expect(stage.responses.get('z')).toBe('generation 1 of id-z, 1 members')
   stage.sync('z', 1)
-  expect(stage.answers.get('z')).toBe('all')
+  expect(stage.responses.get('z')).toBe('all')
   const claim = { memberId: 'id-a', memberEpoch: 1, instanceId: 'one' }
   expect(stage.group.heartbeat(claim, 0)?.code).toBe('FENCED_INSTANCE_ID')
 })
@@ -174,16 +174,16 @@ test('a new group delays its first rebalance for more members to join', () => {
   stage.nowMs = 2000
   stage.join('b')
   stage.tick(3000)
-  expect([...stage.answers.keys()]).toEqual([])
+  expect([...stage.responses.keys()]).toEqual([])
   stage.tick(6000)
-  expect(stage.answers.get('a')).toBe('generation 1 of id-a, 2 members')
+  expect(stage.responses.get('a')).toBe('generation 1 of id-a, 2 members')
 })
 
 test('a member with no protocol in common with the group is rejected', () => {
   const stage = stablePair()
   stage.join('c', { protocols: [{ name: 'sticky', metadata: utf8('') }] })
   stage.join('d', { protocolType: 'connect' })
-  expect(stage.answers.get('c')).toBe('INCONSISTENT_GROUP_PROTOCOL')
-  expect(stage.answers.get('d')).toBe('INCONSISTENT_GROUP_PROTOCOL')
+  expect(stage.responses.get('c')).toBe('INCONSISTENT_GROUP_PROTOCOL')
+  expect(stage.responses.get('d')).toBe('INCONSISTENT_GROUP_PROTOCOL')
   expect(stage.group.state()).toBe('Stable')
 })

@@ -132,10 +132,10 @@ test('a retried EndTxn gets the same response', () => {
   const coordinator = new Coordinator()
   coordinator.init()
   coordinator.add(0)
-  const answer = coordinator.end(0)
-  expect(coordinator.end(0)).toEqual(answer)
+  const response = coordinator.end(0)
+  expect(coordinator.end(0)).toEqual(response)
   coordinator.complete()
-  expect(coordinator.end(0)).toEqual(answer)
+  expect(coordinator.end(0)).toEqual(response)
   expect(coordinator.end(0, false)).toBe('PRODUCER_FENCED')
 })
 

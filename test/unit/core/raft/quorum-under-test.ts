@@ -112,8 +112,8 @@ export function ask(
   raft: Raft,
   request: RaftRequest,
   nowMs: number,
-): Ready['answers'][number] | undefined {
-  return raft.step({ type: 'request', requestId: 1, request }, nowMs).answers[0]
+): Ready['responses'][number] | undefined {
+  return raft.step({ type: 'request', requestId: 1, request }, nowMs).responses[0]
 }
 
 /** Makes the node the leader of epoch 1 at 127 ms, and syncs its LeaderChange record at offset 1. */

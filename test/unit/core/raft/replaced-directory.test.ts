@@ -27,7 +27,7 @@ function addVoter(fetches: string, nowMs: number): string {
   }
   const change = { api: 'add-voter', nodeId: key(3).nodeId } as const
   const ready = raft.step({ type: 'change-voters', requestId: 9, change }, nowMs)
-  const outcome = ready.changeAnswers[0]?.outcome
+  const outcome = ready.changeResponses[0]?.outcome
   if (outcome?.ok === false) return `${outcome.code}: ${outcome.message}`
   const added = ready.log.find((operation) => operation.type === 'append-voters')?.voters.at(-1)
   return `adds ${added?.directoryId ?? 'nothing'}`

@@ -47,9 +47,9 @@ test('the example exchange of RFC 7677 is reproduced exactly', async () => {
   expect(textOf(last)).toBe(
     'c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=',
   )
-  const answer = present(server.finish(last, [known]), 'a server-final-message')
-  expect(textOf(answer)).toBe('v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=')
-  expect(client.isGenuine(answer)).toBe(true)
+  const serverFinal = present(server.finish(last, [known]), 'a server-final-message')
+  expect(textOf(serverFinal)).toBe('v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=')
+  expect(client.isGenuine(serverFinal)).toBe(true)
   expect(client.isGenuine(utf8('v=7rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4='))).toBe(false)
 })
 
@@ -66,8 +66,8 @@ test.each(scramMechanisms)('%s accepts only the correct password', async (mechan
       nonce: 'def',
     })
     const salted = await systemPasswords.salted(mechanism, password, known)
-    const answer = server.finish(client.finish(server.challenge(), salted), [known])
-    return answer !== undefined && client.isGenuine(answer)
+    const serverFinal = server.finish(client.finish(server.challenge(), salted), [known])
+    return serverFinal !== undefined && client.isGenuine(serverFinal)
   }
   expect(await login('gehe,im=ß')).toBe(true)
   expect(await login('gehe,im=s')).toBe(false)

@@ -41,8 +41,8 @@ test('authorized operations are returned only if the client requests them', () =
   })
   expect(told(false)).not.toHaveProperty('response.topics.0.topicAuthorizedOperations')
   const request = { endpointType: 1, includeClusterAuthorizedOperations: true }
-  const answer = { ok: true, value } as const
-  expect(planned(describeCluster, request, answer, { topics: names }).at(-1)).toMatchObject({
+  const outcome = { ok: true, value } as const
+  expect(planned(describeCluster, request, outcome, { topics: names }).at(-1)).toMatchObject({
     response: { clusterAuthorizedOperations: 1 << 8 },
   })
 })

@@ -28,9 +28,9 @@ test('an entity is a user, a client ID, both, or an IP address, and an invalid e
   const entries = entities.map((entity) => ({ entity, ops: [set] }))
   const twice = { entity: [named('user', 'ann')], ops: [set, { ...set, remove: true }] }
   const error = { code: 'INVALID_CONFIG', message: 'no' } as const
-  const answer = { ok: true, value: { resources: [{}, { error }, {}] } } as const
+  const outcome = { ok: true, value: { resources: [{}, { error }, {}] } } as const
   const request = { entries: [...entries, twice], validateOnly: true }
-  const [asked, response] = planned(alterClientQuotas, request, answer)
+  const [asked, response] = planned(alterClientQuotas, request, outcome)
   expect(asked).toMatchObject({
     validateOnly: true,
     resources: [
@@ -104,12 +104,12 @@ test('a filter selects by type and name, and a strict filter excludes entities w
 test('a response lists entity components and quotas in Kafka’s order', () => {
   const keys = ['producer_byte_rate', 'consumer_byte_rate', 'request_percentage']
   const entries = keys.map((key) => ({ key, value: '1', source: 'user' }))
-  const answer = { ok: true, value: { resources: [{ resource: owners[2], entries }] } } as const
+  const outcome = { ok: true, value: { resources: [{ resource: owners[2], entries }] } } as const
   const entity = [named('client-id', 'c'), named('user', 'ann')]
   const values = [1, 2, 0].map((index) => ({ key: keys[index] }))
-  expect(planned(describeClientQuotas, { components: [], strict: false }, answer)[1]).toMatchObject(
-    { response: { entries: [{ entity, values }] } },
-  )
+  expect(
+    planned(describeClientQuotas, { components: [], strict: false }, outcome)[1],
+  ).toMatchObject({ response: { entries: [{ entity, values }] } })
 })
 
 test('an invalid filter is rejected with the same error as in Kafka', () => {

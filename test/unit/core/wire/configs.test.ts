@@ -95,8 +95,8 @@ function described(
     },
   ]
   const request = { resources, includeSynonyms: true, includeDocumentation: false }
-  const answer = { ok: true, value: { resources: [{ resource, entries }] } } as const
-  const [, last] = planned(describeConfigs, request, answer)
+  const outcome = { ok: true, value: { resources: [{ resource, entries }] } } as const
+  const [, last] = planned(describeConfigs, request, outcome)
   const { response } = last as {
     readonly response: { readonly results: readonly { readonly configs: readonly Described[] }[] }
   }
@@ -165,8 +165,8 @@ test.each([
     const resources = [
       { resourceType: 2, resourceName: 't', configs: [{ name, configOperation, value }] },
     ]
-    const answer = { ok: true, value: { resources: [{ resource: topic, entries }] } } as const
-    const [, next] = planned(incrementalAlterConfigs, { resources, validateOnly: false }, answer)
+    const outcome = { ok: true, value: { resources: [{ resource: topic, entries }] } } as const
+    const [, next] = planned(incrementalAlterConfigs, { resources, validateOnly: false }, outcome)
     const { request } = next as { readonly request: { readonly resources: readonly unknown[] } }
     expect(request.resources).toEqual(
       after === undefined ? [] : [{ resource: topic, changes: [{ key: name, value: after }] }],

@@ -13,7 +13,7 @@ import { type KafkaApi, type Surroundings } from '../../../../src/core/wire/apis
 export function planned(
   api: KafkaApi,
   request: unknown,
-  answer: Outcome<unknown>,
+  outcome: Outcome<unknown>,
   facts: Partial<Surroundings> = {},
 ): readonly unknown[] {
   const step = api.plan(request as never, {
@@ -22,7 +22,7 @@ export function planned(
     sessions: new FetchSessions(),
     shareSessions: new ShareSessions(),
     wallMs: () => 0,
-    answerBytesMax: 0,
+    responseBytesMax: 0,
     served: [],
     digests: systemPasswords,
     topics: { idOf: () => undefined, nameOf: () => undefined },
@@ -30,5 +30,5 @@ export function planned(
   })
   if (!('operation' in step)) return [step]
   const next: (outcome: never) => unknown = step.next
-  return [step.request, next(answer as never)]
+  return [step.request, next(outcome as never)]
 }

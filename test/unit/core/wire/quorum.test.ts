@@ -9,8 +9,8 @@ test('DescribeQuorum returns the voters, the observers and the voters’ endpoin
   const voters = [{ ...replica, nodeId: 1, endpoint }]
   const observers = [{ ...replica, nodeId: 2 }]
   const value = { leaderId: 1, epoch: 3, highWatermark: 9, voters, observers }
-  const [, answer] = planned(describeQuorum, { topics: [] }, { ok: true, value })
-  expect(answer).toMatchObject({
+  const [, response] = planned(describeQuorum, { topics: [] }, { ok: true, value })
+  expect(response).toMatchObject({
     response: {
       errorCode: 0,
       topics: [

@@ -27,8 +27,8 @@ const every = {
 
 test('DescribeAcls groups ACLs by resource, and translates ANY and MATCH filters', () => {
   const write = { ...acl, operation: 'write' } as const
-  const answer = { ok: true, value: { acls: [acl, write] } } as const
-  const [asked, response] = planned(describeAcls, every, answer)
+  const outcome = { ok: true, value: { acls: [acl, write] } } as const
+  const [asked, response] = planned(describeAcls, every, outcome)
   expect(asked).toEqual({ filter: {} })
   const resource = { resourceType: 2, resourceName: 'or', patternType: 4 }
   expect(response).toMatchObject({
@@ -44,8 +44,8 @@ test('DescribeAcls groups ACLs by resource, and translates ANY and MATCH filters
 test('ACLs on unsupported resource types are rejected, and the others are created and deleted', () => {
   const creation = { ...entry, resourceType: 2, resourceName: 'or', resourcePatternType: 4 }
   const token = { ...creation, resourceType: 6 }
-  const answer = { ok: true, value: { results: [{}] } } as const
-  const [asked, response] = planned(createAcls, { creations: [token, creation] }, answer)
+  const outcome = { ok: true, value: { results: [{}] } } as const
+  const [asked, response] = planned(createAcls, { creations: [token, creation] }, outcome)
   expect(asked).toEqual({ acls: [acl], takesAnyOperation: true })
   expect(response).toMatchObject({ response: { results: [{ errorCode: 42 }, { errorCode: 0 }] } })
   const deleted = { ok: true, value: { results: [{ deleted: [acl] }] } } as const
@@ -64,8 +64,8 @@ test('a salted password is converted to a SCRAM credential and is not forwarded'
     ],
   }
   const error = { code: 'RESOURCE_NOT_FOUND', message: 'no' } as const
-  const answer = { ok: true, value: { users: [{ name: 'bob', error }, { name: 'ann' }] } } as const
-  const [asked, response] = planned(alterUserScramCredentials, request, answer)
+  const outcome = { ok: true, value: { users: [{ name: 'bob', error }, { name: 'ann' }] } } as const
+  const [asked, response] = planned(alterUserScramCredentials, request, outcome)
   expect(asked).toMatchObject({
     changes: [
       { name: 'bob', mechanism: 'SCRAM-SHA-512' },

@@ -100,7 +100,7 @@ function join(): Asks<unknown>['streams-group-heartbeat'] {
 }
 
 /** Returns the response to a member that joins an empty group and is assigned `tasks`. */
-function answerToJoin(): Step<unknown> {
+function joinResponse(): Step<unknown> {
   const heartbeat = join()
   const describing = asked(
     heartbeat.next({
@@ -136,7 +136,7 @@ test('a joining member owns no tasks', () => {
 })
 
 test('the response has the member’s tasks and the group’s status', () => {
-  expect(answerToJoin()).toMatchObject({
+  expect(joinResponse()).toMatchObject({
     response: {
       errorCode: 0,
       memberEpoch: 4,
@@ -152,7 +152,7 @@ test('a member with a query endpoint receives the partitions of each endpoint', 
     { topic: 'users', partitions: [2] },
     { topic: 'words-repartition', partitions: [2] },
   ]
-  expect(answerToJoin()).toMatchObject({
+  expect(joinResponse()).toMatchObject({
     response: {
       endpointInformationEpoch: 4,
       partitionsByUserEndpoint: [{ userEndpoint: { host: 'a', port: 80 }, activePartitions }],

@@ -60,9 +60,9 @@ test('DescribeProducers returns each producer’s last timestamp and open transa
   }
   const idOf = (name: string): TopicId | undefined => (name === 'orders' ? topic : undefined)
   const facts = { wallMs: () => 5000, topics: { idOf, nameOf: () => undefined } }
-  const answer = { ok: true, value: { partitions: [{ producers }] } } as const
+  const outcome = { ok: true, value: { partitions: [{ producers }] } } as const
   const told = { producerId: 7, producerEpoch: 2, lastTimestamp: 4900, coordinatorEpoch: -1 }
-  expect(planned(describeProducers, request, answer, facts)).toMatchObject([
+  expect(planned(describeProducers, request, outcome, facts)).toMatchObject([
     { partitions: [{ topicId: topic, partition: 3 }] },
     {
       response: {

@@ -6,10 +6,10 @@ export const bytesPath = '/test.Bytes/Stream'
 
 /** Starts the server on a free loopback port. */
 export async function serveBytes(
-  answer: (call: ServerDuplexStream<Buffer, Buffer>) => void,
+  handler: (call: ServerDuplexStream<Buffer, Buffer>) => void,
 ): Promise<{ readonly port: number; readonly server: Server }> {
   const server = new Server({ 'grpc.max_receive_message_length': -1 })
-  server.addService({ Stream: byteMethod(bytesPath) }, { Stream: answer })
+  server.addService({ Stream: byteMethod(bytesPath) }, { Stream: handler })
   const port = await new Promise<number>((resolve, reject) => {
     server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) => {
       if (error === null) resolve(bound)

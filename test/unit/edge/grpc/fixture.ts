@@ -56,30 +56,30 @@ export const surroundings: GrpcTransportOptions = {
 export const patienceMs = 20_000
 
 /** Handlers by operation. All other operations are rejected. */
-export type Answers = {
+export type Handlers = {
   readonly [A in ApiName]?: (
     request: Apis[A]['request'],
     context: RequestContext,
   ) => Promise<Outcome<Apis[A]['response']>>
 }
 
-export function handlerOf(answers: Answers): RequestHandler {
+export function handlerOf(handlers: Handlers): RequestHandler {
   return {
     handle: async <A extends ApiName>(
       api: A,
       request: Apis[A]['request'],
       context: RequestContext,
     ): Promise<Outcome<Apis[A]['response']>> => {
-      const answer: Answers[A] = answers[api]
-      if (answer === undefined) return reject('INVALID_REQUEST', `no handler for ${api}`)
-      return answer(request, context)
+      const handler: Handlers[A] = handlers[api]
+      if (handler === undefined) return reject('INVALID_REQUEST', `no handler for ${api}`)
+      return handler(request, context)
     },
   }
 }
 
 /** Opens a listener that serves all operations, or only `apis`. */
 export async function serve(
-  answers: Answers,
+  handlers: Handlers,
   options: {
     readonly port?: number
     readonly apis?: readonly ApiName[]
@@ -111,7 +111,7 @@ export async function serve(
     nodeId: nodeId(1),
     apis: options.apis ?? apiNames,
     protocol: options.tls === undefined ? 'PLAINTEXT' : 'SSL',
-    handler: handlerOf(answers),
+    handler: handlerOf(handlers),
     ...(options.topics && { topics: options.topics }),
     ...(options.logins && { logins: options.logins }),
     ...(options.earlyMs && { earlyMs: options.earlyMs }),
@@ -158,10 +158,10 @@ export function connect(
 
 /** Opens a listener and a channel to it. Disposing the result closes both. */
 export async function pair(
-  answers: Answers,
+  handlers: Handlers,
   options: Partial<ConnectOptions> = {},
 ): Promise<AsyncDisposable & { readonly listener: Listener; readonly channel: Channel }> {
-  const listener = await serve(answers)
+  const listener = await serve(handlers)
   const channel = connect(listener.endpoint.port, options)
   return {
     listener,
@@ -214,7 +214,7 @@ export async function faultCodeOf(promise: Promise<unknown>): Promise<unknown> {
 export function hanging(
   aborted: (api: ApiName) => void,
   started: () => void = () => undefined,
-): Answers {
+): Handlers {
   const hang = (api: ApiName) => async (_: unknown, context: RequestContext) => {
     context.signal?.addEventListener('abort', () => {
       aborted(api)

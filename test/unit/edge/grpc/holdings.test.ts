@@ -221,7 +221,7 @@ async function publish(client: Client, bytes: number): Promise<status> {
   const request = { topic: 'flights', records: [{ valueBytes: Buffer.alloc(bytes) }] }
   return new Promise((resolve) => {
     const path = '/sluice.v1.Log/Publish'
-    const read = (answer: Buffer): Buffer => answer
+    const read = (response: Buffer): Buffer => response
     client.makeUnaryRequest(path, codec.serialize, read, request, (error) => {
       resolve(error?.code ?? status.OK)
     })
@@ -416,7 +416,7 @@ test("a client that reads no responses is paused at its connection's memory limi
     lastStableOffset: offset(1),
     logStartOffset: offset(0),
   }
-  const answer = { ok: true as const, value: { partitions: [partition] } }
+  const response = { ok: true as const, value: { partitions: [partition] } }
   const ofConsumer = {
     waitMsMax: 0,
     bytesMin: 1,
@@ -436,21 +436,21 @@ test("a client that reads no responses is paused at its connection's memory limi
     positions: [],
     forgotten: [],
   }
-  await stalls('fetch', ofConsumer, answer)
-  await stalls('replica-fetch', ofFollower, answer)
+  await stalls('fetch', ofConsumer, response)
+  await stalls('replica-fetch', ofFollower, response)
 })
 
 /** Twenty streams of one connection each send fifty requests and read none of the 1 MiB responses. */
 async function stalls<A extends 'fetch' | 'replica-fetch'>(
   api: A,
   request: Apis[A]['request'],
-  answer: Outcome<Apis[A]['response']>,
+  response: Outcome<Apis[A]['response']>,
 ): Promise<void> {
   let askedCount = 0
   const listener = await serve({
     [api]: async () => {
       askedCount += 1
-      return Promise.resolve(answer)
+      return Promise.resolve(response)
     },
   })
   const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)

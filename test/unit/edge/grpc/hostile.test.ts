@@ -30,12 +30,12 @@ import {
 } from './fixture.ts'
 
 const soon = { timeoutMs: 10_000 }
-const answers = { produce: async () => Promise.resolve(producedAt(1)) }
+const handlers = { produce: async () => Promise.resolve(producedAt(1)) }
 
 test('binding a port that is in use fails with a message that names the port', async () => {
-  const first = await serve(answers)
+  const first = await serve(handlers)
   const { port } = first.endpoint
-  const second = serve(answers, { port })
+  const second = serve(handlers, { port })
   await expect(second).rejects.toBeInstanceOf(TransportFault)
   await expect(second).rejects.toMatchObject({
     code: 'refused',
@@ -45,7 +45,7 @@ test('binding a port that is in use fails with a message that names the port', a
   expect(await channel.request('produce', produceOf(1), soon)).toEqual(producedAt(1))
   await channel.close()
   await first.close({ graceMs: 0 })
-  const third = await serve(answers, { port })
+  const third = await serve(handlers, { port })
   await third.close({ graceMs: 0 })
 })
 
@@ -68,7 +68,7 @@ const garbage: readonly (readonly [string, Buffer])[] = [
 ]
 
 test.each(garbage)('%s closes only its own connection', async (_, bytes) => {
-  const listener = await serve(answers)
+  const listener = await serve(handlers)
   const channel = connect(listener.endpoint.port)
   expect(await channel.request('produce', produceOf(1), soon)).toEqual(producedAt(1))
   const socket = connectSocket(listener.endpoint.port, '127.0.0.1')
@@ -91,7 +91,7 @@ const frames: readonly (readonly [string, readonly Buffer[], string])[] = [
 test.each(frames)(
   '%s ends its stream with a status and leaves the connection open',
   async (_, buffers, grpcStatus) => {
-    const listener = await serve(answers)
+    const listener = await serve(handlers)
     const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
     session.on('error', () => undefined)
     const { trailers } = await call(session, buffers)
@@ -135,7 +135,7 @@ test('a stream without a Hello, or with a duplicate correlation ID, gets an erro
 })
 
 test('a malformed request is rejected under its correlation ID, and the stream continues', async () => {
-  const listener = await serve(answers)
+  const listener = await serve(handlers)
   const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
   // correlation_id 1, request { partitions { topic_id: "x" } }
   const wrong = framed(Buffer.from('0801220512030a0178', 'hex'))
@@ -179,7 +179,7 @@ test('the handshake timeout closes a silent connection but not an active one', a
     clusterId: cluster,
     nodeId: nodeId(1),
     apis: ['produce'],
-    handler: handlerOf(answers),
+    handler: handlerOf(handlers),
   })
   const channel = connect(listener.endpoint.port)
   await channel.request('produce', produceOf(1), soon)

@@ -9,7 +9,7 @@ import { systemPasswords } from '../../../../src/edge/system/system-passwords.ts
 import { newCredential } from '../../../../src/engine/client/security-admin.ts'
 import { NodeLogins } from '../../../../src/engine/node/logins.ts'
 import { type Channel } from '../../../../src/engine/ports/transport.ts'
-import { type Answers, connect, producedAt, produceOf, serve, surroundings } from './fixture.ts'
+import { type Handlers, connect, producedAt, produceOf, serve, surroundings } from './fixture.ts'
 
 const password = 'ann’s own'
 const credential = await newCredential(systemPasswords, 'SCRAM-SHA-512', {
@@ -44,7 +44,7 @@ async function open(
     user: () => (hasUser ? { 'SCRAM-SHA-512': credential } : undefined),
     hasUsers: async () => Promise.resolve(true),
   })
-  const answers: Answers = {
+  const handlers: Handlers = {
     produce: async () => Promise.resolve(producedAt(5)),
     'unregister-broker': async () => Promise.resolve({ ok: true, value: { brokerId: nodeId(1) } }),
   }
@@ -59,7 +59,7 @@ async function open(
       },
     },
   }
-  let listener = await serve(answers, options)
+  let listener = await serve(handlers, options)
   const { port } = listener.endpoint
   const channel = connect(port, {
     clock: { ...clock, nowMs: () => clock.nowMs() + passedMs.client },
@@ -79,7 +79,7 @@ async function open(
     },
     restart: async () => {
       await listener.close({ graceMs: 0 })
-      listener = await serve(answers, { ...options, port })
+      listener = await serve(handlers, { ...options, port })
     },
     pass: (ms, ofClient = ms) => {
       passedMs.server += ms

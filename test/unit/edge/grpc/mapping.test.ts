@@ -64,10 +64,10 @@ test('the hand-written codec agrees with proto-loader: produce request', () => {
 test('the hand-written codec agrees with proto-loader: produce response', () => {
   const codec = messageCodec<object, Record<string, unknown>>('log', 'ProduceResponse')
   compare('produce', 'response', codec, ({ partitions }) => ({
-    partitions: partitions.map((answer) => ({
-      ...answer,
-      error: errorOf(answer.error),
-      ...('logAppendTimeMs' in answer && { _logAppendTimeMs: 'logAppendTimeMs' }),
+    partitions: partitions.map((result) => ({
+      ...result,
+      error: errorOf(result.error),
+      ...('logAppendTimeMs' in result && { _logAppendTimeMs: 'logAppendTimeMs' }),
     })),
   }))
 })

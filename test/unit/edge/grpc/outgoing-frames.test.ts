@@ -37,9 +37,9 @@ test('large frames arrive intact and reuse a few slabs, and small frames use non
     },
   })
   const call = client.makeBidiStreamRequest(bytesPath, asBuffer, asIs)
-  const answers: string[] = []
+  const responses: string[] = []
   const expected: string[] = []
-  call.on('data', (bytes: Buffer) => answers.push(bytes.toString()))
+  call.on('data', (bytes: Buffer) => responses.push(bytes.toString()))
   const ended = once(call, 'end')
   for (let index = 0; index < 40; index++) {
     const length = index % 4 === 3 ? 100 : (1024 - index) * kib
@@ -55,7 +55,7 @@ test('large frames arrive intact and reuse a few slabs, and small frames use non
   }
   call.end()
   await ended
-  expect(answers).toEqual(expected)
+  expect(responses).toEqual(expected)
   expect(memory.size).toBeLessThanOrEqual(4)
   client.close()
   server.forceShutdown()

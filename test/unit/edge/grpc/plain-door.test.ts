@@ -21,7 +21,7 @@ import type * as wire from '../../../../src/edge/grpc/messages.ts'
 import type { Written } from '../../../../src/edge/grpc/messages.ts'
 import { type Logins } from '../../../../src/engine/ports/logins.ts'
 import { type Listener, type ListenOptions } from '../../../../src/engine/ports/transport.ts'
-import { type Answers, cluster, handlerOf, pubSubOptions, surroundings, topic } from './fixture.ts'
+import { type Handlers, cluster, handlerOf, pubSubOptions, surroundings, topic } from './fixture.ts'
 
 test('a subscriber receives the key, value, headers and timestamp of a published record', async () => {
   await using house = await open({ leaders: [1] })
@@ -117,9 +117,9 @@ test('Publish waits for a leader until its deadline', async () => {
   const late = await house
     .publish({ topic: 'flights', records: [{ valueText: 'x' }] }, 200)
     .catch((cause: unknown) => cause)
-  const answer = late instanceof Error && 'code' in late ? late.code : late
-  if (answer !== status.DEADLINE_EXCEEDED) {
-    expect(answer).toMatchObject({ refusal: { code: 'LEADER_NOT_AVAILABLE' } })
+  const result = late instanceof Error && 'code' in late ? late.code : late
+  if (result !== status.DEADLINE_EXCEEDED) {
+    expect(result).toMatchObject({ refusal: { code: 'LEADER_NOT_AVAILABLE' } })
   }
 })
 
@@ -152,7 +152,7 @@ test.each([
   const value = { bytes: new Uint8Array(0), principal: 'User:ann', validMs }
   const logins: Logins = {
     mechanisms: ['OAUTHBEARER'],
-    begin: () => ({ answer: async () => Promise.resolve({ ok: true, value }) }),
+    begin: () => ({ evaluate: async () => Promise.resolve({ ok: true, value }) }),
   }
   const loginMsMax = (mechanism: string): number => (mechanism === 'OAUTHBEARER' ? mechanismMs : 0)
   await using house = await open({ leaders: [1], sasl: { logins, loginMsMax } })
@@ -204,10 +204,10 @@ async function open(options: {
       clusterId: cluster,
       nodeId: node,
       apis: ['produce', 'fetch', 'list-offsets', 'metadata'],
-      handler: handlerOf(answersOf(node)),
+      handler: handlerOf(handlersOf(node)),
       ...options.sasl,
     })
-  const answersOf = (node: NodeId): Answers => ({
+  const handlersOf = (node: NodeId): Handlers => ({
     metadata: async ({ topics }) => {
       const isKnown = topics.includes('flights')
       const partitions = leaders.map((leader, index) => ({
@@ -358,9 +358,9 @@ async function open(options: {
           request,
           new Metadata(),
           { deadline: Date.now() + timeoutMs },
-          (error, answer) => {
-            if (answer === undefined) reject(error ?? new Error('no response'))
-            else resolve(answer)
+          (error, result) => {
+            if (result === undefined) reject(error ?? new Error('no response'))
+            else resolve(result)
           },
         )
       }),

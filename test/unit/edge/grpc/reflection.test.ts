@@ -51,8 +51,8 @@ const versions = ['v1', 'v1alpha'] as const
 
 test.each(versions)('reflection %s lists the services of the listener', async (version) => {
   const listener = await serve({}, { apis: ['produce', 'metadata'] })
-  const answer = await reflect(listener, version, { listServices: '' })
-  expect(answer.listServicesResponse?.service.map(({ name }) => name).sort()).toEqual([
+  const result = await reflect(listener, version, { listServices: '' })
+  expect(result.listServicesResponse?.service.map(({ name }) => name).sort()).toEqual([
     'grpc.health.v1.Health',
     'grpc.reflection.v1.ServerReflection',
     'grpc.reflection.v1alpha.ServerReflection',
@@ -91,8 +91,8 @@ test('reflection describes optional fields and maps as protoc does', async () =>
 
 test('reflection returns NOT_FOUND for an unknown symbol', async () => {
   const listener = await serve({})
-  const answer = await reflect(listener, 'v1', { fileContainingSymbol: 'sluice.v1.Nothing' })
-  expect(answer.errorResponse?.errorCode).toBe(status.NOT_FOUND)
+  const result = await reflect(listener, 'v1', { fileContainingSymbol: 'sluice.v1.Nothing' })
+  expect(result.errorResponse?.errorCode).toBe(status.NOT_FOUND)
   await listener.close({ graceMs: 0 })
 })
 
@@ -174,14 +174,14 @@ async function reflect(listener: Listener, version: string, question: object): P
     (value: object) => request.serialize(value),
     (bytes: Buffer) => response.deserialize(bytes),
   )
-  const answer = new Promise<Reflected>((resolve, reject) => {
+  const result = new Promise<Reflected>((resolve, reject) => {
     call.on('data', resolve)
     call.on('error', reject)
   })
   call.write(question)
   call.end()
   try {
-    return await answer
+    return await result
   } finally {
     client.close()
   }
@@ -203,8 +203,8 @@ async function check(listener: Listener, service: string): Promise<unknown> {
             'grpc.health.v1.HealthCheckResponse',
           ).deserialize(bytes),
         { service },
-        (error, answer) => {
-          resolve(error === null ? answer?.status : error.code)
+        (error, result) => {
+          resolve(error === null ? result?.status : error.code)
         },
       )
     })
@@ -223,8 +223,8 @@ const fileCodec = codecIn<object, File>(
   'google.protobuf.FileDescriptorProto',
 )
 
-function fileOf(answer: Reflected): File {
-  const [bytes] = answer.fileDescriptorResponse?.fileDescriptorProto ?? []
+function fileOf(result: Reflected): File {
+  const [bytes] = result.fileDescriptorResponse?.fileDescriptorProto ?? []
   return fileCodec.deserialize(bytes ?? Buffer.alloc(0))
 }
 

@@ -21,7 +21,7 @@ test('concurrent large responses arrive intact, and their read buffers are freed
     },
   })
   const fills = [1, 2, 3, 4, 5, 6, 7, 8]
-  const answers = fills.map(async (fill) => {
+  const results = fills.map(async (fill) => {
     const partitions = [{ ...place, fetchOffset: offset(fill), bytesMax }]
     const request = { waitMsMax: 0, bytesMin: 1, bytesMax, isolation: 'uncommitted' } as const
     const options = { timeoutMs: 20_000 }
@@ -29,6 +29,6 @@ test('concurrent large responses arrive intact, and their read buffers are freed
     const records = outcome.ok ? outcome.value.partitions[0]?.records[0] : undefined
     return records !== undefined && Buffer.alloc(bytesMax, fill).equals(records)
   })
-  expect(await Promise.all(answers)).toEqual(fills.map(() => true))
+  expect(await Promise.all(results)).toEqual(fills.map(() => true))
   expect(reads.map(({ length }) => length)).toEqual(fills.map(() => 0))
 })

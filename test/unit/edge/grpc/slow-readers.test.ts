@@ -5,7 +5,7 @@ import { offset, partitionIndex } from '../../../../src/base/id.ts'
 import { type Apis } from '../../../../src/core/api/apis.ts'
 import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { helloFrame, requestFrame } from '../../../../src/edge/grpc/codec/frame.ts'
-import { answerStallMsMax } from '../../../../src/edge/grpc/limits.ts'
+import { responseStallMsMax } from '../../../../src/edge/grpc/limits.ts'
 import { mappings } from '../../../../src/edge/grpc/mapping/table.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
 import { clientHello, patienceMs, serve, surroundings, topic } from './fixture.ts'
@@ -37,7 +37,7 @@ function skippingClock(): { readonly clock: Clock; readonly skip: (ms: number) =
       ...clock,
       nowMs: () => clock.nowMs() + skippedMs,
       after: (delayMs, work) => {
-        if (delayMs < answerStallMsMax / 2 || delayMs > 2 * answerStallMsMax)
+        if (delayMs < responseStallMsMax / 2 || delayMs > 2 * responseStallMsMax)
           return clock.after(delayMs, work)
         due.push(work)
         return { cancel: () => (due = due.filter((each) => each !== work)) }
@@ -55,11 +55,11 @@ test.each(cases)(
   'an unread stream of $peer is reset after the stall timeout, and another stream continues',
   async ({ isDone }) => {
     const { clock, skip } = skippingClock()
-    const answer: Outcome<Apis['fetch']['response']> = {
+    const response: Outcome<Apis['fetch']['response']> = {
       ok: true,
       value: { partitions: [partition] },
     }
-    const listener = await serve({ fetch: async () => Promise.resolve(answer) }, { clock })
+    const listener = await serve({ fetch: async () => Promise.resolve(response) }, { clock })
     const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
     const open = (): { readonly ask: (id: number) => void; readonly stream: typeof stream } => {
       const { service, method } = mappings.fetch
@@ -87,10 +87,10 @@ test.each(cases)(
     await vi.waitFor(() => {
       expect(read).toBeGreaterThan(mib)
     }, patienceMs)
-    skip(answerStallMsMax / 2)
+    skip(responseStallMsMax / 2)
     await new Promise((resolve) => session.ping(resolve))
     expect(deaf.stream.closed).toBe(false)
-    skip(answerStallMsMax * 3)
+    skip(responseStallMsMax * 3)
     deaf.stream.resume() // Node reports the reset only after the buffered data is read.
     await vi.waitFor(() => {
       expect(deaf.stream.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)

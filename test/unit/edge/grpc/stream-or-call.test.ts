@@ -37,11 +37,11 @@ test('a node without the streaming method receives each request once, as a unary
     server.forceShutdown()
   })
   let callCount = 0
-  const answer = (_: unknown, callback: sendUnaryData<WireMessage>): void => {
+  const handler = (_: unknown, callback: sendUnaryData<WireMessage>): void => {
     callCount += 1
     callback(null, outcomeMessage(mapping, ended))
   }
-  server.register(unaryPath, answer, asBuffer, mapping.readRequest, 'unary')
+  server.register(unaryPath, handler, asBuffer, mapping.readRequest, 'unary')
   const bound = deferred<number>()
   server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, port) => {
     bound.resolve(port)
@@ -59,12 +59,12 @@ test('a client that only knows the unary method is still served', async () => {
     `127.0.0.1:${both.listener.endpoint.port}`,
     credentials.createInsecure(),
   )
-  const answered = deferred<unknown>()
+  const result = deferred<unknown>()
   const read = (bytes: Buffer): unknown => readOutcome(mapping, bytes)
   const message = mapping.requestMessage(request)
   client.makeUnaryRequest(unaryPath, asBuffer, read, message, (error, outcome) => {
-    answered.resolve(error ?? outcome)
+    result.resolve(error ?? outcome)
   })
-  expect(await answered.promise).toEqual(ended)
+  expect(await result.promise).toEqual(ended)
   client.close()
 })

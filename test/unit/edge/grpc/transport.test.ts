@@ -81,16 +81,16 @@ test('requests reach the handler in order, and responses may arrive in any order
       return producedAt(index)
     },
   })
-  const answered: number[] = []
+  const completed: number[] = []
   const requests = holds.map(async (_, index) => {
     await both.channel.request('produce', produceOf(100, index), soon)
-    answered.push(index)
+    completed.push(index)
     holds[index - 1]?.resolve(undefined)
   })
   holds[19]?.resolve(undefined)
   await Promise.all(requests)
   expect(order).toEqual(Array.from({ length: 20 }, (_, index) => index))
-  expect(answered).toEqual([...order].reverse())
+  expect(completed).toEqual([...order].reverse())
 })
 
 test("the request context has the caller's identity, the listener and the deadline", async () => {
@@ -291,10 +291,10 @@ test('concurrent 1 MiB frames with many partitions arrive intact in both directi
   })
   const entry = produceOf(16 * 1024, 3).partitions
   const many = { acks: 'all' as const, partitions: Array.from({ length: 64 }, () => entry).flat() }
-  const answers = await Promise.all(
+  const handlers = await Promise.all(
     Array.from({ length: 8 }, async () => both.channel.request('produce', many, soon)),
   )
-  for (const answer of answers) expect(answer).toEqual(producedAt(64))
+  for (const response of handlers) expect(response).toEqual(producedAt(64))
   const request = {
     waitMsMax: 1,
     bytesMin: 1,
@@ -308,16 +308,16 @@ test('concurrent 1 MiB frames with many partitions arrive intact in both directi
 
 test('an oversized request gets MESSAGE_TOO_LARGE, and later requests succeed', async () => {
   await using both = await pair({ produce: async () => Promise.resolve(producedAt(1)) })
-  const answer = await both.channel.request('produce', produceOf(3 * 1024 * 1024), soon)
-  expect(answer).toMatchObject({ ok: false, code: 'MESSAGE_TOO_LARGE' })
+  const response = await both.channel.request('produce', produceOf(3 * 1024 * 1024), soon)
+  expect(response).toMatchObject({ ok: false, code: 'MESSAGE_TOO_LARGE' })
   expect(await both.channel.request('produce', produceOf(10), soon)).toEqual(producedAt(1))
 })
 
 test('a controller accepts the registration of a broker with 40,000 unclean logs', async () => {
   const id = 'A'.repeat(22)
   const registered = { ok: true, value: { brokerEpoch: brokerEpoch(7) } } as const
-  const answers = { 'register-broker': async () => Promise.resolve(registered) }
-  const listener = await serve(answers, { apis: ['register-broker'] })
+  const handlers = { 'register-broker': async () => Promise.resolve(registered) }
+  const listener = await serve(handlers, { apis: ['register-broker'] })
   const channel = connect(listener.endpoint.port)
   const log = {
     topicId: topicId(id),
@@ -337,10 +337,10 @@ test('a controller accepts the registration of a broker with 40,000 unclean logs
     ],
     hasUnopenedDirectory: false,
   }
-  const answer = await channel.request('register-broker', request, { timeoutMs: 60_000 })
+  const response = await channel.request('register-broker', request, { timeoutMs: 60_000 })
   await channel.close()
   await listener.close({ graceMs: 0 })
-  expect(answer).toEqual(registered)
+  expect(response).toEqual(registered)
 })
 
 test('requests to a peer that does not read fail with overloaded instead of queueing without limit', async () => {
@@ -363,15 +363,15 @@ async function travels<A extends ApiName>(api: A): Promise<void> {
   const [response] = fc.sample(arbitraries[api].response, { numRuns: 1, seed: 43 })
   if (request === undefined || response === undefined) throw new Error('no sample')
   const seen: unknown[] = []
-  const answers = {
+  const handlers = {
     [api]: async (received: Apis[A]['request']) => {
       seen.push(received)
       return Promise.resolve({ ok: true, value: response })
     },
   }
-  await using both = await pair(answers)
-  const answer = await both.channel.request(api, request, soon)
-  expect(plain(answer)).toEqual(plain({ ok: true, value: response }))
+  await using both = await pair(handlers)
+  const result = await both.channel.request(api, request, soon)
+  expect(plain(result)).toEqual(plain({ ok: true, value: response }))
   expect(plain(seen)).toEqual(plain([request]))
 }
 

@@ -33,7 +33,7 @@ const { port, close } = await openHealthServer({
   port: 0,
   whyNotReady: () => undefined,
   metrics: async () => Promise.resolve([]),
-  handler: async (asked, response) => server.answer(asked, response),
+  handler: async (asked, response) => server.handle(asked, response),
 })
 
 afterAll(close)
@@ -65,7 +65,7 @@ test.each([
   ['/debug/profile', { 'sec-fetch-site': 'cross-site' }, 403],
   ['/debug/profile', { via: '1.1 proxy', authorization: 'Key printed' }, 403],
 ])('%s with %j gets %d', async (path, headers, status) => {
-  const answered = await new Promise((resolve, reject) => {
+  const actualStatus = await new Promise((resolve, reject) => {
     const asked = request({ port, host: '127.0.0.1', path, headers })
     asked.on('error', reject).on('response', (response) => {
       response.resume()
@@ -73,5 +73,5 @@ test.each([
     })
     asked.end()
   })
-  expect(answered).toBe(status)
+  expect(actualStatus).toBe(status)
 })

@@ -27,7 +27,7 @@ interface Asked {
   readonly ca?: string
 }
 
-interface Answered {
+interface TestResponse {
   readonly status: number
   readonly headers: IncomingHttpHeaders
   readonly text: string
@@ -40,7 +40,7 @@ interface Served extends AsyncDisposable {
   readonly slowChecks: readonly (() => void)[]
   readonly logins: WebLogins
   readonly open: (path: string, asked?: Asked) => Promise<IncomingMessage>
-  readonly ask: (path: string, asked?: Asked) => Promise<Answered>
+  readonly ask: (path: string, asked?: Asked) => Promise<TestResponse>
 }
 
 const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
@@ -57,17 +57,17 @@ function family(audience: RouteFamily<unknown>['audience']): RouteFamily<unknown
         method: 'POST',
         path: `/${audience}/{name}`,
         bodyBytesMax: 100,
-        answer: async ({ params, json }) => Promise.resolve({ json: [params['name'], json()] }),
+        handle: async ({ params, json }) => Promise.resolve({ json: [params['name'], json()] }),
       },
       {
         method: 'GET',
         path: `/${audience}`,
-        answer: async ({ caller }) => Promise.resolve({ json: caller.principal }),
+        handle: async ({ caller }) => Promise.resolve({ json: caller.principal }),
       },
       {
         method: 'GET',
         path: `/${audience}/long/events`,
-        answer: async ({ signal }) =>
+        handle: async ({ signal }) =>
           Promise.resolve({
             events: async (send) => {
               await send({ event: 'first', json: 'a\nb', id: '7' })
@@ -96,7 +96,7 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
     mechanisms: [],
     begin: () => undefined,
     beginByPassword: () => ({
-      answer: async (bytes) => {
+      evaluate: async (bytes) => {
         const { username = '', password } = readPlain(bytes) ?? {}
         if (username === 'slow') await new Promise<void>((resolve) => slowChecks.push(resolve))
         return Promise.resolve(
@@ -131,7 +131,7 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
     port: 0,
     whyNotReady: () => undefined,
     metrics: async () => Promise.resolve([]),
-    handler: async (asked, response) => server.answer(asked, response),
+    handler: async (asked, response) => server.handle(asked, response),
     tls: () => tls,
   })
   const open: Served['open'] = async (path, { body, ...options } = {}) =>
@@ -152,8 +152,8 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
 test('a route receives its decoded path parameters and body, and errors use the format of its family', async () => {
   await using server = await serve()
   const post = async (path: string, body: string, headers = {}): Promise<string> => {
-    const answer = await server.ask(path, { method: 'POST', body, headers })
-    return `${answer.status} ${answer.headers['content-type']} ${answer.text}`
+    const response = await server.ask(path, { method: 'POST', body, headers })
+    return `${response.status} ${response.headers['content-type']} ${response.text}`
   }
   expect(await post('/near/a%2Fb%20c', '\uFEFF{"n":1}')).toBe(
     '200 application/near+json ["a/b c",{"n":1}]',

@@ -1,21 +1,21 @@
 /** The assembly of a source broker's responses from arbitrary chunks. */
 import { expect, test } from 'vitest'
 import { MalformedBytesError } from '../../../../src/base/bytes.ts'
-import { ArrivingAnswer } from '../../../../src/edge/kafka/arriving-answer.ts'
+import { ResponseAssembler } from '../../../../src/edge/kafka/arriving-answer.ts'
 
 test('responses are assembled intact for any chunk size', () => {
   const bytes = Uint8Array.of(0, 0, 0, 4, 1, 2, 3, 4, 0, 0, 0, 1, 5, 0, 0, 0, 2, 6)
   for (let size = 1; size <= bytes.length; size++) {
-    const answers: Uint8Array[] = []
-    const arriving = new ArrivingAnswer((answer) => answers.push(answer))
+    const responses: Uint8Array[] = []
+    const arriving = new ResponseAssembler((response) => responses.push(response))
     for (let at = 0; at < bytes.length; at += size) arriving.push(bytes.subarray(at, at + size))
-    expect(answers.map((answer) => [...answer])).toEqual([[1, 2, 3, 4], [5]])
+    expect(responses.map((response) => [...response])).toEqual([[1, 2, 3, 4], [5]])
     expect(arriving.room()).toHaveLength(1)
   }
 })
 
 test.each(['HTTP', '\0\0\0\0', '\xff\0\0\0'])('%j is rejected as a response length', (text) => {
-  const arriving = new ArrivingAnswer(() => undefined)
+  const arriving = new ResponseAssembler(() => undefined)
   expect(() => {
     arriving.push(Buffer.from(text, 'latin1'))
   }).toThrow(MalformedBytesError)

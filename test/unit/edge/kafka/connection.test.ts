@@ -9,7 +9,7 @@ import { Frames } from '../../../../src/edge/kafka/frames.ts'
 import { RejectionLog } from '../../../../src/edge/listener/refusals.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import {
-  type Answers,
+  type Handlers,
   connect,
   deferred,
   producedAt,
@@ -29,8 +29,8 @@ function requestOf(acks: number, name = 'orders', bytes = 100) {
   return { acks, timeoutMs: 1000, topicData: [{ name, topicId: 'A'.repeat(22), partitionData }] }
 }
 
-async function open(answers: Answers) {
-  const listener = await serve(answers, { topics })
+async function open(handlers: Handlers) {
+  const listener = await serve(handlers, { topics })
   const peer = await KafkaPeer.connect(listener.endpoint.port)
   return { listener, peer }
 }
@@ -50,8 +50,11 @@ test('responses are sent in request order, whichever is ready first', async () =
   peer.send(produceApi, 9, 7, requestOf(-1))
   peer.send(produceApi, 9, 8, requestOf(-1))
   expect((await peer.next()).number).toBe(7)
-  const answer = await peer.read(produceApi, 9)
-  expect(answer.responses[0]?.partitionResponses[0]).toMatchObject({ errorCode: 0, baseOffset: 2 })
+  const response = await peer.read(produceApi, 9)
+  expect(response.responses[0]?.partitionResponses[0]).toMatchObject({
+    errorCode: 0,
+    baseOffset: 2,
+  })
   await peer[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })
 })
@@ -121,13 +124,13 @@ test('a throttled client gets a throttle time and is unmuted afterwards, even if
   let count = 0
   const host = systemClock()
   const early = { ...host, after: (ms: number, work: () => void) => host.after(ms / 2, work) }
-  const answers: Answers = {
+  const handlers: Handlers = {
     produce: async () => {
       count += 1
       return Promise.resolve(count === 1 ? reject('THROTTLED', 'full') : producedAt(1))
     },
   }
-  const listener = await serve(answers, { topics, clock: early })
+  const listener = await serve(handlers, { topics, clock: early })
   const peer = await KafkaPeer.connect(listener.endpoint.port)
   peer.send(produceApi, 9, 1, requestOf(-1))
   expect((await peer.read(produceApi, 9)).throttleTimeMs).toBeGreaterThan(0)
@@ -178,13 +181,13 @@ test('repeated rejections of one address are logged once, and later with their c
 
 test('large requests that arrive in chunks wait for memory, and all get a response', async () => {
   const sizes: number[] = []
-  const answers: Answers = {
+  const handlers: Handlers = {
     produce: async ({ partitions }) => {
       for (const { records } of partitions) sizes.push(records.length)
       return Promise.resolve(producedAt(0))
     },
   }
-  const listener = await serve(answers, { topics, heldBytesMax: 2 * 1024 * 1024 })
+  const listener = await serve(handlers, { topics, heldBytesMax: 2 * 1024 * 1024 })
   const peers = await Promise.all(
     Array.from({ length: 8 }, async () => KafkaPeer.connect(listener.endpoint.port)),
   )
@@ -208,13 +211,13 @@ test('a request may be 100 MiB, as in Kafka, and a larger one closes the connect
 
 test('a fetch may return several MiB, but only 1 MiB while the node has many connections', async () => {
   const asked: number[] = []
-  const answers: Answers = {
+  const handlers: Handlers = {
     fetch: async ({ bytesMax }) => {
       asked.push(bytesMax / 1024 ** 2)
       return Promise.resolve(reject('INVALID_REQUEST', 'a test'))
     },
   }
-  const listener = await serve(answers, { topics, heldBytesMax: 48 * 1024 ** 2 })
+  const listener = await serve(handlers, { topics, heldBytesMax: 48 * 1024 ** 2 })
   const peers: KafkaPeer[] = []
   const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1024 ** 2 }]
   const ask = async (maxBytes: number): Promise<void> => {

@@ -24,7 +24,7 @@ const logins: Logins = {
   begin: (mechanism) =>
     mechanism === 'TWO'
       ? {
-          answer: async (bytes) => {
+          evaluate: async (bytes) => {
             const said = textOf(bytes)
             if (said === 'hello')
               return Promise.resolve({ ok: true, value: { bytes: utf8('secret?') } })
@@ -107,8 +107,8 @@ async function loggedIn(): Promise<{
     const { errorCode } = await peer.read(saslHandshakeApi, 1)
     if (errorCode !== 0) return errorCode
     peer.send(saslAuthenticateApi, 1, 2, { authBytes: utf8(name) })
-    const answer = await peer.read(saslAuthenticateApi, 1)
-    return answer.errorCode === 0 ? answer.sessionLifetimeMs : answer.errorCode
+    const response = await peer.read(saslAuthenticateApi, 1)
+    return response.errorCode === 0 ? response.sessionLifetimeMs : response.errorCode
   }
   expect(await logIn()).toBe(1000)
   return {

@@ -21,7 +21,7 @@ import { KafkaPeer } from '../kafka/kafka-peer.ts'
 const logins: Logins = {
   mechanisms: ['ANY'],
   begin: () => ({
-    answer: async () =>
+    evaluate: async () =>
       Promise.resolve({ ok: true, value: { bytes: utf8('welcome'), principal: 'User:ann' } }),
   }),
 }

@@ -104,8 +104,8 @@ async function fill(stage: BrokerStage, topicId: TopicId, leader: number): Promi
   for (let count = 0; count < 40; count++) {
     const keys = Array.from({ length: 4 }, (_, index) => `${(count * 4 + index) % 9}`)
     const records = keys.map((key) => [key, `${count} `.repeat(1200)] as const)
-    const answer = await stage.produce(leader, topicId, { bytes: keyedBatch(0, records) })
-    expect(answer).toMatchObject({ topicId })
+    const response = await stage.produce(leader, topicId, { bytes: keyedBatch(0, records) })
+    expect(response).toMatchObject({ topicId })
   }
 }
 

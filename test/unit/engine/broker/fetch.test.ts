@@ -116,8 +116,8 @@ test('ListOffsets returns the earliest offset, the latest offset and offsets by 
       const fenced =
         leaderEpoch === undefined ? asked : { ...asked, leaderEpoch: epoch(leaderEpoch) }
       const outcome = await stage.ask(1, 'list-offsets', { partitions: [fenced] })
-      const [answer] = outcome.ok ? outcome.value.partitions : []
-      return answer?.error?.code ?? answer?.offset
+      const [result] = outcome.ok ? outcome.value.partitions : []
+      return result?.error?.code ?? result?.offset
     }
     expect(await list({ type: 'earliest' })).toBe(0)
     expect(await list({ type: 'latest' })).toBe(3)
@@ -159,8 +159,8 @@ test('a timestamp lookup searches inside compressed batches and respects the log
     const list = async (question: OffsetQuestion): Promise<unknown> => {
       const asked = { topicId: id, partition: partitionIndex(0), question }
       const outcome = await stage.ask(1, 'list-offsets', { partitions: [asked] })
-      const [answer] = outcome.ok ? outcome.value.partitions : []
-      return [answer?.offset, answer?.timestampMs]
+      const [result] = outcome.ok ? outcome.value.partitions : []
+      return [result?.offset, result?.timestampMs]
     }
     expect(await list({ type: 'at-time', timestampMs: 11 })).toEqual([1, 30])
     expect(await list({ type: 'max-timestamp' })).toEqual([1, 30])

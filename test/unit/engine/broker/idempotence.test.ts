@@ -65,12 +65,12 @@ test('a retry with LogAppendTime returns the original append time', async () => 
 test('a retry that arrives before the original is durable is not appended again', async () => {
   await onBrokers(3, async (stage) => {
     const id = await stage.topic('t', [1, 2, 3])
-    const answers = await Promise.all([
+    const responses = await Promise.all([
       stage.produce(1, id, { bytes: numbered(0, 2) }),
       stage.produce(1, id, { bytes: numbered(0, 2) }),
     ])
-    expect(answers).toMatchObject([{ baseOffset: 0 }, { baseOffset: 0 }])
-    expect(answers.map(({ error }) => error)).toEqual([undefined, undefined])
+    expect(responses).toMatchObject([{ baseOffset: 0 }, { baseOffset: 0 }])
+    expect(responses.map(({ error }) => error)).toEqual([undefined, undefined])
     expect(stage.replica(1, 't')?.log.endOffset()).toBe(2)
   })
 })

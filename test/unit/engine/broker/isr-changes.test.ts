@@ -30,10 +30,10 @@ test.each([
 // Simulator seed 179826479372010, scenario `queues`.
 test('a late response to one resignation does not complete the partition’s next resignation', async () => {
   const askedEpochs: number[] = []
-  const answering = new Notifier()
+  const responseGate = new Notifier()
   const request = async (_api: string, { partitions }: AlterPartitionRequest): Promise<unknown> => {
     askedEpochs.push(...partitions.map(({ leaderEpoch }) => leaderEpoch))
-    await answering.wait()
+    await responseGate.wait()
     return { ok: true, value: { partitions } }
   }
   const changes = new IsrChanges({
@@ -51,10 +51,10 @@ test('a late response to one resignation does not complete the partition’s nex
     changes.resign(hosted as never, leader as never, false)
     await nextTurn()
   }
-  answering.notify()
+  responseGate.notify()
   await nextTurn()
   expect(askedEpochs).toEqual([1, 2])
   stop.abort()
-  answering.notify()
+  responseGate.notify()
   await running
 })

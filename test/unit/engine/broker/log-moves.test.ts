@@ -12,8 +12,8 @@ type Topic = Parameters<BrokerStage['produce']>[1]
 async function fill(stage: BrokerStage, topic: Topic, batchCount: number): Promise<number> {
   let end = 0
   for (let count = 0; count < batchCount; count++) {
-    const answer = await stage.produce(1, topic, { values: [`v${count}`.repeat(3000)] })
-    if ('baseOffset' in answer && answer.error === undefined) end = answer.baseOffset + 1
+    const response = await stage.produce(1, topic, { values: [`v${count}`.repeat(3000)] })
+    if ('baseOffset' in response && response.error === undefined) end = response.baseOffset + 1
   }
   return end
 }

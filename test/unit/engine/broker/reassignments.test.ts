@@ -71,8 +71,8 @@ test('reassigning the leader away during produces keeps all records and deletes 
     const id = await stage.topic('t', [1, 2, 3])
     const sent: number[] = []
     const send = async (): Promise<void> => {
-      const answer = await stage.produce(await stage.leaderOf('t'), id, { values: ['v'] })
-      if ('baseOffset' in answer && answer.error === undefined) sent.push(answer.baseOffset)
+      const response = await stage.produce(await stage.leaderOf('t'), id, { values: ['v'] })
+      if ('baseOffset' in response && response.error === undefined) sent.push(response.baseOffset)
     }
     for (let count = 0; count < 20; count++) await send()
     const moving = move(stage, [4, 2, 3])

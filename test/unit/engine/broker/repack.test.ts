@@ -55,8 +55,8 @@ test('a batch is recompressed to the topic’s codec, keeping its records and of
     })
     const gzip = await packedWith('gzip', plain)
     const lz4 = await packedWith('lz4', plain)
-    const answers = await send(stage, id, [plain, concatBytes([gzip, lz4, plain]), lz4])
-    expect(answers.map(({ baseOffset }) => baseOffset)).toEqual([0, 3, 12])
+    const results = await send(stage, id, [plain, concatBytes([gzip, lz4, plain]), lz4])
+    expect(results.map(({ baseOffset }) => baseOffset)).toEqual([0, 3, 12])
     const fetched = await stage.fetch(1, id)
     expect(codecsOf(fetched)).toEqual(['lz4', 'lz4', 'lz4', 'lz4', 'lz4'])
     expect(offsetsOf(fetched)).toEqual([0, 3, 6, 9, 12])
@@ -101,7 +101,7 @@ test('a partition keeps its order when only some batches need recompression', as
     const sent = Array.from({ length: 20 }, async (_, index) =>
       send(stage, id, [index % 3 === 0 ? plain : snappy]),
     )
-    const places = (await Promise.all(sent)).map(([answer]) => answer?.baseOffset)
+    const places = (await Promise.all(sent)).map(([response]) => response?.baseOffset)
     expect(places).toEqual([...places].sort((left, right) => (left ?? 0) - (right ?? 0)))
     expect(codecsOf(await stage.fetch(1, id))).toEqual(sent.map(() => 'snappy'))
   })
@@ -125,7 +125,7 @@ test('a batch that fails recompression does not affect the other entries of its 
       leaderEpoch: epoch(0),
     })
     expect(grows.length).toBeLessThan(2000)
-    const answers = await send(stage, id, [
+    const results = await send(stage, id, [
       sound,
       concatBytes([sound, bomb]),
       nonsense,
@@ -133,7 +133,7 @@ test('a batch that fails recompression does not affect the other entries of its 
       grows,
       sound,
     ])
-    expect(answers.map(({ error }) => error?.code)).toEqual([
+    expect(results.map(({ error }) => error?.code)).toEqual([
       undefined,
       'MESSAGE_TOO_LARGE',
       'CORRUPT_MESSAGE',
@@ -141,10 +141,10 @@ test('a batch that fails recompression does not affect the other entries of its 
       'MESSAGE_TOO_LARGE',
       undefined,
     ])
-    expect(answers[1]?.error?.message).toMatch(
+    expect(results[1]?.error?.message).toMatch(
       /^t-0: batch 2 \(at byte \d+\) decompresses to more than the limit of 16000 bytes: send smaller/,
     )
-    for (const { error } of answers)
+    for (const { error } of results)
       if (error) expect(error.message).toMatch(/^t-0: batch \d \(at byte \d+\) .+[:;] .+/)
   })
 })
@@ -157,8 +157,8 @@ test('a retry that arrives while the original is being recompressed is not appen
     const length = batch.length
     const facts = { batchBytes: length, lastOffsetDelta: 0, recordCount: 1, producer }
     header.writeBatchHeader(batch, 0, { ...facts, baseTimestampMs: 1, maxTimestampMs: 1 })
-    const answers = await send(stage, id, [batch, batch.slice(), batch.slice()])
-    expect(answers.map(({ baseOffset, error }) => error?.code ?? baseOffset)).toEqual([0, 0, 0])
+    const results = await send(stage, id, [batch, batch.slice(), batch.slice()])
+    expect(results.map(({ baseOffset, error }) => error?.code ?? baseOffset)).toEqual([0, 0, 0])
     expect(stage.replica(1, 't')?.log.endOffset()).toBe(1)
   })
 })

@@ -158,12 +158,12 @@ test('a flush=interval topic does not wait for the fsyncs of another topic', asy
     const written = await stage.topic('written', [1, 2, 3], { flush: 'interval' })
     for (const id of [synced, written]) await stage.produce(1, id)
     stage.cluster.slowDisks(500) // A write takes about 10 ms, and an fsync 100 ms.
-    const answered: string[] = []
-    const syncing = stage.produce(1, synced).then(() => answered.push('synced'))
+    const completed: string[] = []
+    const syncing = stage.produce(1, synced).then(() => completed.push('synced'))
     await stage.sleep(5)
-    const writing = stage.produce(1, written).then(() => answered.push('written'))
+    const writing = stage.produce(1, written).then(() => completed.push('written'))
     await Promise.all([syncing, writing])
-    expect(answered).toEqual(['written', 'synced'])
+    expect(completed).toEqual(['written', 'synced'])
     await alter(stage, 1, 'written', { key: 'flush', value: 'ack' })
     expect(await stage.produce(1, written)).toMatchObject({ baseOffset: 2 })
   })

@@ -42,7 +42,7 @@ export async function onBrokers(
   const served: ServedRequest[] = []
   const cluster = new SimCluster(scheduler, shapeOf(brokerCount, settings), {
     violate: (violation) => violations.push(violation),
-    onAnswer: (answer) => served.push(answer),
+    onResponse: (response) => served.push(response),
     portsOf,
   })
   await scheduler.run(
@@ -140,10 +140,10 @@ export class BrokerStage {
     const asked = running.map(async ({ planned }) =>
       this.ask(planned.id, 'metadata', { topics: [name] }),
     )
-    const answers = (await Promise.all(asked)).flatMap((outcome) =>
+    const responses = (await Promise.all(asked)).flatMap((outcome) =>
       outcome.ok ? [outcome.value] : [],
     )
-    const newest = answers.sort((left, right) => right.metadataOffset - left.metadataOffset)[0]
+    const newest = responses.sort((left, right) => right.metadataOffset - left.metadataOffset)[0]
     return present(newest?.topics[0]?.partitions[0], `partition 0 of ${name}`)
   }
 

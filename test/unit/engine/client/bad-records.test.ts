@@ -118,8 +118,8 @@ function rejecting(value: string, code: ErrorCode): Between {
     const { topicId, partition } = entry
     const error = { code, message: 'a batch is not as it should be' }
     const place = { baseOffset: offset(0), logStartOffset: offset(0) }
-    const answer: ProduceResponse = { partitions: [{ topicId, partition, error, ...place }] }
-    return { ok: true, value: answer }
+    const response: ProduceResponse = { partitions: [{ topicId, partition, error, ...place }] }
+    return { ok: true, value: response }
   }
 }
 

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
 import { type Apis } from '../../../../src/core/api/apis.ts'
-import { type AnsweredBy } from '../../../../src/core/api/operations.ts'
+import { type HandledBy } from '../../../../src/core/api/operations.ts'
 import { type ClusterClient } from '../../../../src/engine/client/client.ts'
 import { CoordinatorCalls } from '../../../../src/engine/client/coordinator-calls.ts'
 import { storeSettings, tiered } from '../tiered/tiered-stage.ts'
@@ -289,7 +289,7 @@ const waits: readonly Wait[] = [
 ]
 
 /** Sends a request to the coordinator of the group `g`, and throws if it is rejected. */
-async function askGroup<A extends AnsweredBy<'group-coordinator'>>(
+async function askGroup<A extends HandledBy<'group-coordinator'>>(
   client: ClusterClient,
   api: A,
   request: Apis[A]['request'],

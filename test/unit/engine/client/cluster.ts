@@ -64,7 +64,7 @@ export async function onCluster(
     shapeOf(nodeCount, { isSplit, settings, directories, wallSkewMsMax }),
     {
       violate: (violation) => violations.push(violation),
-      onAnswer: () => undefined,
+      onResponse: () => undefined,
     },
   )
   if (watch !== undefined)

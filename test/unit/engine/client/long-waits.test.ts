@@ -20,7 +20,7 @@ function listener(): { readonly logger: Logger; readonly said: string[] } {
 }
 
 /** Returns an interceptor that rewrites metadata responses. */
-function withMetadata(change: (answer: MetadataResponse) => MetadataResponse): Between {
+function withMetadata(change: (response: MetadataResponse) => MetadataResponse): Between {
   return async (api, ask) => {
     const outcome = await ask()
     if (api !== 'metadata' || !outcome.ok) return outcome
@@ -38,9 +38,9 @@ test('an unreachable advertised address causes one warning, and is the cause of 
   await using cluster = await startCluster(1)
   await cluster.client().admin.createTopic('t', { partitions: 10 })
   const { logger, said } = listener()
-  const elsewhere = withMetadata((answer) => ({
-    ...answer,
-    brokers: answer.brokers.map((broker) => ({
+  const elsewhere = withMetadata((response) => ({
+    ...response,
+    brokers: response.brokers.map((broker) => ({
       ...broker,
       endpoints: broker.endpoints.map((endpoint) => ({ ...endpoint, port: 9 })),
     })),
@@ -78,8 +78,8 @@ test('an unreachable cluster causes one warning with its addresses, and is the c
 test('when a cluster is recreated at the same addresses, every call fails with INCONSISTENT_CLUSTER_ID', async () => {
   await using cluster = await startCluster(1)
   let isAnew = false
-  const other = withMetadata((answer) => ({
-    ...answer,
+  const other = withMetadata((response) => ({
+    ...response,
     clusterId: clusterId('AAAAAAAAAAAAAAAAAAAAAA'),
   }))
   await using client = clientBehind(cluster, async (api, ask, request) => {

@@ -52,8 +52,8 @@ test('a heartbeat that was overtaken by a newer one releases no partition', asyn
     if (api !== 'consumer-group-heartbeat') return ask()
     heartbeats.push(ask)
     const outcome = await ask()
-    const answer = outcome.ok ? (outcome.value as ConsumerGroupHeartbeatResponse) : undefined
-    if (!line.isDeaf || answer?.assignment?.[0]?.partitions.length !== 2) return outcome
+    const response = outcome.ok ? (outcome.value as ConsumerGroupHeartbeatResponse) : undefined
+    if (!line.isDeaf || response?.assignment?.[0]?.partitions.length !== 2) return outcome
     line.hasNews = true
     await line.isBack.wait({})
     return outcome

@@ -39,9 +39,9 @@ test('waiting for the coordinator keeps the process alive, but only until the wa
     { groupId: 'g', instanceId: undefined },
   )
   const end = new AbortController()
-  const answered = member.confirm(end.signal)
+  const confirmed = member.confirm(end.signal)
   expect(timerCount).toBe(1)
   end.abort()
-  await answered.catch(() => undefined)
+  await confirmed.catch(() => undefined)
   expect(timerCount).toBe(0)
 })

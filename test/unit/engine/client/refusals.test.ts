@@ -158,9 +158,9 @@ const byPartition: readonly ApiName[] = [
 ]
 
 /** Returns the broker's response with an error in each entry. */
-function rejectEach(answer: Outcome<unknown>, code: ErrorCode): Outcome<unknown> {
-  if (!answer.ok) return answer
-  const { partitions, ...others } = answer.value as { readonly partitions?: readonly object[] }
+function rejectEach(response: Outcome<unknown>, code: ErrorCode): Outcome<unknown> {
+  if (!response.ok) return response
+  const { partitions, ...others } = response.value as { readonly partitions?: readonly object[] }
   const error = { code, message: words }
   if (partitions === undefined) return { ok: true, value: { coordinators: [{ key: '', error }] } }
   return {

@@ -114,11 +114,11 @@ const lookUps: readonly ApiName[] = ['metadata', 'fetch-offsets', 'list-offsets'
 function clientThatStops(cluster: TestCluster, api: string, stop: () => void): Client {
   let isStopped = false
   return clientBehind(cluster, async (asked, ask) => {
-    const answer = await ask()
-    if (asked !== api || isStopped) return answer
+    const response = await ask()
+    if (asked !== api || isStopped) return response
     isStopped = true
     stop()
-    return answer
+    return response
   })
 }
 

@@ -22,8 +22,8 @@ function onTheWayBack(
   change: (api: ApiName) => Rejection | undefined,
 ): Transport {
   return wrapRequests(transport, (channel) => async (api, request, options) => {
-    const answer = await channel.request(api, request, options)
-    return change(api) ?? answer
+    const response = await channel.request(api, request, options)
+    return change(api) ?? response
   })
 }
 

@@ -64,16 +64,16 @@ test('no response is sent before the commit', async () => {
   await stage.play(async () => {
     await stage.broker(1)
     stage.log.isHeld = true
-    const answers: string[] = []
-    const created = stage.ask('create-topics', topic('t')).then(() => answers.push('created'))
+    const responses: string[] = []
+    const created = stage.ask('create-topics', topic('t')).then(() => responses.push('created'))
     // A rejection that is based on an uncommitted record also waits for its commit.
-    const rejected = stage.ask('create-topics', topic('t')).then(() => answers.push('refused'))
+    const rejected = stage.ask('create-topics', topic('t')).then(() => responses.push('refused'))
     await stage.pause(50)
-    expect(answers).toEqual([])
+    expect(responses).toEqual([])
     stage.log.isHeld = false
     stage.log.commit()
     await Promise.all([created, rejected])
-    expect(answers).toEqual(['created', 'refused'])
+    expect(responses).toEqual(['created', 'refused'])
   })
 })
 
@@ -125,12 +125,12 @@ test('two concurrent requests do not create the same topic twice', async () => {
   const stage = new Stage()
   await stage.play(async () => {
     await stage.broker(1)
-    const answers = await Promise.all([
+    const responses = await Promise.all([
       stage.ask('create-topics', topic('t')),
       stage.ask('create-topics', topic('t')),
     ])
-    expect(answers[0]).toMatchObject({ value: { topics: [{ name: 't', partitionCount: 1 }] } })
-    expect(answers[1]).toMatchObject({
+    expect(responses[0]).toMatchObject({ value: { topics: [{ name: 't', partitionCount: 1 }] } })
+    expect(responses[1]).toMatchObject({
       value: { topics: [{ error: { code: 'TOPIC_ALREADY_EXISTS' } }] },
     })
   })

@@ -38,13 +38,13 @@ test('a stale join releases no partition while the newer join is waiting for its
     // Ann's first join arrives after her second. It claims that she owns nothing, so Bob's second join would get one of
     // her partitions.
     const arrivals = [['ann', 2], ['bob', 1], ['ann', 1], ['bob', 2]] as const // prettier-ignore
-    const answers = []
+    const responses = []
     for (const [memberId, reportNumber] of arrivals) {
-      answers.push(join(stage, coordinator, memberId, reportNumber))
+      responses.push(join(stage, coordinator, memberId, reportNumber))
       await stage.sleep(10)
     }
     links.healAll()
-    expect(await Promise.all(answers)).toEqual([[0, 1], [], 'STALE_MEMBER_EPOCH', []])
+    expect(await Promise.all(responses)).toEqual([[0, 1], [], 'STALE_MEMBER_EPOCH', []])
   }
   await onBrokers(3, play, { 'offsets.topic.num.partitions': '1' })
 })

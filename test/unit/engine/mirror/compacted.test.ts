@@ -32,12 +32,12 @@ test('Kafka clients see an aborted transaction only while its marker exists, so 
       const fetch = async () => {
         const partitions = [{ topicId, partition, fetchOffset: offset(0), bytesMax: 100_000 }]
         const request = { waitMsMax: 0, bytesMin: 0, bytesMax: 100_000, partitions }
-        const answer = await stage.brokers.ask(1, 'fetch', {
+        const response = await stage.brokers.ask(1, 'fetch', {
           ...request,
           isolation: 'committed',
           skipsAborted: true,
         })
-        return answer.ok ? answer.value.partitions[0] : undefined
+        return response.ok ? response.value.partitions[0] : undefined
       }
       expect((await fetch())?.aborted).toMatchObject([{ producerId: 7, first: 0 }])
       const compacted = await stage.eventually(async () => {

@@ -135,10 +135,10 @@ const sourceChanges: Readonly<Record<string, Change>> = {
     make: ({ kafka }) => kafka.commitMetadata.set('annotated', 'changed'),
     isEqual: async ({ brokers }) => {
       const request = { groupId: 'annotated', partitions: 'all', isStableRequired: false } as const
-      const answers = await Promise.all(
+      const responses = await Promise.all(
         [1, 2, 3].map(async (id) => brokers.ask(id, 'fetch-offsets', request)),
       )
-      return answers.some(
+      return responses.some(
         (one) => one.ok && one.value.partitions[0]?.committed?.metadata === 'changed',
       )
     },

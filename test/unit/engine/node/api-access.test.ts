@@ -139,7 +139,7 @@ async function broker(current = image): Promise<{
     security: { authority, logins: undefined },
     audit: new NodeAudit(ports, nodeId(1), authority, () => false),
     counters: new NodeCounters(clock),
-    answering: { broker: part, controller: part, quorum: part },
+    targets: { broker: part, controller: part, quorum: part },
   })
   for (const [listener, role] of [
     ['CLIENT', 'broker'],

@@ -30,10 +30,10 @@ class Stage {
   readonly asked: unknown[] = []
   image: MetadataImage = emptyImage
   isReady = true
-  readonly #answers: { readonly [A in ApiName]?: Apis[A]['response'] }
+  readonly #responses: { readonly [A in ApiName]?: Apis[A]['response'] }
 
-  constructor(answers: { readonly [A in ApiName]?: Apis[A]['response'] } = {}) {
-    this.#answers = answers
+  constructor(responses: { readonly [A in ApiName]?: Apis[A]['response'] } = {}) {
+    this.#responses = responses
     for (const [name, id] of Object.entries(ids)) {
       const { topics, topicIds } = this.image
       this.image = {
@@ -63,7 +63,7 @@ class Stage {
     const handler: RequestHandler = {
       handle: async (asked, part) => {
         this.asked.push(part)
-        return Promise.resolve({ ok: true, value: this.#answers[asked] as never })
+        return Promise.resolve({ ok: true, value: this.#responses[asked] as never })
       },
     }
     const context: RequestContext = {

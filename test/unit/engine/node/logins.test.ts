@@ -5,7 +5,7 @@ import { type Outcome } from '../../../../src/core/api/error-code.ts'
 import { type UserCredentials } from '../../../../src/core/metadata/image/image.ts'
 import { systemPasswords } from '../../../../src/edge/system/system-passwords.ts'
 import { PasswordLogin } from '../../../../src/edge/grpc/login/caller-login.ts'
-import { type LoginAnswer } from '../../../../src/edge/grpc/login/login-messages.ts'
+import { type SaslResult } from '../../../../src/edge/grpc/login/login-messages.ts'
 import { newCredential } from '../../../../src/engine/client/security-admin.ts'
 import { NodeLogins } from '../../../../src/engine/node/logins.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
@@ -47,9 +47,9 @@ async function scram(logins: NodeLogins, username: string, password: string): Pr
   let login: Login | undefined
   let principal: string | undefined
   const outcome = await new PasswordLogin({ username, password }).logIn(
-    async ({ mechanism, session, authBytes }): Promise<LoginAnswer> => {
+    async ({ mechanism, session, authBytes }): Promise<SaslResult> => {
       if (session === '') login = logins.begin(mechanism)
-      const step: Outcome<LoginStep> | undefined = await login?.answer(authBytes)
+      const step: Outcome<LoginStep> | undefined = await login?.evaluate(authBytes)
       if (step?.ok !== true) return step ?? { ok: false, code: 'INVALID_REQUEST', message: '' }
       principal = step.value.principal
       return { ok: true, value: { session: 'one', authBytes: step.value.bytes, lifetimeMs: 0 } }
@@ -59,7 +59,7 @@ async function scram(logins: NodeLogins, username: string, password: string): Pr
 }
 
 async function plain(logins: NodeLogins, text: string): Promise<string> {
-  const outcome = await logins.begin('PLAIN')?.answer(utf8(text))
+  const outcome = await logins.begin('PLAIN')?.evaluate(utf8(text))
   if (outcome?.ok !== true) return outcome?.code ?? ''
   expect(textOf(outcome.value.bytes)).toBe('')
   return outcome.value.principal ?? ''
@@ -107,7 +107,7 @@ test('the inter-node password is hashed once, however many clients authenticate 
 test('if only access tokens are enabled, only the inter-node password is accepted', async () => {
   const logins = await loginsWith(true, systemPasswords, ['OAUTHBEARER'])
   expect(await scram(logins, 'ann', 'ann’s')).toBe('SASL_AUTHENTICATION_FAILED')
-  expect(await logins.beginByPassword().answer(utf8('\0ann\0ann’s'))).toMatchObject({
+  expect(await logins.beginByPassword().evaluate(utf8('\0ann\0ann’s'))).toMatchObject({
     message: expect.stringContaining('only access tokens, not passwords') as string,
   })
   expect(await scram(logins, 'node', 'in the file')).toBe('User:node')

@@ -96,9 +96,9 @@ test('a flood of anonymous HTTP denials is rate-limited, and the next entry coun
 test('a failed authentication is audited', async () => {
   const { audit, lines } = controller()
   const wrong = { ok: false, code: 'SASL_AUTHENTICATION_FAILED', message: 'wrong' } as const
-  const begin = () => ({ answer: async () => Promise.resolve(wrong) })
+  const begin = () => ({ evaluate: async () => Promise.resolve(wrong) })
   const login = audit.watchingLogins({ mechanisms: ['PLAIN'], begin })?.begin('PLAIN', caller.peer)
-  expect(await login?.answer(new Uint8Array())).toBe(wrong)
+  expect(await login?.evaluate(new Uint8Array())).toBe(wrong)
   expect(lines).toMatchObject([
     { request: 'login', host: caller.peer, isAllowed: false, reason: 'wrong' },
   ])

@@ -6,7 +6,7 @@ import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { clusterId, directoryId, nodeId, offset } from '../../../../src/base/id.ts'
 import { type Endpoint } from '../../../../src/core/api/endpoint.ts'
-import { apisAnsweredBy } from '../../../../src/core/api/operations.ts'
+import { apisHandledBy } from '../../../../src/core/api/operations.ts'
 import { type SnapshotId } from '../../../../src/core/api/quorum.ts'
 import { type Settings } from '../../../../src/core/config/settings.ts'
 import { metadataPartition, metadataTopicId } from '../../../../src/core/raft/metadata-topic.ts'
@@ -140,7 +140,7 @@ export class QuorumStage {
     await ports.listeners.listen({
       endpoint: endpointOf(node),
       ...identity,
-      apis: apisAnsweredBy('voter', 'quorum-leader'),
+      apis: apisHandledBy('voter', 'quorum-leader'),
       handler: { handle: async (api, request) => quorum.handle(api as never, request as never) },
     })
   }

@@ -128,8 +128,8 @@ test('the requested snapshot is installed even if a late response completed anot
     for (const id of taken.toReversed()) {
       const piece = await leader.snapshots?.piece(id, { position: 0, bytesMax: 100_000 })
       const request = { snapshot: id, position: 0 }
-      const answer = await receiver.receive(request as never, piece as never)
-      expect(answer.loaded?.snapshot).toEqual(id)
+      const response = await receiver.receive(request as never, piece as never)
+      expect(response.loaded?.snapshot).toEqual(id)
     }
     expect((await receiver.takeImage(taken[1])).offset).toBe(taken[1].endOffset)
   })

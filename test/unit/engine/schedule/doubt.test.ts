@@ -17,7 +17,7 @@ interface Doubted extends Stage {
 }
 
 /** Delivers two records to `jobs` in one batch and drops the response. `meanwhile` runs before the next attempt. */
-async function afterLostAnswer(
+async function afterLostResponse(
   meanwhile: (admin: Admin) => Promise<unknown>,
   work: (doubted: Doubted) => Promise<void>,
 ): Promise<void> {
@@ -62,7 +62,7 @@ async function takeOnlyOne(admin: Admin): Promise<void> {
 
 // Found by seed 179827177583454 of the `later` scenario.
 test('an in-doubt record cannot be cancelled or delivered now, and only the dead-letter calls change it', async () => {
-  await afterLostAnswer(takeOnlyOne, async ({ admin, ids: [first, second], sleep }) => {
+  await afterLostResponse(takeOnlyOne, async ({ admin, ids: [first, second], sleep }) => {
     await expect(admin.scheduled.cancel(first)).rejects.toMatchObject(unknown)
     expect(await admin.scheduled.deliverNow(second)).toBe(false)
     await sleep(500)
@@ -76,7 +76,7 @@ test('an in-doubt record cannot be cancelled or delivered now, and only the dead
 })
 
 test('a record stays in doubt when its topic is deleted, and when it is retried and dead-lettered again', async () => {
-  await afterLostAnswer(
+  await afterLostResponse(
     async (admin) => admin.deleteTopic('jobs'),
     async ({ admin, ids: [first], cluster, sleep, newClient, leaderOf }) => {
       expect((await admin.deadLetters.list('jobs')).reasons).toEqual([{ reason: doubt, count: 2 }])

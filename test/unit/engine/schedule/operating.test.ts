@@ -61,10 +61,10 @@ test('a cancellation whose response was lost reports an unknown outcome', async 
   await using cluster = await startCluster(1)
   let lossCount = 1
   await using client = clientBehind(cluster, async (api, ask) => {
-    const answer = await ask()
+    const response = await ask()
     if (api === 'change-scheduled' && lossCount-- > 0)
       throw new TransportFault('disconnected', 'lost')
-    return answer
+    return response
   })
   await client.admin.createTopic('jobs')
   const { scheduleId } = await client.producer().send('jobs', { value: 'x', delayMs: hourMs })

@@ -55,11 +55,11 @@ test('the log end offset advances immediately for appends during a flush mode ch
     const directory = await world.open()
     const log = await makeLog(directory, 1)
     const batches: Uint8Array[] = []
-    const answers: Promise<unknown>[] = []
+    const appends: Promise<unknown>[] = []
     const append = (): void => {
       const batch = makeBatch({ base: log.endOffset(), tag: `v${batches.length}`, bytes: 300 })
       batches.push(batch)
-      answers.push(log.append(batch))
+      appends.push(log.append(batch))
     }
     for (const mode of ['interval', 'ack', 'interval'] as const) {
       append()
@@ -72,7 +72,7 @@ test('the log end offset advances immediately for appends during a flush mode ch
       }
       expect(await changed).toBe('resolved')
     }
-    await Promise.all(answers)
+    await Promise.all(appends)
     expect(log.durableOffset()).toBe(batches.length)
     expect(concatBytes(await readAll(log))).toEqual(concatBytes(batches))
     await directory.close()

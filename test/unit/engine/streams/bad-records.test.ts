@@ -55,11 +55,11 @@ test.each(['at-least-once', 'exactly-once'] as const)(
           throw thrown
         })
         .to(output)
-      const answer = { deadLetter: 'dead' }
+      const decision = { deadLetter: 'dead' }
       const options = {
         applicationId: `app-${index}`,
         guarantee,
-        onError: index % 2 === 0 ? answer : (): FailureAnswer => answer,
+        onError: index % 2 === 0 ? decision : (): FailureAnswer => decision,
       }
       const run = async (): Promise<StreamsApp> => {
         const app = new StreamsApp(client, builder.build(), options)

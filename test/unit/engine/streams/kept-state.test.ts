@@ -137,10 +137,10 @@ test.each([
     let [isStill, passedHourCount, askedCount] = [false, 0, 0]
     const transport = transportBehind(ports.transport, async (api, ask) => {
       if (api === 'list-offsets') askedCount += 1
-      const answer = await ask()
+      const response = await ask()
       if (api === 'fetch' && isStill)
         throw new TransportFault('disconnected', 'the connection was lost')
-      return answer
+      return response
     })
     const wallMs = (): number => ports.clock.wallMs() + passedHourCount * 3_600_000
     const bootstrap = brokers.bootstrap().map(({ host, port }) => `${host}:${port}`)

@@ -133,8 +133,8 @@ test('a process that is fenced while writing changelog records writes no more of
       await changed.until(() => phase === 'back')
     }
     if (api !== 'streams-group-heartbeat' || phase === 'back' || hasNoTask()) return ask()
-    const answer = await Promise.race([ask(), changed.until(() => phase === 'writing')])
-    if (answer !== true && answer !== false) return answer
+    const response = await Promise.race([ask(), changed.until(() => phase === 'writing')])
+    if (response !== true && response !== false) return response
     enter('given up')
     return reject('UNKNOWN_MEMBER_ID', 'the session has ended')
   })
@@ -321,10 +321,10 @@ test('a process that is fenced while releasing its last task never commits the o
     }
     if (phase === 'given up') phase = 'back'
     changed.notify()
-    const answer = await ask()
-    if (phase !== 'told to go' || !answer.ok) return answer
+    const response = await ask()
+    if (phase !== 'told to go' || !response.ok) return response
     const assignment = { active: [], standby: [], warmup: [] }
-    return { ok: true, value: { ...(answer.value as object), assignment } }
+    return { ok: true, value: { ...(response.value as object), assignment } }
   })
   const builder = new StreamsBuilder()
   builder.stream(sales).groupByKey().count({ store: 'rows' }).toStream().to(counts)

@@ -79,29 +79,29 @@ test('concurrent requests share a batch, and later ones wait for its commit or 5
       await sleep(clock, 1)
       return log.batches.map(({ length }) => length)
     }
-    const answers = [add(1), add(2)]
+    const results = [add(1), add(2)]
     expect(await lengths()).toEqual([2])
-    answers.push(add(3), add(4))
+    results.push(add(3), add(4))
     expect(await lengths()).toEqual([2])
     log.settle(true)
     expect(await lengths()).toEqual([2, 2])
-    answers.push(add(5))
+    results.push(add(5))
     expect(await lengths()).toEqual([2, 2])
     await sleep(clock, 5)
     expect(await lengths()).toEqual([2, 2, 1])
     log.settle(true)
     const sums = [1, 3, 6, 10, 15].map((value) => ({ ok: true, value }))
-    expect(await Promise.all(answers)).toEqual(sums)
+    expect(await Promise.all(results)).toEqual(sums)
   })
 })
 
 test('a read waits until the records that it depends on are committed', async () => {
   await onStage(async ({ log, clock, add, read }) => {
     const added = add(7)
-    let answer: Outcome<number> | undefined
-    const reading = read().then((outcome) => (answer = outcome))
+    let result: Outcome<number> | undefined
+    const reading = read().then((outcome) => (result = outcome))
     await sleep(clock, 50)
-    expect(answer).toBeUndefined()
+    expect(result).toBeUndefined()
     log.settle(true)
     expect(await reading).toEqual({ ok: true, value: 7 })
     expect(await added).toEqual({ ok: true, value: 7 })

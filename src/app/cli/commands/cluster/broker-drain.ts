@@ -51,7 +51,7 @@ async function drain(id: string, options: DrainOptions, command: Command): Promi
       leftCount === 0
         ? `Broker ${broker} is drained: it has no replicas and gets no new ones.`
         : `Moving ${leftCount} partitions off broker ${broker}. To see the progress: sluice reassign status`
-    shell.answer({ broker, leftCount }, text)
+    shell.printResult({ broker, leftCount }, text)
   })
 }
 
@@ -62,7 +62,7 @@ async function undrain(id: string, _: object, command: Command): Promise<void> {
     const { brokers } = await client.admin.describeCluster()
     await mark(client, brokersMeant(brokers, broker), undefined)
   })
-  shell.answer({ broker }, `Broker ${broker} accepts replicas again.`)
+  shell.printResult({ broker }, `Broker ${broker} accepts replicas again.`)
   shell.note('To move existing partitions onto it: sluice reassign apply')
 }
 
@@ -93,7 +93,7 @@ async function decommission(
     const { voters } = await client.admin.describeQuorum()
     return meant.filter((id) => voters.some(({ nodeId }) => nodeId === id))
   })
-  shell.answer({ broker }, `Broker ${broker} has left the cluster.`)
+  shell.printResult({ broker }, `Broker ${broker} has left the cluster.`)
   for (const id of voterIds)
     shell.note(
       `Node ${id} is still a voter of the metadata quorum. To remove it: sluice quorum remove-voter ${id}`,

@@ -52,7 +52,7 @@ async function list(_: object, command: Command): Promise<void> {
   )
   const brokers = cluster.brokers.map((broker) => print(broker, cluster))
   const isShared = brokers.some(({ id, machine }) => machine !== id)
-  await shell.answerTable(brokers, {
+  await shell.printTable(brokers, {
     head: [
       'ID',
       'STATE',
@@ -83,7 +83,7 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
     client.admin.describeCluster({ topics: 'all' }),
   )
   const printed = print(brokerOf(cluster, wanted), cluster)
-  await shell.answerTable(printed, {
+  await shell.printTable(printed, {
     head: ['FIELD', 'VALUE'],
     rows: Object.entries(printed).map(([key, value]) => [
       key,

@@ -70,7 +70,7 @@ async function show(
   const shell = Shell.of(command)
   for (const remark of [...remarks, ...remarksOnSuperUsers(settings['super.users'])])
     shell.note(remark)
-  await shell.answerTable(
+  await shell.printTable(
     sourced.map(({ key, value, source, where }) => ({
       key,
       value: isSecret(declarationOf(key)) && value !== '' ? hidden : value,
@@ -107,10 +107,10 @@ async function get(
       `Unknown setting ${rest[0]} on ${`${type} ${resource.name}`.trim()}.`,
     )
   if (wanted.length === 0) {
-    shell.answer([], '')
+    shell.printResult([], '')
     return
   }
-  await shell.answerTable(wanted, {
+  await shell.printTable(wanted, {
     head: ['KEY', 'VALUE', 'SOURCE'],
     rows: wanted.map((entry) => [entry.key, entry.value, entry.source]),
   })
@@ -124,7 +124,7 @@ async function getClients(shell: Shell): Promise<void> {
       .filter(({ source }) => source === 'client')
       .map(({ key, value }) => ({ clientId, key, value })),
   )
-  await shell.answerTable(own, {
+  await shell.printTable(own, {
     head: ['CLIENT', 'KEY', 'VALUE'],
     rows: own.map(({ clientId, key, value }) => [
       clientId === '' ? '(default)' : clientId,
@@ -174,7 +174,7 @@ async function alter(
     )
     if (down.length > 0) shell.note(`${areDown(down)}: it applies the change when it starts.`)
   })
-  shell.answer(
+  shell.printResult(
     { resource, changed: Object.keys(changes) },
     `${count} changed on ${`${resource.type} ${resource.name}`.trim()}.`,
   )

@@ -43,7 +43,7 @@ export function addCommand(program: Command): void {
       const places =
         address === undefined ? await placesOf(shell.options, options, isNamed) : [address]
       const url = await linkTo(places, shell.options)
-      shell.answer({ url }, url)
+      shell.printResult({ url }, url)
       if (options.open && !shell.options.json && !(await openBrowser(url)))
         shell.note('Could not open a browser. Open the URL manually.')
     })
@@ -99,12 +99,12 @@ async function linkTo(places: readonly string[], options: GlobalOptions): Promis
         'USAGE',
         `Credentials are sent to ${url.host} only over TLS. Add --tls or --tls-ca FILE, or omit the credentials.`,
       )
-    const answer = await ask(url, options, authorization).catch((cause: unknown) => {
+    const body = await ask(url, options, authorization).catch((cause: unknown) => {
       failure = cause instanceof Error ? cause.message : String(cause)
     })
-    if (answer === undefined) continue
+    if (body === undefined) continue
     if (authorization === undefined) return url.href
-    const { token, error } = (answer.startsWith('{') ? JSON.parse(answer) : {}) as {
+    const { token, error } = (body.startsWith('{') ? JSON.parse(body) : {}) as {
       token?: string
       error?: { message: string }
     }

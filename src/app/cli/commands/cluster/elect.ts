@@ -77,7 +77,7 @@ async function unclean(options: UncleanOptions, command: Command): Promise<void>
   const failed = results.filter(
     ({ error }) => error !== undefined && error.code !== 'ELECTION_NOT_NEEDED',
   )
-  shell.answer(
+  shell.printResult(
     results.map((one) => ({ ...one, error: one.error ?? null })),
     [
       results.length === 0
@@ -139,7 +139,7 @@ async function preferred(options: ElectOptions, command: Command): Promise<void>
   const failed = changed.filter(
     ({ error }) => error !== undefined && error.code !== 'ELECTION_NOT_NEEDED',
   )
-  shell.answer(
+  shell.printResult(
     changed.map((one) => ({ ...one, error: one.error ?? null })),
     [
       `${done.length} of ${changed.length} partitions are led by their preferred replica.`,

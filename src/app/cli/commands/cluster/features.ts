@@ -47,7 +47,7 @@ export function addCommand(program: Command): void {
 async function describe(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const features = await withState(shell, async (client) => client.admin.describeFeatures())
-  await shell.answerTable(features, {
+  await shell.printTable(features, {
     head: ['FEATURE', 'LEVEL', 'SUPPORTED'],
     rows: features.map(({ name, level, min, max }) => [name, String(level), `${min} to ${max}`]),
   })
@@ -114,5 +114,5 @@ function levelsOf(words: readonly string[]): Readonly<Record<string, number>> {
 
 function tell(shell: Shell, levels: Readonly<Record<string, number>>): void {
   const named = Object.entries(levels).map(([name, level]) => `${name} is at level ${level}`)
-  shell.answer(levels, `${named.join(', ')}.`)
+  shell.printResult(levels, `${named.join(', ')}.`)
 }

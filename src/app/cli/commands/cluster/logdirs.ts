@@ -99,7 +99,7 @@ async function list(options: ListOptions, command: Command): Promise<void> {
       }),
     ]),
   )
-  await shell.answerTable(brokers, {
+  await shell.printTable(brokers, {
     head: [
       ...['BROKER', 'PATH', 'STATE', 'FREE MB', 'TOTAL MB', 'SCRUBBED', 'LAST SCRUB', 'CORRUPT'],
       ...['LOG', 'MB', 'LAG'],
@@ -146,7 +146,7 @@ async function move(name: string, options: MoveOptions, command: Command): Promi
       throw cause
     }),
   )
-  shell.answer(
+  shell.printResult(
     { broker: id, topic, partition, path: to },
     `Moving ${name} of broker ${id} to ${to}. To see the progress: sluice logdirs list`,
   )

@@ -35,7 +35,7 @@ export function addCommand(program: Command): void {
     .addHelpText('after', help)
   sub(metadata, 'ls', 'List the entries at a path', (shell, node) => {
     const names = listNames(node)
-    shell.answer(names, names.join('\n'))
+    shell.printResult(names, names.join('\n'))
   })
   sub(metadata, 'cat', 'Print the value at a path', (shell, node, path) => {
     if (node.value === undefined)
@@ -43,14 +43,14 @@ export function addCommand(program: Command): void {
         'FAILED',
         `${path} is a directory. To list it: sluice metadata ls ${path}`,
       )
-    shell.answer(node.value, printValue(node))
+    shell.printResult(node.value, printValue(node))
   })
   sub(metadata, 'tree', 'Print the tree below a path', (shell, node) => {
-    shell.answer(jsonTree(node), drawTree(node).join('\n'))
+    shell.printResult(jsonTree(node), drawTree(node).join('\n'))
   })
   sub(metadata, 'find', 'List all paths below a path, one per line', (shell, node, path) => {
     const paths = pathsBelow(node, path === '/' ? '' : path.replace(/\/$/, ''))
-    shell.answer(paths, paths.join('\n'))
+    shell.printResult(paths, paths.join('\n'))
   })
 }
 

@@ -133,7 +133,7 @@ async function recover(options: RecoverOptions, command: Command): Promise<void>
     ? `Node ${found?.nodeId ?? ''} is the only voter now. Start the other surviving nodes, then this one. For the remaining steps see: sluice quorum recover --help`
     : 'Nothing was changed. To recover from this node without confirmation, add --yes.'
   if (!isRecovered) process.exitCode = exitStatus.failed
-  shell.answer({ ...found, isRecovered }, next)
+  shell.printResult({ ...found, isRecovered }, next)
 }
 
 function describeCopy({ nodeId, voters, endOffset, epoch, writtenAtMs }: LastCopy): string {
@@ -174,7 +174,7 @@ async function change(
     observers: (await client.admin.describeQuorum().catch(() => undefined))?.observers ?? [],
   }))
   const voters = keys.map(({ nodeId, directoryId }) => ({ id: nodeId, directoryId }))
-  shell.answer({ voters }, `${done} The voters are ${voters.map(({ id }) => id).join(', ')}.`)
+  shell.printResult({ voters }, `${done} The voters are ${voters.map(({ id }) => id).join(', ')}.`)
   if (voters.length !== 2) return
   const other = observers.find(({ endpoint }) => endpoint !== undefined)
   const risk = 'A quorum of two voters tolerates no failure: metadata changes need a majority.'
@@ -195,7 +195,7 @@ async function status(_: object, command: Command): Promise<void> {
   const observers = quorum.observers.map((one) => replicaStatusOf(one, quorum))
   const { leaderId, epoch, highWatermark, logStartOffset, snapshot } = quorum
   const newest = snapshot ?? null
-  await shell.answerTable(
+  await shell.printTable(
     {
       clusterId,
       leaderId,
@@ -229,7 +229,7 @@ async function replication(_: object, command: Command): Promise<void> {
     ...quorum.voters.map((one) => ({ ...replicaStatusOf(one, quorum), role: roleOf(one, quorum) })),
     ...quorum.observers.map((one) => ({ ...replicaStatusOf(one, quorum), role: 'observer' })),
   ]
-  await shell.answerTable(replicas, {
+  await shell.printTable(replicas, {
     head: ['ID', 'ROLE', 'DIRECTORY', 'LOG-END-OFFSET', 'LAG', 'LAG-MS', 'LAST-FETCH-MS'],
     rows: replicas.map((one) => [
       String(one.id),

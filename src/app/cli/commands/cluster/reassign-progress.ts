@@ -25,7 +25,7 @@ export interface MoveUnderWay {
   }[]
 }
 
-const answerMsMax = 5000
+const requestTimeoutMs = 5000
 
 /** Lists the ongoing reassignments, and estimates their progress from the log sizes that the brokers report. */
 export async function movesUnderWay(client: Client): Promise<readonly MoveUnderWay[]> {
@@ -39,7 +39,7 @@ export async function movesUnderWay(client: Client): Promise<readonly MoveUnderW
   const throttles = throttlesOf(client, serving)
   await Promise.all(
     serving.map(async (id) => {
-      const asked = { topics, timeoutMs: answerMsMax }
+      const asked = { topics, timeoutMs: requestTimeoutMs }
       const directories = await admin.describeLogDirs(id, asked).catch((cause: unknown) => {
         if (isUnreachable(cause)) return []
         throw cause

@@ -12,7 +12,7 @@ export interface BrokerThrottle {
 
 const sendsKey = 'leader.replication.throttled.rate'
 const fetchesKey = 'follower.replication.throttled.rate'
-const answerMsMax = 5000
+const requestTimeoutMs = 5000
 
 export const throttleOption = [
   '--throttle <rate>',
@@ -69,7 +69,7 @@ export async function throttlesOf(
   const asked = ids.map(async (broker) => {
     const resource = { type: 'broker', name: String(broker) } as const
     const entries = await admin
-      .describeConfig(resource, { timeoutMs: answerMsMax })
+      .describeConfig(resource, { timeoutMs: requestTimeoutMs })
       .catch((cause: unknown) => {
         if (isUnreachable(cause)) return undefined
         throw cause

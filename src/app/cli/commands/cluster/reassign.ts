@@ -99,10 +99,10 @@ async function plan(options: PlanOptions, command: Command): Promise<void> {
 
 async function show(shell: Shell, made: Plan): Promise<void> {
   if (made.partitions.length === 0) {
-    shell.answer(made, 'Replicas and leaders are spread evenly: there is nothing to move.')
+    shell.printResult(made, 'Replicas and leaders are spread evenly: there is nothing to move.')
     return
   }
-  await shell.answerTable(made, {
+  await shell.printTable(made, {
     head: ['PARTITION', 'FROM', 'TO'],
     rows: made.partitions.map(({ topic, partition, from, replicas }) => [
       ...[`${topic}-${partition}`, from.join(','), replicas.join(',')],
@@ -144,7 +144,7 @@ async function apply(
     const begunCount = moves.length - failures.length
     if (options.wait === true) await untilArrived(shell, client, moves)
     const done = options.wait === true ? 'have moved' : 'are being reassigned'
-    shell.answer(
+    shell.printResult(
       { begunCount, failures },
       moves.length === 0
         ? 'There is nothing to move.'
@@ -172,8 +172,8 @@ export async function beginMoves(
 ): Promise<readonly FailedMove[]> {
   const failures: FailedMove[] = []
   for (let from = 0; from < moves.length; from += atOnceMax) {
-    const answers = await admin.reassignments.start(moves.slice(from, from + atOnceMax))
-    for (const { topic, partition, error } of answers)
+    const results = await admin.reassignments.start(moves.slice(from, from + atOnceMax))
+    for (const { topic, partition, error } of results)
       if (error !== undefined) failures.push({ name: `${topic}-${partition}`, ...error })
   }
   return failures
@@ -227,7 +227,7 @@ async function throttle(
   if (rate !== undefined) {
     await withClient(shell, async (client) => setThrottle(shell, client, rate))
     const limit = rate === null ? 'not throttled' : `throttled to ${rateText(rate)} per broker`
-    shell.answer({ bytesPerSecondMax: rate }, `Reassignments are ${limit}.`)
+    shell.printResult({ bytesPerSecondMax: rate }, `Reassignments are ${limit}.`)
     return
   }
   const throttles = await withState(shell, async (client) => {
@@ -240,7 +240,7 @@ async function throttle(
       shell.note(`Broker ${id} is not responding, and is omitted from this list.`)
     return found
   })
-  await shell.answerTable(throttles, {
+  await shell.printTable(throttles, {
     head: ['BROKER', 'SENDS', 'FETCHES'],
     rows: throttles.map(({ broker, sends, fetches }: BrokerThrottle) => [
       ...[String(broker), rateText(sends), rateText(fetches)],
@@ -251,9 +251,9 @@ async function throttle(
 async function status(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const moves = await withState(shell, movesUnderWay)
-  if (moves.length === 0) shell.answer(moves, 'No reassignment is in progress.')
+  if (moves.length === 0) shell.printResult(moves, 'No reassignment is in progress.')
   else
-    await shell.answerTable(moves, {
+    await shell.printTable(moves, {
       head: ['PARTITION', 'FROM', 'TO', 'COPIED'],
       rows: moves.map((one) => [
         ...[`${one.topic}-${one.partition}`, one.from.join(','), one.to.join(',')],
@@ -273,17 +273,17 @@ function copyText(copy: MoveUnderWay['copies'][number]): string {
 async function cancel(names: readonly string[], _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const named = names.map(partitionNamed)
-  const answers = await withClient(shell, async ({ admin }) => {
+  const results = await withClient(shell, async ({ admin }) => {
     const wanted = named.length > 0 ? named : await admin.reassignments.list()
     return wanted.length === 0 ? [] : admin.reassignments.cancel(wanted)
   })
-  const failed = answers.filter(({ error }) => error !== undefined)
-  shell.answer(
-    answers.map((one) => ({ ...one, error: one.error ?? null })),
-    answers.length === 0
+  const failed = results.filter(({ error }) => error !== undefined)
+  shell.printResult(
+    results.map((one) => ({ ...one, error: one.error ?? null })),
+    results.length === 0
       ? 'No reassignment is in progress.'
       : [
-          `Cancelled ${answers.length - failed.length} of ${answers.length} reassignments.`,
+          `Cancelled ${results.length - failed.length} of ${results.length} reassignments.`,
           ...failed.map((one) => one.error?.message ?? ''),
         ].join('\n'),
   )

@@ -64,7 +64,7 @@ async function explain(subject: ExplainRequest, command: Command): Promise<void>
       ? [`${time}  ${what}`]
       : [`${time}  ${what}`, `${' '.repeat(26)}because ${why}`]
   })
-  shell.answer(
+  shell.printResult(
     shown.map(({ atMs, what, why }) => ({
       at: new Date(atMs).toISOString(),
       what,

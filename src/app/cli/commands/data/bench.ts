@@ -143,7 +143,7 @@ async function tell(
       ? [[name, String(figure)]]
       : Object.entries(figure).map(([share, value]) => [`${name} ${share}`, String(value)]),
   )
-  await shell.answerTable(figures, { head: ['METRIC', 'VALUE'], rows })
+  await shell.printTable(figures, { head: ['METRIC', 'VALUE'], rows })
 }
 
 function rateOf(bytes: number, seconds: number): number {

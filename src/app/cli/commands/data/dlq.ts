@@ -98,7 +98,7 @@ async function list(
     if (found.count === 0) await requireTopic(client, topic)
     return found
   })
-  if (shell.options.json) shell.answer({ topic, ...deadLettersJson(dead) }, '')
+  if (shell.options.json) shell.printResult({ topic, ...deadLettersJson(dead) }, '')
   else await printDeadLetters(shell, { topic, reason, exactReason, countMax }, dead)
 }
 
@@ -111,14 +111,14 @@ export async function printDeadLetters(
   { topic, reason, exactReason, countMax }: Omit<Selection, 'ids'> & { readonly countMax: number },
   { count, reasons, letters }: DeadLetterList,
 ): Promise<void> {
-  shell.answer({}, `${topic} has ${counted(count, 'dead-letter record')}.`)
+  shell.printResult({}, `${topic} has ${counted(count, 'dead-letter record')}.`)
   if (letters.length === 0) return
-  await shell.answerTable(reasons, {
+  await shell.printTable(reasons, {
     head: ['COUNT', 'REASON'],
     rows: reasons.slice(0, countMax).map((each) => [String(each.count), each.reason]),
   })
-  shell.answer({}, ' ')
-  await shell.answerTable(letters, {
+  shell.printResult({}, ' ')
+  await shell.printTable(letters, {
     head: ['ID', 'TIME', 'TOPIC', 'GROUP', 'KEY', 'VALUE', 'REASON'],
     rows: letters.map((record) => [
       record.id,
@@ -148,7 +148,7 @@ function retryAction(changeOthers: ChangeOthers | undefined): Action {
       const otherCount = (await changeOthers?.(admin, selection, retried.count)) ?? 0
       return { ...retried, count: retried.count + otherCount }
     })
-    shell.answer({ topic, count, incompleteCount }, `${counted(count, 'record')} sent again.`)
+    shell.printResult({ topic, count, incompleteCount }, `${counted(count, 'record')} sent again.`)
     if (incompleteCount > 0) {
       const message = `Could not retry ${counted(incompleteCount, 'dead-letter record')}: ${topic} has only the topic, partition and offset of the original, in the headers. The original was too large, or its share group does not set errors.deadletterqueue.copy.record.enable.`
       throw new CommandError('FAILED', message)
@@ -173,7 +173,7 @@ function deleteAction(changeOthers: ChangeOthers | undefined): Action {
       })
       return deletedCount + ((await changeOthers?.(admin, selection, deletedCount)) ?? 0)
     })
-    shell.answer({ topic, count }, `${counted(count, 'record')} deleted.`)
+    shell.printResult({ topic, count }, `${counted(count, 'record')} deleted.`)
     requireAllFound(selection, count)
   }
 }

@@ -63,7 +63,7 @@ async function list(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const silent = new SilentBrokers()
   const groups = await withState(shell, async ({ admin }) => admin.groups.list(silent))
-  await shell.answerTable(
+  await shell.printTable(
     groups.map(({ groupId: group, type, state, protocolType }) => ({
       group,
       type,
@@ -92,7 +92,7 @@ async function describe(name: string, _: object, command: Command): Promise<void
     }),
     partitions: partitions.map(printed),
   }
-  await shell.answerTable(json, tableOf(group))
+  await shell.printTable(json, tableOf(group))
   if (shell.options.json) return
   shell.note(`${name} is ${group.state}, with ${members.length} members.`)
   if (group.type === 'streams') shell.note(`To see its tasks: sluice streams describe ${name}`)
@@ -101,7 +101,7 @@ async function describe(name: string, _: object, command: Command): Promise<void
 async function lag(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const group = await withState(shell, async ({ admin }) => admin.groups.describe(name))
-  await shell.answerTable(group.partitions.map(printed), tableOf(group))
+  await shell.printTable(group.partitions.map(printed), tableOf(group))
 }
 
 function printed({
@@ -167,7 +167,7 @@ async function reset(name: string, options: ResetOptions, command: Command): Pro
       `Group ${name} has no committed offsets. Specify a topic with --topic.`,
     )
   const rows = resets.map(({ from, ...one }) => ({ ...one, from: from ?? null }))
-  await shell.answerTable(rows, {
+  await shell.printTable(rows, {
     head: ['TOPIC', 'PARTITION', 'FROM', 'TO'],
     rows: resets.map((one) => [
       one.topic,
@@ -182,7 +182,7 @@ async function reset(name: string, options: ResetOptions, command: Command): Pro
 async function remove(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   await withClient(shell, async ({ admin }) => admin.groups.delete(name))
-  shell.answer({ group: name, deleted: true }, `Group ${name} deleted.`)
+  shell.printResult({ group: name, deleted: true }, `Group ${name} deleted.`)
 }
 
 async function removeOffsets(
@@ -193,7 +193,7 @@ async function removeOffsets(
 ): Promise<void> {
   const shell = Shell.of(command)
   await withClient(shell, async ({ admin }) => admin.groups.deleteOffsets(name, topic))
-  shell.answer(
+  shell.printResult(
     { group: name, topic, deleted: true },
     `Deleted the offsets of group ${name} for topic ${topic}.`,
   )

@@ -320,7 +320,7 @@ function send(run: ProduceCommand, number: number, record: RecordToSend): void {
 /** Prints the report in any case, then throws the most important failure, if there is one. */
 function finish({ shell, report, ackedLog, failure }: Finished): void {
   shell.endProgress()
-  if (shell.options.json) shell.answer(report.json(), '')
+  if (shell.options.json) shell.printResult(report.json(), '')
   else shell.note(report.line())
   const lost = report.failure()
   const first = shell.signal.aborted

@@ -69,7 +69,7 @@ async function list(
   })
   if (shell.options.json) {
     const waiting = { ...pending, records: pending.records.map(recordJson) }
-    shell.answer({ topic, waiting, dead: deadLettersJson(dead) }, '')
+    shell.printResult({ topic, waiting, dead: deadLettersJson(dead) }, '')
     return
   }
   if (reason === undefined) await printPending(shell, topic, pending)

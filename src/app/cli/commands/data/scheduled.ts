@@ -65,7 +65,7 @@ async function list(
     return found
   })
   if (shell.options.json)
-    shell.answer({ topic, count: pending.count, records: pending.records.map(recordJson) }, '')
+    shell.printResult({ topic, count: pending.count, records: pending.records.map(recordJson) }, '')
   else await printPending(shell, topic, pending)
 }
 
@@ -80,7 +80,7 @@ function changeAction(
     await withTopicAdmin(shell, topic, async ({ scheduled }) => {
       for (const id of ids) if (await scheduled[method](id, { topic })) count += 1
     })
-    shell.answer({ topic, count }, `${counted(count, 'record')} ${result}.`)
+    shell.printResult({ topic, count }, `${counted(count, 'record')} ${result}.`)
     requireAllFound({ topic, ids }, count)
   }
 }
@@ -99,7 +99,7 @@ export async function pendingRecords(
 
 export async function printScheduledCounts(shell: Shell): Promise<void> {
   const counts = await withState(shell, async ({ admin }) => admin.scheduled.counts())
-  await shell.answerTable(counts, {
+  await shell.printTable(counts, {
     head: ['TOPIC', 'WAITING', 'DEAD'],
     rows: counts.map((each) => [each.topic, String(each.waitingCount), String(each.deadCount)]),
   })
@@ -111,9 +111,9 @@ export async function printPending(
   topic: string,
   { count, records }: PendingRecords,
 ): Promise<void> {
-  shell.answer({}, `${topic} has ${counted(count, 'scheduled record')}.`)
+  shell.printResult({}, `${topic} has ${counted(count, 'scheduled record')}.`)
   if (records.length === 0) return
-  await shell.answerTable(records, {
+  await shell.printTable(records, {
     head: ['ID', 'DUE', 'PARTITION', 'KEY', 'VALUE'],
     rows: records.map(({ scheduleId, deliverAtMs, partition, key, value }) => [
       scheduleId,

@@ -116,7 +116,7 @@ async function takeOver({ undo }: { readonly undo?: boolean }, command: Command)
   const shell = Shell.of(command)
   if (undo === true) {
     await withClient(shell, async ({ admin }) => admin.schemas.undoTakeOver())
-    shell.answer(
+    shell.printResult(
       { isOn: false },
       'The schema registry is disabled. _schemas is now an ordinary topic.',
     )
@@ -126,7 +126,10 @@ async function takeOver({ undo }: { readonly undo?: boolean }, command: Command)
     admin.schemas.takeOver(),
   )
   const text = `The schema registry is enabled. Subjects: ${subjectCount}, schemas: ${schemaCount}. Each broker serves it on its HTTP port.`
-  shell.answer({ isOn: true, subjectCount, schemaCount, findings }, [text, ...findings].join('\n'))
+  shell.printResult(
+    { isOn: true, subjectCount, schemaCount, findings },
+    [text, ...findings].join('\n'),
+  )
 }
 
 async function list(
@@ -137,7 +140,7 @@ async function list(
   const shell = Shell.of(command)
   const options = { withDeleted: deleted, ...(subject !== undefined && { subject }) }
   const versions = await withState(shell, async ({ admin }) => admin.schemas.list(options))
-  await shell.answerTable(versions.map(jsonOf), {
+  await shell.printTable(versions.map(jsonOf), {
     head: ['SUBJECT', 'VERSION', 'ID', 'TYPE'],
     rows: versions.map((one) => [
       one.subject,
@@ -170,7 +173,7 @@ async function show(
       ? schemas.version(subject ?? '', { version })
       : { id, schema: await schemas.get(id) },
   )
-  shell.answer({ ...place, ...schema }, schema.text.trimEnd())
+  shell.printResult({ ...place, ...schema }, schema.text.trimEnd())
   for (const one of schema.references)
     shell.note(`It references ${one.name}: version ${one.version} of ${one.subject}.`)
 }
@@ -190,7 +193,7 @@ async function check(
   const text = isCompatible
     ? `The schema is compatible with ${subject} (${compatibility}).`
     : problems.join('\n')
-  shell.answer({ subject, compatibility, isCompatible, problems }, text)
+  shell.printResult({ subject, compatibility, isCompatible, problems }, text)
   if (!isCompatible)
     throw new SluiceError(
       'INCOMPATIBLE_SCHEMA',
@@ -210,7 +213,7 @@ async function add(
   const added = await withClient(shell, async ({ admin }) =>
     admin.schemas.register(subject, schema, { normalize }),
   )
-  shell.answer(
+  shell.printResult(
     jsonOf(added),
     `The schema is version ${added.version} of ${subject}, with ID ${added.id}.`,
   )
@@ -242,7 +245,7 @@ async function remove(
     admin.schemas.delete(subject, { ...which, permanent }),
   )
   const rest = permanent ? '' : ' Their records can still be read.'
-  shell.answer(
+  shell.printResult(
     { subject, versions, permanent },
     `Deleted versions of ${subject}: ${versions.join(', ')}.${rest}`,
   )
@@ -260,7 +263,7 @@ async function configure(
     return admin.schemas.describe(of)
   })
   const others = subject === undefined ? 'default' : 'all subjects'
-  await shell.answerTable(
+  await shell.printTable(
     { ...of, ...inForce, own, findings },
     {
       head: ['SETTING', 'VALUE', 'SOURCE'],

@@ -107,7 +107,7 @@ async function describe(id: string, _: object, command: Command): Promise<void> 
     .map(({ topic, partition, committed = null, end, lag }) => {
       return { topic, partition, committed, end, lag, isOwn: topics.includes(topic) }
     })
-  await shell.answerTable(
+  await shell.printTable(
     { applicationId: id, state: group.state, members, partitions, topics },
     {
       head: ['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG'],
@@ -176,7 +176,7 @@ async function reset(id: string, options: ResetOptions, command: Command): Promi
     ...(subjects.length > 0 && { deletedSubjects: subjects }),
     deletedFolder: hasFolder ? folder : null,
   }
-  await shell.answerTable(json, { head: ['RESOURCE', 'ACTION'], rows })
+  await shell.printTable(json, { head: ['RESOURCE', 'ACTION'], rows })
   if (dryRun) shell.note('Nothing was changed. Omit --dry-run to apply the changes.')
   else
     shell.note(

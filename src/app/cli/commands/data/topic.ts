@@ -101,7 +101,7 @@ async function create(name: string, options: CreateOptions, command: Command): P
     await noteAbsentReplicas(shell, client, name)
     return created
   })
-  shell.answer(
+  shell.printResult(
     { name, id: made.id ?? null, created: made.isNew },
     made.isNew ? `Topic ${name} created.` : `Topic ${name} already exists.`,
   )
@@ -118,7 +118,7 @@ async function listTopics(
 ): Promise<void> {
   const shell = Shell.of(command)
   const topics = await withState(shell, async ({ admin }) => admin.listTopics({ internal }))
-  shell.answer(
+  shell.printResult(
     topics.map(({ name, id, partitionCount, replicationFactor }) => ({
       name,
       id,
@@ -156,7 +156,7 @@ async function describe(
     )
     return { described: topics, brokers: isLed ? undefined : await gatherBrokerFacts(client) }
   })
-  await shell.answerTable(name === undefined ? described : described[0], {
+  await shell.printTable(name === undefined ? described : described[0], {
     head: ['TOPIC', 'PARTITION', 'LEADER', 'EPOCH', 'REPLICAS', 'ISR', 'ELR', 'HIGH-WATERMARK'],
     rows: described.flatMap((topic) =>
       topic.partitions.map((one) => [
@@ -189,7 +189,7 @@ async function printOverrides(shell: Shell, topics: readonly PrintedTopic[]): Pr
   )
   if (shell.options.json || rows.length === 0) return
   process.stdout.write('\n')
-  await shell.answerTable(undefined, { head: ['TOPIC', 'CONFIG', 'VALUE'], rows })
+  await shell.printTable(undefined, { head: ['TOPIC', 'CONFIG', 'VALUE'], rows })
 }
 
 interface PrintedTopic extends Omit<TopicDetail, 'partitions'> {
@@ -233,13 +233,13 @@ async function alter(
     await admin.createPartitions(name, partitionCount)
     await noteAbsentReplicas(shell, client, name)
   })
-  shell.answer({ name, altered: true }, `Topic ${name} altered.`)
+  shell.printResult({ name, altered: true }, `Topic ${name} altered.`)
 }
 
 async function remove(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   await withClient(shell, async (client) => client.admin.deleteTopic(name))
-  shell.answer({ name, deleted: true }, `Topic ${name} deleted.`)
+  shell.printResult({ name, deleted: true }, `Topic ${name} deleted.`)
 }
 
 async function removeRecords(
@@ -263,7 +263,7 @@ async function removeRecords(
     }))
     return client.admin.deleteRecords(name, deletions)
   })
-  await shell.answerTable(
+  await shell.printTable(
     { name, partitions: deleted },
     {
       head: ['TOPIC', 'PARTITION', 'LOW-WATERMARK'],

@@ -82,7 +82,7 @@ async function printAll(
   const found = await withState(shell, async ({ admin }) =>
     admin.transactions.list(filters, silent),
   )
-  await shell.answerTable(found, {
+  await shell.printTable(found, {
     head: ['TRANSACTIONAL ID', 'STATE', 'PRODUCER', 'EPOCH'],
     rows: found.map((one) => [
       one.transactionalId,
@@ -103,7 +103,7 @@ async function describe(transactionalId: string, _: object, command: Command): P
   const { topics, startedAtMs, ...others } = found
   const partitions = topics.flatMap((one) => one.partitions.map((each) => `${one.topic}-${each}`))
   const printed = { ...others, startedAtMs: startedAtMs ?? null, partitions }
-  await shell.answerTable(printed, {
+  await shell.printTable(printed, {
     head: ['FIELD', 'VALUE'],
     rows: [
       ...Object.entries(others).map(([key, value]) => [key, String(value)]),
@@ -120,7 +120,7 @@ async function abort(transactionalId: string, _: object, command: Command): Prom
     await admin.transactions.describe(transactionalId) // throws for an unknown transactional ID
     return false
   })
-  shell.answer(
+  shell.printResult(
     { transactionalId, wasOpen },
     wasOpen
       ? `The transaction of ${transactionalId} is aborted; its producer can start a new one.`

@@ -150,7 +150,7 @@ function report(shell: Shell, done: readonly TopicOutcome[]): void {
     const { clusterId, topicId, deletedAtMs = null } = backup
     return { ...restored, source: { clusterId, topicId, deletedAtMs }, notRestored }
   })
-  shell.answer(json, done.map(({ restored }) => sentenceOn(restored)).join('\n'))
+  shell.printResult(json, done.map(({ restored }) => sentenceOn(restored)).join('\n'))
   const lines = done.flatMap(({ notRestored }) =>
     notRestored.map(({ message }) => `  - ${message}`),
   )

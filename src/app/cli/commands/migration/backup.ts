@@ -80,7 +80,7 @@ async function list(options: StoreOptions, command: Command): Promise<void> {
   }
   const ago = (atMs: number | null): string =>
     atMs === null ? 'none' : `${roughTime(Math.max(0, Date.now() - atMs))} ago`
-  await shell.answerTable(rows, {
+  await shell.printTable(rows, {
     head: [
       'TOPIC',
       'ID',

@@ -109,7 +109,7 @@ async function start(options: StartOptions, command: Command): Promise<void> {
     ...(rate !== null && { bytesPerSecondMax: rate }),
   }
   const started = await withClient(shell, async ({ admin }) => admin.mirrors.start(mirror))
-  shell.answer(started, `Mirroring from ${mirror.from}: ${started.topics.join(', ')}.`)
+  shell.printResult(started, `Mirroring from ${mirror.from}: ${started.topics.join(', ')}.`)
   for (const problem of started.problems) shell.note(problem)
   const literals = literalSecretsOf(mirror)
   if (literals.length > 0)
@@ -131,8 +131,8 @@ async function status(
       ? admin.mirrors.list()
       : [await admin.mirrors.describe(choiceOf(options))],
   )
-  if (mirrors.length === 0) shell.answer(mirrors, 'There is no mirror.')
-  else await shell.answerTable(mirrors, statusTable(mirrors, options.partitions === true))
+  if (mirrors.length === 0) shell.printResult(mirrors, 'There is no mirror.')
+  else await shell.printTable(mirrors, statusTable(mirrors, options.partitions === true))
   for (const remark of mirrors.flatMap(remarksOn)) shell.note(remark)
   const partitions = mirrors.flatMap(({ topics }) => topics.flatMap((topic) => topic.partitions))
   if (partitions.some(({ state }) => state === 'stopped')) process.exitCode = exitStatus.failed
@@ -159,7 +159,7 @@ async function promote(
     }),
   )
   const { lines, isWhole } = promotionLines(promoted)
-  shell.answer(promoted, lines.join('\n'))
+  shell.printResult(promoted, lines.join('\n'))
   if (!isWhole && options.now !== true) process.exitCode = exitStatus.failed
 }
 
@@ -183,13 +183,13 @@ async function restart(
   const names = await withClient(shell, async ({ admin }) =>
     admin.mirrors.restart(topics, choiceOf(options)),
   )
-  shell.answer({ topics: names }, `Deleted, to be mirrored again: ${names.join(', ')}.`)
+  shell.printResult({ topics: names }, `Deleted, to be mirrored again: ${names.join(', ')}.`)
 }
 
 async function stop(options: ChoiceOptions, command: Command): Promise<void> {
   const shell = Shell.of(command)
   await withClient(shell, async ({ admin }) => admin.mirrors.stop(choiceOf(options)))
-  shell.answer(
+  shell.printResult(
     { isStopped: true },
     'The mirror is stopped. Its topics stay read-only until they are promoted.',
   )

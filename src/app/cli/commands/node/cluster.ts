@@ -100,7 +100,7 @@ function onNode(
       const now = state.nodes.find((one) => one.id === node)
       const what = name === 'kill' && now?.state === 'stopped' ? 'killed' : now?.state
       const shell = Shell.of(command)
-      shell.answer(now, `Node ${node}: ${what ?? 'unknown'}.`)
+      shell.printResult(now, `Node ${node}: ${what ?? 'unknown'}.`)
       if (isReady === false)
         shell.note(
           `The node is waiting for a majority of the quorum's voters. To start all nodes: ${commandLine('cluster up', [], { dir })}`,
@@ -159,7 +159,7 @@ async function status({ dir }: ClusterOptions, command: Command): Promise<void> 
 async function down({ dir }: ClusterOptions, command: Command): Promise<void> {
   const local = new LocalCluster(dir)
   await local.down()
-  Shell.of(command).answer(await local.status(), 'All nodes are stopped; their data is kept.')
+  Shell.of(command).printResult(await local.status(), 'All nodes are stopped; their data is kept.')
 }
 
 async function wipe(options: ClusterOptions & { yes?: boolean }, command: Command): Promise<void> {
@@ -173,7 +173,7 @@ async function wipe(options: ClusterOptions & { yes?: boolean }, command: Comman
     throw new CommandError('FAILED', 'Nothing was deleted.')
   const outside = await local.wipe()
   const shell = Shell.of(command)
-  shell.answer({ dir: options.dir, wiped: true }, `Deleted ${options.dir}.`)
+  shell.printResult({ dir: options.dir, wiped: true }, `Deleted ${options.dir}.`)
   for (const path of outside) shell.note(`Data outside that directory was kept: ${path}`)
 }
 
@@ -190,7 +190,7 @@ async function print(shell: Shell, state: LocalClusterStatus): Promise<void> {
   const running = state.nodes.filter((node) => node.state === 'running')
   for (const sentence of await fullDisks(running)) shell.note(sentence)
   shell.note(`cluster ${state.clusterId}, bootstrap ${state.bootstrap}`)
-  await shell.answerTable(state, {
+  await shell.printTable(state, {
     head: ['ID', 'ROLES', 'STATE', 'PID', 'CLIENT', 'QUORUM', 'HTTP', 'DIR'],
     rows: state.nodes.map((node) => [
       String(node.id),

@@ -67,7 +67,7 @@ async function dev(options: DevOptions, shell: Shell): Promise<void> {
       .flatMap(({ ports }) => (ports.grpc === undefined ? [] : `127.0.0.1:${ports.grpc}`))
       .join(',')
     if (!signal.aborted)
-      shell.answer(
+      shell.printResult(
         { bootstrap, clusterId: state.clusterId, dir, brokers: state.nodes.length },
         `sluice ready dev brokers=${state.nodes.length} bootstrap=${bootstrap} dir=${dir}`,
       )

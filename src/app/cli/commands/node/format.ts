@@ -74,7 +74,7 @@ export function addCommand(program: Command): void {
 async function format(options: FormatOptions, shell: Shell): Promise<void> {
   const { settings } = await readConfig({ file: options.config, set: options.set ?? [] })
   const { cluster, formatted } = await formatWith(settings, options, shell)
-  shell.answer(
+  shell.printResult(
     {
       clusterId: cluster,
       nodeId: settings['node.id'],

@@ -66,7 +66,7 @@ async function dumpRows(shell: Shell, path: string, options: DumpOptions): Promi
     const text = Object.entries(fields).flatMap(([key, value]) =>
       value === undefined ? [] : `${key}=${JSON.stringify(value)}`,
     )
-    shell.answer({ row, ...fields }, `${row.padEnd(10)} ${text.join(' ')}`)
+    shell.printResult({ row, ...fields }, `${row.padEnd(10)} ${text.join(' ')}`)
   }
 }
 
@@ -100,7 +100,7 @@ async function verify(shell: Shell, path: string, metadata?: string): Promise<vo
   const looked = `${logCount} logs, ${extentCount} extents, ${bytes} bytes, ${journalGroupCount} groups in the journal`
   const further = furtherFolders.length === 0 ? '' : `, with ${furtherFolders.join(', ')}`
   const sum = `${looked}${further}: ${outcome}`
-  shell.answer(verified, [...lines, sum].join('\n'))
+  shell.printResult(verified, [...lines, sum].join('\n'))
   if (findings.length > 0) process.exitCode = exitStatus.failed
 }
 
@@ -122,5 +122,5 @@ async function dumpSegment(
   })
   const { file, startOffset, endOffset, batches, bytes } = written
   const what = `${batches} batches, ${bytes} bytes, offsets ${startOffset} to ${endOffset} (exclusive)`
-  shell.answer(written, `${file}: ${what}`)
+  shell.printResult(written, `${file}: ${what}`)
 }

@@ -10,6 +10,6 @@ export function addCommand(program: Command): void {
     .addHelpText('after', '\nExamples:\n  sluice format --cluster-id "$(sluice random-uuid)" …')
     .action((_options: object, command: Command) => {
       const id = systemEntropy().uuid()
-      Shell.of(command).answer({ uuid: id }, id)
+      Shell.of(command).printResult({ uuid: id }, id)
     })
 }

@@ -37,7 +37,7 @@ export async function suggest(
   const commands = found.map(({ command: text, isDenied }) =>
     isDenied ? `# blocked by a deny ACL: ${text}` : text,
   )
-  shell.answer(found, commands.join('\n'))
+  shell.printResult(found, commands.join('\n'))
   if (found.length === 0)
     shell.note(`No permission that was denied in the last ${since} is still missing.`)
   else shell.note('Any denied request adds a line to this list. Review it before you run it.')

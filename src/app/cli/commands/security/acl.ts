@@ -82,7 +82,7 @@ async function list(options: AclOptions, command: Command): Promise<void> {
     )
     return found.flat()
   })
-  await answer(shell, acls)
+  await printAcls(shell, acls)
 }
 
 async function add(options: AclOptions, command: Command): Promise<void> {
@@ -99,7 +99,7 @@ async function add(options: AclOptions, command: Command): Promise<void> {
   }))
   const shell = Shell.of(command)
   await withClient(shell, async ({ admin }) => admin.acls.add(entries))
-  await answer(shell, entries)
+  await printAcls(shell, entries)
 }
 
 async function remove(options: AclOptions, command: Command): Promise<void> {
@@ -115,11 +115,11 @@ async function remove(options: AclOptions, command: Command): Promise<void> {
     for (const filter of filters) all.push(...(await admin.acls.remove(filter)))
     return all
   })
-  await answer(shell, removed)
+  await printAcls(shell, removed)
 }
 
-async function answer(shell: Shell, acls: readonly Acl[]): Promise<void> {
-  await shell.answerTable(acls, {
+async function printAcls(shell: Shell, acls: readonly Acl[]): Promise<void> {
+  await shell.printTable(acls, {
     head: ['PRINCIPAL', 'PERMISSION', 'OPERATION', 'RESOURCE', 'HOST'],
     rows: acls.map((acl) => [
       ...[acl.principal, acl.permission, acl.operation],

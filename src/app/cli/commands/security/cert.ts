@@ -63,7 +63,7 @@ function authority(options: CertOptions & { readonly name: string }, command: Co
   writeFileSync(file, made.certificate, { flag: 'wx' })
   const { until } = describe(made)
   const text = `The CA is valid until ${until}. Distribute ${file} to nodes and clients, and keep ${keyFile} private.`
-  Shell.of(command).answer({ file, keyFile, until }, text)
+  Shell.of(command).printResult({ file, keyFile, until }, text)
 }
 
 function issue(
@@ -96,7 +96,7 @@ function issue(
       ? 'It has no host names, so it is a client certificate.'
       : `It is valid for ${hosts.join(', ')}.`
   const text = `${file} holds the certificate and key of ${principal}, valid until ${until}. ${use}`
-  Shell.of(command).answer({ file, principal, hosts, until }, text)
+  Shell.of(command).printResult({ file, principal, hosts, until }, text)
 }
 
 function authorityFiles({ dir }: CertOptions): readonly [certificate: string, key: string] {

@@ -51,7 +51,7 @@ async function list(words: readonly string[], _: object, command: Command): Prom
   const found = all.filter((each) =>
     Object.entries(owner).every(([type, name]) => each[type as keyof QuotaOwner] === name),
   )
-  await shell.answerTable(found, {
+  await shell.printTable(found, {
     head: ['USER', 'CLIENT', 'ADDRESS', 'QUOTA', 'VALUE'],
     rows: found.flatMap((owned) =>
       Object.entries(owned.quotas).map(([key, value]) => [...columnsOf(owned), key, String(value)]),
@@ -89,7 +89,7 @@ async function alter(
   if (changed.length === 0) throw new CommandError('USAGE', 'Specify at least one quota.')
   const shell = Shell.of(command)
   await withClient(shell, async ({ admin }) => admin.quotas.set(owner, quotas))
-  shell.answer({ ...owner, changed }, `${changed.length} changed, effective immediately.`)
+  shell.printResult({ ...owner, changed }, `${changed.length} changed, effective immediately.`)
 }
 
 const fields = { user: 'user', client: 'clientId', ip: 'ip' } as const

@@ -36,7 +36,7 @@ export function addCommand(program: Command): void {
 async function list(_: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   const users = await withClient(shell, async ({ admin }) => admin.users.list())
-  await shell.answerTable(users, {
+  await shell.printTable(users, {
     head: ['USER', 'MECHANISMS', 'ITERATIONS'],
     rows: users.map(({ name, mechanisms }) => [
       name,
@@ -70,7 +70,7 @@ async function set(
       ? await newPassword(name, note)
       : passwordIn(newPasswordFile, note)
   await withClient(shell, async ({ admin }) => admin.users.set(name, password, how))
-  shell.answer(
+  shell.printResult(
     { user: name },
     `User ${name} can now authenticate. To grant permissions: sluice acl add --help`,
   )
@@ -79,7 +79,7 @@ async function set(
 async function remove(name: string, _: object, command: Command): Promise<void> {
   const shell = Shell.of(command)
   await withClient(shell, async ({ admin }) => admin.users.remove(name))
-  shell.answer(
+  shell.printResult(
     { user: name },
     `User ${name} deleted. Its ACLs remain. To remove them: ${commandLine('acl remove', [], { principal: `User:${name}` })}`,
   )

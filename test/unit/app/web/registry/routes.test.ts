@@ -43,8 +43,8 @@ async function talk(
       caller: { principal: '', clientId: '', peer: '' },
       signal: new AbortController().signal,
     }
-    const answer = await route
-      .answer(request, { ...reach, allowsChanges: index < frozenIndex })
+    const response = await route
+      .handle(request, { ...reach, allowsChanges: index < frozenIndex })
       .then(
         (given): unknown =>
           'json' in given
@@ -53,8 +53,8 @@ async function talk(
         (cause: unknown) =>
           cause instanceof HttpError ? `${cause.status} ${cause.code} ${cause.message}` : cause,
       )
-    if (expected instanceof RegExp) expect(answer, line).toMatch(expected)
-    else expect(answer, line).toEqual(expected)
+    if (expected instanceof RegExp) expect(response, line).toMatch(expected)
+    else expect(response, line).toEqual(expected)
   }
 }
 

@@ -13,8 +13,8 @@ function candidate(): ReturnType<typeof startNode> {
 }
 
 test('a candidate rejects another candidate of the same epoch', () => {
-  const answer = ask(candidate(), voteRequest({ from: 2, to: 1, epoch: 1, last: [0, 9] }), 130)
-  expect(answer).toMatchObject({ isGranted: false })
+  const response = ask(candidate(), voteRequest({ from: 2, to: 1, epoch: 1, last: [0, 9] }), 130)
+  expect(response).toMatchObject({ isGranted: false })
 })
 
 test('a candidate follows the winner of its epoch', () => {

@@ -1,7 +1,7 @@
 /** Tests the follower role, for voters and observers. */
 import { expect, test } from 'vitest'
 import { epoch, nodeId, offset } from '../../../../../src/base/id.ts'
-import { type FetchAnswer } from '../../../../../src/core/raft/event.ts'
+import { type QuorumFetchResult } from '../../../../../src/core/raft/event.ts'
 import { ask, beginRequest, runOf, startNode, votersUpTo } from '../quorum-under-test.ts'
 
 const endpoint = { listener: 'CONTROLLER', host: 'node1', port: 7093 }
@@ -12,9 +12,9 @@ function follower(id = 2): ReturnType<typeof startNode> {
   return node
 }
 
-function answer(
-  changes: Partial<FetchAnswer> = {},
-): FetchAnswer & { readonly api: 'quorum-fetch' } {
+function fetchResponse(
+  changes: Partial<QuorumFetchResult> = {},
+): QuorumFetchResult & { readonly api: 'quorum-fetch' } {
   return {
     api: 'quorum-fetch',
     leader: { epoch: epoch(1), leaderId: nodeId(1) },
@@ -26,17 +26,17 @@ function answer(
 
 test('the high watermark is capped at the log end offset', () => {
   const node = follower()
-  const response = answer({ run: runOf(1, 1, 5), highWatermark: offset(9) })
+  const response = fetchResponse({ run: runOf(1, 1, 5), highWatermark: offset(9) })
   expect(node.step({ type: 'response', requestId: 1, response }, 10).highWatermark).toBe(5)
 })
 
 test('a batch that does not continue the log is not appended', () => {
-  const response = answer({ run: runOf(1, 3, 5) })
+  const response = fetchResponse({ run: runOf(1, 3, 5) })
   expect(follower().step({ type: 'response', requestId: 1, response }, 10).log).toEqual([])
 })
 
 test('a response to a stale fetch is ignored', () => {
-  const response = answer({ run: runOf(1, 1, 5) })
+  const response = fetchResponse({ run: runOf(1, 1, 5) })
   expect(follower().step({ type: 'response', requestId: 77, response }, 10).log).toEqual([])
 })
 
@@ -47,7 +47,7 @@ test('after the fetch timeout a voter starts a pre-vote and an observer rediscov
   expect(voter.status().role).toBe('prospective')
   const observer = startNode(9)
   observer.step({ type: 'tick' }, 0)
-  const hint = answer({ error: 'NOT_LEADER_OR_FOLLOWER' })
+  const hint = fetchResponse({ error: 'NOT_LEADER_OR_FOLLOWER' })
   observer.step({ type: 'response', requestId: 1, response: hint }, 1)
   expect(observer.status()).toMatchObject({ role: 'follower', leader: { leaderId: 1 } })
   const { sends } = observer.step({ type: 'tick' }, 1126)
@@ -68,14 +68,14 @@ test('the fetch timeout doubles after a failed pre-vote', () => {
 
 test('each fetch response resets the fetch timeout', () => {
   const node = follower()
-  node.step({ type: 'response', requestId: 1, response: answer() }, 1000)
+  node.step({ type: 'response', requestId: 1, response: fetchResponse() }, 1000)
   node.step({ type: 'tick' }, 2124)
   expect(node.status().role).toBe('follower')
 })
 
 test('a follower does not wait for the fetch timeout after NOT_LEADER_OR_FOLLOWER', () => {
   const node = follower()
-  const response = answer({ error: 'NOT_LEADER_OR_FOLLOWER', leader: { epoch: epoch(1) } })
+  const response = fetchResponse({ error: 'NOT_LEADER_OR_FOLLOWER', leader: { epoch: epoch(1) } })
   node.step({ type: 'response', requestId: 1, response }, 10)
   expect(node.status().role).toBe('unattached')
   expect(node.nextDeadlineMs()).toBeLessThan(10 + 500)
@@ -85,13 +85,16 @@ test('a voter set takes effect when it is appended and is reverted by truncation
   const observer = startNode(2, { log: { endOffset: offset(0), epochs: [], voterSets: [] } })
   observer.step({ type: 'tick' }, 0)
   const leader = { epoch: epoch(1), leaderId: nodeId(1), leaderEndpoint: endpoint }
-  observer.step({ type: 'response', requestId: 1, response: answer({ leader }) }, 1)
+  observer.step({ type: 'response', requestId: 1, response: fetchResponse({ leader }) }, 1)
   const voterSets = [{ offset: offset(0), voters: votersUpTo(3) }]
   const run = { ...runOf(0, 0, 1), voterSets }
-  observer.step({ type: 'response', requestId: 2, response: answer({ leader, run }) }, 2)
+  observer.step({ type: 'response', requestId: 2, response: fetchResponse({ leader, run }) }, 2)
   expect(observer.status().isVoter).toBe(true)
   observer.step({ type: 'synced', number: 1 }, 3)
   const diverging = { epoch: epoch(0), endOffset: offset(0) }
-  observer.step({ type: 'response', requestId: 3, response: answer({ leader, diverging }) }, 4)
+  observer.step(
+    { type: 'response', requestId: 3, response: fetchResponse({ leader, diverging }) },
+    4,
+  )
   expect(observer.status()).toMatchObject({ isVoter: false, logEndOffset: 0 })
 })

@@ -48,8 +48,8 @@ test('a delayed fetch completes when the high watermark passes the one that it k
   const node = leader()
   ask(node, fetchRequest({ from: 9, at: 2, epoch: 1 }), 200)
   const request = fetchRequest({ from: 2, at: 2, epoch: 1, highWatermark: 2 })
-  const { answers } = node.step({ type: 'request', requestId: 5, request }, 201)
-  expect(answers).toMatchObject([{ requestId: 1, highWatermark: 2 }])
+  const { responses } = node.step({ type: 'request', requestId: 5, request }, 201)
+  expect(responses).toMatchObject([{ requestId: 1, highWatermark: 2 }])
 })
 
 test('a fetch with an older or newer epoch is rejected', () => {
@@ -64,8 +64,8 @@ test('a fetch with an older or newer epoch is rejected', () => {
 })
 
 test('a diverging fetch gets the last common epoch and its end offset', () => {
-  const answer = ask(leader(), fetchRequest({ from: 2, at: 9, epoch: 1 }), 200)
-  expect(answer).toMatchObject({ diverging: { epoch: 1, endOffset: 2 } })
+  const response = ask(leader(), fetchRequest({ from: 2, at: 9, epoch: 1 }), 200)
+  expect(response).toMatchObject({ diverging: { epoch: 1, endOffset: 2 } })
 })
 
 test('with five voters, check quorum needs fetches from two others', () => {
@@ -99,9 +99,9 @@ test('a vote request for a higher epoch ends the leadership and fails delayed fe
     201,
   )
   const request = voteRequest({ from: 3, to: 1, epoch: 2, last: [1, 2] })
-  const { answers, save } = node.step({ type: 'request', requestId: 8, request }, 202)
+  const { responses, save } = node.step({ type: 'request', requestId: 8, request }, 202)
   expect(save).toEqual({ epoch: 2, votedFor: key(3) })
-  expect(answers).toMatchObject([
+  expect(responses).toMatchObject([
     { requestId: 8, isGranted: true },
     { requestId: 7, error: 'NOT_LEADER_OR_FOLLOWER' },
   ])

@@ -24,8 +24,8 @@ test('a lost pre-vote keeps the epoch and is retried after a backoff', () => {
 test('a prospective node can vote for another candidate', () => {
   const node = startNode(1)
   node.step({ type: 'tick' }, 125)
-  const answer = ask(node, voteRequest({ from: 3, to: 1, epoch: 1, last: [0, 1] }), 126)
-  expect(answer).toMatchObject({ isGranted: true })
+  const response = ask(node, voteRequest({ from: 3, to: 1, epoch: 1, last: [0, 1] }), 126)
+  expect(response).toMatchObject({ isGranted: true })
   expect(node.status().role).toBe('unattached')
 })
 

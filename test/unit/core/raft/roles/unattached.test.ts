@@ -28,8 +28,8 @@ test('a node with a wiped disk is a different replica and cannot cast the old vo
   const wiped = startNode(1, {
     local: { nodeId: nodeId(1), directoryId: directoryId('BBBBBBBBBBBBBBBBBBBBBB') },
   })
-  const answer = ask(wiped, voteRequest({ from: 2, to: 1, epoch: 1, last: [0, 1] }), 1)
-  expect(answer?.error).toBe('INCONSISTENT_VOTER_SET')
+  const response = ask(wiped, voteRequest({ from: 2, to: 1, epoch: 1, last: [0, 1] }), 1)
+  expect(response?.error).toBe('INCONSISTENT_VOTER_SET')
   expect(wiped.status().isVoter).toBe(false)
 })
 

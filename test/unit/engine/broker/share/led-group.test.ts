@@ -12,12 +12,12 @@ const partition = partitionIndex(0)
 
 // Simulator seed 179823146026302, scenario `queues`.
 test('a claim that completes after its partition was reassigned does not redeliver accepted records', async () => {
-  const line = { isSlow: false, holdsAnswer: false, isBack: new Notifier() }
+  const line = { isSlow: false, holdsResponse: false, isBack: new Notifier() }
   const between: Between = async (api, ask) => {
     const outcome = await ask()
     if (api !== 'claim-share-state' || !line.isSlow || !outcome.ok) return outcome
     line.isSlow = false
-    line.holdsAnswer = true
+    line.holdsResponse = true
     await line.isBack.wait()
     return outcome
   }
@@ -51,7 +51,7 @@ test('a claim that completes after its partition was reassigned does not redeliv
     await move('jobs', 1)
     line.isSlow = true
     const late = fetch(1)
-    await stage.until(() => line.holdsAnswer)
+    await stage.until(() => line.holdsResponse)
     await move('jobs', 2)
     expect(stage.replica(1, 'jobs')).toBeUndefined()
     line.isBack.notify()

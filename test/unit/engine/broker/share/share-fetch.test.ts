@@ -56,9 +56,10 @@ async function prepare(
       .connection()
       .request(leader, 'share-fetch', request, { timeoutMs: 60_000 })
     if (!outcome.ok) throw new Error(outcome.message)
-    const [answer] = outcome.value.partitions
-    const got = answer?.acquired.map((one) => `${one.first}-${one.last}/${one.deliveryCount}`) ?? []
-    return { ...answer, got }
+    const [response] = outcome.value.partitions
+    const got =
+      response?.acquired.map((one) => `${one.first}-${one.last}/${one.deliveryCount}`) ?? []
+    return { ...response, got }
   }
 }
 

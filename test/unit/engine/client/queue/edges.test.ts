@@ -87,14 +87,14 @@ test('a record in flight to a stopping worker goes to another worker at once, wi
   const stop = new AbortController()
   let isBusy = false
   await using leaving = clientBehind(cluster, async (api, ask) => {
-    const answer = await ask()
+    const response = await ask()
     const shared =
-      api === 'share-fetch' && answer.ok ? (answer.value as ShareFetchResponse) : undefined
+      api === 'share-fetch' && response.ok ? (response.value as ShareFetchResponse) : undefined
     if (isBusy && shared?.partitions[0]?.acquired.length === 1) {
       stop.abort()
       await cluster.advance(10)
     }
-    return answer
+    return response
   })
   const first = leaving.queue(jobs, { ...group, lockMs: 5000 }).run(
     async () => {
@@ -211,15 +211,15 @@ test('a worker decompresses a limited part of a response and retains only its re
   )
   const { cluster: nodes, clientPorts } = cluster.parts()
   const { transport, compressor, ...ports } = clientPorts()
-  const inflatedByAnswer: number[] = []
+  const decompressedPerResponse: number[] = []
   const decompress = async (): Promise<Uint8Array> => {
-    inflatedByAnswer.push((inflatedByAnswer.pop() ?? 0) + 1)
+    decompressedPerResponse.push((decompressedPerResponse.pop() ?? 0) + 1)
     return Promise.resolve(plain)
   }
   const between: Between = async (api, ask) => {
-    const answer = await ask()
-    if (api === 'share-fetch') inflatedByAnswer.push(0)
-    return answer
+    const response = await ask()
+    if (api === 'share-fetch') decompressedPerResponse.push(0)
+    return response
   }
   await using worker = new Client(
     { bootstrap: nodes.bootstrap().map(({ host, port }) => `${host}:${port}`) },
@@ -240,6 +240,6 @@ test('a worker decompresses a limited part of a response and retains only its re
     { concurrency: 32 },
   )
   expect([...seen].sort()).toEqual([0, 1].flatMap((of) => numbers(6).map((at) => `${of}/${at}/1`)))
-  expect.soft(Math.max(...inflatedByAnswer)).toBe(2)
+  expect.soft(Math.max(...decompressedPerResponse)).toBe(2)
   expect(Math.max(...extraBytes)).toBeLessThan(100)
 })

@@ -38,8 +38,8 @@ function mortal(cluster: TestCluster): { readonly client: Client; readonly die: 
   const client = clientBehind(
     cluster,
     async (_api, ask) => {
-      const answer = isDead ? undefined : await ask()
-      return answer === undefined || isDead ? reject('BROKER_NOT_AVAILABLE', 'gone') : answer
+      const response = isDead ? undefined : await ask()
+      return response === undefined || isDead ? reject('BROKER_NOT_AVAILABLE', 'gone') : response
     },
     { logger: warningsTo(() => undefined) },
   )
@@ -297,11 +297,11 @@ test('a fast handler on a high-latency connection gets more records per response
   await fill(near, numbers(500))
   let fetchCount = 0
   await using far = clientBehind(cluster, async (api, ask) => {
-    const answer = await ask()
-    if (api !== 'share-fetch') return answer
+    const response = await ask()
+    if (api !== 'share-fetch') return response
     fetchCount += 1
     await cluster.advance(300)
-    return answer
+    return response
   })
   let count = 0
   const queue = far.queue(jobs, group)

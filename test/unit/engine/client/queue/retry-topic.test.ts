@@ -88,9 +88,9 @@ test.each([
     cluster,
     async (api, ask) => {
       if (api === 'produce' && when === 'before' && !hasStruck) await strike()
-      const answer = isDead ? gone : await ask()
-      if (api === 'produce' && answer.ok && !hasStruck) await strike()
-      return isDead ? gone : answer
+      const response = isDead ? gone : await ask()
+      if (api === 'produce' && response.ok && !hasStruck) await strike()
+      return isDead ? gone : response
     },
     quietly,
   )
