@@ -143,8 +143,11 @@ async function prepare(wanted: Wanted): Promise<void> {
       `${between}://${host}:${port}`,
       ...(isFirst ? [`${controller}://${host}:${port + 1}`] : []),
     ].join(',')
-  const asker = askerOf(await settingsOf({ ...given, listeners: listenersAt('0.0.0.0') }), id)
-  const found = isFirst ? undefined : await meet(seed, asker)
+  const client = createNodeClient(
+    await settingsOf({ ...given, listeners: listenersAt('0.0.0.0') }),
+    id,
+  )
+  const found = isFirst ? undefined : await meet(seed, client)
   const host = wanted.host ?? found?.localAddress ?? ownAddress()
   const data = join(dir, 'data')
   const ports = storagePorts()
@@ -220,14 +223,14 @@ async function settingsOf(values: Values): Promise<Settings> {
 }
 
 /** Calls other nodes with the certificate and credentials that the new node will use. */
-interface Asker {
+interface NodeClient {
   readonly id: number
   readonly settings: Settings
   readonly transport: GrpcTransport
 }
 
 /** Throws when the certificates cannot be used. */
-function askerOf(settings: Settings, id: number): Asker {
+function createNodeClient(settings: Settings, id: number): NodeClient {
   const { clock, telemetry } = storagePorts()
   const callerTls = openNodeTls(settings, { clock, telemetry }).caller
   const callerLogin = nodeCallerLogin(settings)
@@ -253,17 +256,17 @@ interface Met {
 }
 
 /** Discovers the cluster through the seed. Throws if a node with the same ID is already running in that cluster. */
-async function meet(seed: Address, asker: Asker): Promise<Met> {
-  const { id, settings } = asker
+async function meet(seed: Address, client: NodeClient): Promise<Met> {
+  const { id, settings } = client
   const localAddress = await reach(seed)
   // The seed may be a broker listener or a controller listener, and their security protocols may differ. Try both.
   const forBrokers = { ...seed, listener: settings['inter.broker.listener.name'] }
-  const first = await ask(forBrokers, asker).catch(async (cause: unknown) =>
-    ask(seed, asker).catch(() => {
+  const first = await queryQuorum(forBrokers, client).catch(async (cause: unknown) =>
+    queryQuorum(seed, client).catch(() => {
       throw cause
     }),
   )
-  const { quorum } = first.leader === undefined ? first : await ask(first.leader, asker)
+  const { quorum } = first.leader === undefined ? first : await queryQuorum(first.leader, client)
   const replicas = [...(quorum?.voters ?? []), ...(quorum?.observers ?? [])]
   if (replicas.some(({ nodeId: other, lastFetchMs }) => other === id && lastFetchMs < aliveMsMax))
     throw new Error(`node ${id} of this cluster is running elsewhere: choose another --id`)
@@ -302,9 +305,9 @@ async function reach(seed: Address): Promise<string> {
  * Sends DescribeQuorum to one node. If the node is a controller but not the quorum leader, returns the leader's address
  * instead.
  */
-async function ask(
+async function queryQuorum(
   address: Address & { readonly listener?: string },
-  { id, transport }: Asker,
+  { id, transport }: NodeClient,
 ): Promise<{
   readonly clusterId: string
   readonly quorum?: DescribeQuorumResponse

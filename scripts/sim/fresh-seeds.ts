@@ -71,7 +71,7 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
       share.begunCount += 1
       worker ??= fork(new URL('seed-worker.ts', import.meta.url), { execArgv })
       const beganAtMs = performance.now()
-      const report = await ask(worker, { scenario, seed })
+      const report = await runInWorker(worker, { scenario, seed })
       if (worker.signalCode === 'SIGINT') return // Ctrl-C also reaches the workers.
       share.ms += performance.now() - beganAtMs
       share.endedCount += 1
@@ -103,7 +103,7 @@ function told(brokenCount: number): string {
 }
 
 /** Runs one seed in a worker. A worker that exits, or that is killed because its seed hangs, counts as a failure. */
-async function ask(worker: ChildProcess, task: SeedTask): Promise<SeedReport> {
+async function runInWorker(worker: ChildProcess, task: SeedTask): Promise<SeedReport> {
   return new Promise((resolve) => {
     const limit = setTimeout(() => worker.kill('SIGKILL'), seedMsMax)
     const done = (report: SeedReport): void => {

@@ -31,7 +31,7 @@ interface StoredAge {
   readonly storedAtMs: number
   /** The monotonic time at which the item's age was 0. */
   readonly sinceMs: number
-  wasAsked: boolean
+  wasQueried: boolean
 }
 
 export class Ages {
@@ -49,10 +49,10 @@ export class Ages {
       const byWallMs = Math.min(this.#startMsMax, Math.max(0, wallMs - storedAtMs))
       let known = this.#known.get(key)
       if (known?.storedAtMs !== storedAtMs) {
-        known = { storedAtMs, sinceMs: nowMs - byWallMs, wasAsked: true }
+        known = { storedAtMs, sinceMs: nowMs - byWallMs, wasQueried: true }
         this.#known.set(key, known)
       }
-      known.wasAsked = true
+      known.wasQueried = true
       // The monotonic clock stops while a host is suspended, so the wall clock is a lower limit.
       return Math.max(nowMs - known.sinceMs, byWallMs)
     }
@@ -61,7 +61,7 @@ export class Ages {
   /** Evicts the items that were not queried since the last sweep. Call it after a pass over all live items. */
   sweep(): void {
     for (const [key, known] of this.#known) {
-      if (known.wasAsked) known.wasAsked = false
+      if (known.wasQueried) known.wasQueried = false
       else this.#known.delete(key)
     }
   }

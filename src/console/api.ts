@@ -18,7 +18,7 @@ export class ApiError extends Error {
   }
 }
 
-export interface Question<E extends EndpointName> {
+export interface ApiRequest<E extends EndpointName> {
   /** The endpoint's path parameter. */
   readonly name?: string
   readonly asked?: Takes<E>
@@ -36,19 +36,19 @@ export const barrier = signal<ApiError | undefined>(undefined)
 const tokenKey = `session ${location.pathname}`
 const barrierCodes = ['KEY_REQUIRED', 'TLS_REQUIRED', 'CERTIFICATE_REQUIRED']
 
-export async function ask<E extends EndpointName>(
+export async function callApi<E extends EndpointName>(
   endpoint: E,
-  question: Question<E> = {},
+  request: ApiRequest<E> = {},
 ): Promise<Gives<E>> {
-  return (await askForPart(endpoint, question)).value
+  return (await callApiPartial(endpoint, request)).value
 }
 
 /** Like `callApi`, but also returns the IDs of the brokers whose data is missing from the response. */
-export async function askForPart<E extends EndpointName>(
+export async function callApiPartial<E extends EndpointName>(
   endpoint: E,
-  question: Question<E>,
+  request: ApiRequest<E>,
 ): Promise<{ readonly value: Gives<E>; readonly unheardBrokers: readonly string[] }> {
-  const response = await send(endpoint, question)
+  const response = await send(endpoint, request)
   const unheardBrokers = response.headers.get('sluice-unheard-brokers')?.split(',') ?? []
   return { value: (await response.json()) as Gives<E>, unheardBrokers }
 }
@@ -59,10 +59,10 @@ export async function askForPart<E extends EndpointName>(
  */
 export async function listen<E extends EndpointName>(
   endpoint: E,
-  question: Question<E>,
+  request: ApiRequest<E>,
   heard: (event: string, json: unknown, id: string | undefined) => void,
 ): Promise<void> {
-  const reader = (await send(endpoint, question)).body
+  const reader = (await send(endpoint, request)).body
     ?.pipeThrough(new TextDecoderStream())
     .getReader()
   let rest = ''
@@ -81,13 +81,13 @@ export async function listen<E extends EndpointName>(
 /** Logs in with credentials or a one-time key, or resumes this browser's session. Rejects with `ApiError`. */
 export async function enter(authorization?: string): Promise<void> {
   if (authorization !== undefined)
-    localStorage.setItem(tokenKey, (await ask('POST /session', { authorization })).token)
-  node.value = await ask('GET /node')
+    localStorage.setItem(tokenKey, (await callApi('POST /session', { authorization })).token)
+  node.value = await callApi('GET /node')
   barrier.value = undefined
 }
 
 export async function leave(): Promise<void> {
-  await ask('DELETE /session').catch(() => undefined)
+  await callApi('DELETE /session').catch(() => undefined)
   localStorage.removeItem(tokenKey)
   location.reload()
 }
@@ -102,13 +102,16 @@ export function apiErrorOf(cause: unknown): ApiError {
       )
 }
 
-async function send<E extends EndpointName>(endpoint: E, question: Question<E>): Promise<Response> {
-  const { name = '', asked = {}, dryRun = false } = question
+async function send<E extends EndpointName>(
+  endpoint: E,
+  request: ApiRequest<E>,
+): Promise<Response> {
+  const { name = '', asked: requested = {}, dryRun = false } = request
   const [method = '', path = ''] = endpoint.split(' ')
-  const parameters = method === 'GET' ? Object.entries(asked) : dryRun ? [['dryRun', true]] : []
+  const parameters = method === 'GET' ? Object.entries(requested) : dryRun ? [['dryRun', true]] : []
   const query = new URLSearchParams(parameters.map((pair) => pair.map(String)))
   const token = localStorage.getItem(tokenKey)
-  const authorization = question.authorization ?? (token === null ? undefined : `Session ${token}`)
+  const authorization = request.authorization ?? (token === null ? undefined : `Session ${token}`)
   const response = await fetch(
     `api/v1${path.replace(/\{\w+\}/, encodeURIComponent(name))}?${query}`,
     {
@@ -118,8 +121,8 @@ async function send<E extends EndpointName>(endpoint: E, question: Question<E>):
         'content-type': 'application/json',
         ...(authorization !== undefined && { authorization }),
       },
-      signal: question.signal ?? null,
-      ...(method !== 'GET' && { body: JSON.stringify(asked) }),
+      signal: request.signal ?? null,
+      ...(method !== 'GET' && { body: JSON.stringify(requested) }),
     },
   )
   if (response.ok) return response

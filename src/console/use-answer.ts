@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals'
 import { useEffect, useState } from 'preact/hooks'
 import type { EndpointName, Gives } from '../core/web/endpoints.ts'
-import { type ApiError, apiErrorOf, askForPart, type Question } from './api.ts'
+import { type ApiError, apiErrorOf, callApiPartial, type ApiRequest } from './api.ts'
 
 /** After a transient failure, `error` is set and `value` keeps the last successful response. */
 export interface QueryResult<T> {
@@ -29,10 +29,10 @@ document.addEventListener('visibilitychange', () => {
  */
 export function useQuery<E extends EndpointName>(
   endpoint: E,
-  question: Question<E> = {},
+  request: ApiRequest<E> = {},
   everyMs = 2000,
 ): QueryResult<Gives<E>> {
-  const key = JSON.stringify([endpoint, question])
+  const key = JSON.stringify([endpoint, request])
   const [known, setKnown] = useState<QueryResult<Gives<E>> & { readonly key: string }>({ key })
   useEffect(() => {
     const abort = new AbortController()
@@ -43,7 +43,7 @@ export function useQuery<E extends EndpointName>(
       if (everyMs > 0 && !isLast && !document.hidden) timer = setTimeout(look, everyMs)
     }
     const look = (): void => {
-      askForPart(endpoint, { ...question, signal: abort.signal }).then(
+      callApiPartial(endpoint, { ...request, signal: abort.signal }).then(
         (part) => {
           learn(() => ({ key, ...part, atMs: Date.now() }))
         },

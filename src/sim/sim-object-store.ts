@@ -57,16 +57,16 @@ export class SimObjectStore {
 
   /** Returns the object store port of one process. */
   portOf(process: SimProcess): ObjectStore {
-    const ask = async <T>(
+    const request = async <T>(
       operation: StoreRequest['operation'],
       key: string,
       act: (isGarbled: boolean) => T | ObjectStoreFault,
-    ): Promise<T> => this.#ask(process, { operation, key, from: process.name }, act)
+    ): Promise<T> => this.#perform(process, { operation, key, from: process.name }, act)
     return {
       url,
-      get: async (key) => ask('get', key, () => this.#get(key)),
+      get: async (key) => request('get', key, () => this.#get(key)),
       read: async (key, { position, length }) =>
-        ask('read', key, (isGarbled) => {
+        request('read', key, (isGarbled) => {
           const bytes = this.objects.get(key)?.slice(position, position + length)
           if (bytes === undefined) return undefined
           if (bytes.length < length)
@@ -77,21 +77,21 @@ export class SimObjectStore {
         }),
       put: async (key, slices) => {
         const bytes = concatBytes(slices)
-        await ask('put', key, () => this.#set(key, bytes))
+        await request('put', key, () => this.#set(key, bytes))
       },
       swap: async (key, { bytes, version }) =>
-        ask('swap', key, () => {
+        request('swap', key, () => {
           if (this.keepsConditions && this.#get(key)?.version !== version) return undefined
           return this.#set(key, bytes.slice())
         }),
       remove: async (key) => {
-        await ask('remove', key, () => {
+        await request('remove', key, () => {
           if (this.objects.delete(key)) this.onChange(key, undefined)
         })
       },
       list: async (prefix) => {
         const before = this.#namesBelow(prefix)
-        return ask('list', prefix, () => {
+        return request('list', prefix, () => {
           const after = this.#namesBelow(prefix)
           const isSeen = (name: string): boolean =>
             (before.has(name) && after.has(name)) || this.#random.chance(0.5)
@@ -101,7 +101,7 @@ export class SimObjectStore {
     }
   }
 
-  async #ask<T>(
+  async #perform<T>(
     process: SimProcess,
     request: StoreRequest,
     act: (isGarbled: boolean) => T | ObjectStoreFault,

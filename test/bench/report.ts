@@ -50,12 +50,12 @@ function cellsOf(row: Row): readonly string[] {
 }
 
 function goalOf({ atLeast, atMost }: Row, goal: number | undefined): string {
-  const asked = [
+  const targets = [
     ...(goal === undefined ? [] : [`× ${goal}`]),
     ...(atLeast === undefined ? [] : [`≥ ${spaced(atLeast)}`]),
     ...(atMost === undefined ? [] : [`≤ ${spaced(atMost)}`]),
   ]
-  return asked.join(', ')
+  return targets.join(', ')
 }
 
 /** Rounds a value and separates thousands with spaces. */

@@ -97,7 +97,7 @@ async function serve(): Promise<void> {
   process.send?.({ port: listener.endpoint.port })
 }
 
-async function ask<T>(child: ChildProcess, message: string): Promise<T> {
+async function sendCommand<T>(child: ChildProcess, message: string): Promise<T> {
   const reply = once(child, 'message')
   child.send(message)
   const [value] = (await reply) as [T]
@@ -154,13 +154,13 @@ async function measure(
     return done
   }
   await all(1000)
-  await ask(child, 'reset')
+  await sendCommand(child, 'reset')
   const usage = process.cpuUsage()
   const startMs = performance.now()
   const done = await all(run.seconds * 1000)
   const seconds = (performance.now() - startMs) / 1000
   const { user, system } = process.cpuUsage(usage)
-  const server = await ask<{ cpuSeconds: number; rss: number }>(child, 'usage')
+  const server = await sendCommand<{ cpuSeconds: number; rss: number }>(child, 'usage')
   const gigabytes = (done * run.bytes) / 1e9
   return [
     { name: run.name, value: Math.round((gigabytes * 1000) / seconds), unit: 'MB/s' },

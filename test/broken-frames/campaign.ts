@@ -13,7 +13,7 @@ import { kafkaApis } from '../../src/core/wire/apis/table.ts'
 import { WireReader } from '../../src/core/wire/reader.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 import {
-  type Asked,
+  type RequestHeader,
   type Breakage,
   breakageNames,
   breakFrame,
@@ -176,7 +176,7 @@ class Campaign {
   }
 }
 
-function decodeResponse({ api: { schema }, version }: Asked, bytes: Uint8Array): unknown {
+function decodeResponse({ api: { schema }, version }: RequestHeader, bytes: Uint8Array): unknown {
   const from = new WireReader(bytes, 4)
   if (schema.key !== apiVersionsApi.key && isFlexible(schema, version)) from.uvarint()
   const response = codecOf(schema, schema.response, version).read(from)

@@ -8,14 +8,14 @@ import { WireWriter } from '../../src/core/wire/writer.ts'
 import { type Requests } from './requests.ts'
 
 /** The API, version and correlation ID of a request. */
-export interface Asked {
+export interface RequestHeader {
   readonly api: KafkaApi
   readonly version: number
   readonly number: number
 }
 
 /** An encoded frame, including its length prefix. */
-export interface Frame extends Asked {
+export interface Frame extends RequestHeader {
   readonly breakage: Breakage
   readonly bytes: Uint8Array
 }
@@ -78,8 +78,8 @@ export type Breakage = keyof typeof breakages
 export const breakageNames = Object.keys(breakages) as readonly Breakage[]
 
 /** Builds a random request of the given API and version, and applies the mutation to its frame. */
-export function breakFrame(asked: Asked, breakage: Breakage, materials: Materials): Frame {
-  const { api, version, number } = asked
+export function breakFrame(header: RequestHeader, breakage: Breakage, materials: Materials): Frame {
+  const { api, version, number } = header
   const { schema } = api
   const to = new WireWriter()
   to.int16(schema.key)
@@ -90,7 +90,7 @@ export function breakFrame(asked: Asked, breakage: Breakage, materials: Material
   const request = materials.requests.make(schema.request, breakage === 'values')
   codecOf(schema, schema.request, version).write(to, request as never)
   const bytes = breakages[breakage](concatBytes(to.finish()), materials)
-  return { ...asked, breakage, bytes }
+  return { ...header, breakage, bytes }
 }
 
 /** Adds the length prefix, which is wrong by `lengthError` bytes. */

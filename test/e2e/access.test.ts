@@ -80,56 +80,58 @@ test('the same ACLs apply over HTTP, whichever node is the leader or coordinator
     new WebApi(address, `ann:${passwords.ann}`),
     new WebApi(address, `admin:${passwords.admin}`),
   ]
-  await expect(new WebApi(address).ask('GET /topics')).rejects.toThrow('401 LOGIN_REQUIRED')
-  await expect(new WebApi(address, 'ann:wrong').ask('GET /topics')).rejects.toThrow('401')
+  await expect(new WebApi(address).call('GET /topics')).rejects.toThrow('401 LOGIN_REQUIRED')
+  await expect(new WebApi(address, 'ann:wrong').call('GET /topics')).rejects.toThrow('401')
   for (const [group, topic] of [
     ['readers', 'bills'],
     ['others', 'orders'],
   ] as const)
     await admin.admin.groups.resetOffsets(group, 'earliest', { topic })
-  await root.ask('GET /groups/{group}', { name: 'others' })
+  await root.call('GET /groups/{group}', { name: 'others' })
 
-  expect(await ann.ask('GET /topics')).toMatchObject([{ name: 'orders', bytes: null, readers: [] }])
+  expect(await ann.call('GET /topics')).toMatchObject([
+    { name: 'orders', bytes: null, readers: [] },
+  ])
   await admin.producer().send('bills', { value: 'waits' })
   const lagsOf = async (api: WebApi): Promise<readonly unknown[]> => {
-    await api.ask('GET /groups')
-    const { lag } = await api.ask('GET /history', { asked: { group: 'readers', range: 'recent' } })
+    await api.call('GET /groups')
+    const { lag } = await api.call('GET /history', { input: { group: 'readers', range: 'recent' } })
     return lag.filter((point) => point !== null && point > 0)
   }
   await expect.poll(async () => lagsOf(root), { timeout: 60_000 }).not.toEqual([])
   expect(await lagsOf(ann)).toEqual([])
-  expect(await ann.ask('GET /groups')).toMatchObject([{ group: 'readers', topics: [], trend: [] }])
-  expect((await ann.ask('GET /brokers')).map(({ directories }) => directories)).toEqual([
+  expect(await ann.call('GET /groups')).toMatchObject([{ group: 'readers', topics: [], trend: [] }])
+  expect((await ann.call('GET /brokers')).map(({ directories }) => directories)).toEqual([
     null,
     null,
     null,
   ])
-  expect((await ann.ask('GET /topics/{topic}/records', { name: 'orders' })).records).toMatchObject([
-    { value: 'one' },
-  ])
-  const timeline = await ann.ask('GET /why')
+  expect((await ann.call('GET /topics/{topic}/records', { name: 'orders' })).records).toMatchObject(
+    [{ value: 'one' }],
+  )
+  const timeline = await ann.call('GET /why')
   expect(timeline.events.filter(({ name }) => !['orders', 'readers'].includes(name))).toEqual([])
   const records = [{ value: 'no' }]
   const denied = [
-    async () => ann.ask('GET /topics/{topic}', { name: 'bills' }),
-    async () => ann.ask('GET /topics/{topic}/records', { name: 'bills' }),
-    async () => ann.ask('GET /topics/{topic}/queue', { name: 'bills' }),
-    async () => ann.ask('POST /topics/{topic}/records', { name: 'bills', asked: { records } }),
-    async () => ann.ask('DELETE /topics/{topic}', { name: 'orders', dryRun: true }),
+    async () => ann.call('GET /topics/{topic}', { name: 'bills' }),
+    async () => ann.call('GET /topics/{topic}/records', { name: 'bills' }),
+    async () => ann.call('GET /topics/{topic}/queue', { name: 'bills' }),
+    async () => ann.call('POST /topics/{topic}/records', { name: 'bills', input: { records } }),
+    async () => ann.call('DELETE /topics/{topic}', { name: 'orders', dryRun: true }),
     async () =>
-      ann.ask('PATCH /topics/{topic}/config', { name: 'orders', asked: { 'retention.ms': '1' } }),
-    async () => ann.ask('GET /groups/{group}', { name: 'others' }),
-    async () => ann.ask('GET /why', { asked: { type: 'group', name: 'others' } }),
-    async () => ann.ask('GET /history', { asked: { group: 'others', topic: 'orders' } }),
-    async () => ann.ask('POST /groups/{group}/reset', { name: 'others', asked: { to: 'latest' } }),
-    async () => ann.ask('DELETE /groups/{group}', { name: 'readers' }),
-    async () => ann.ask('PUT /users/{user}', { name: 'admin', asked: { password: 'mine' } }),
+      ann.call('PATCH /topics/{topic}/config', { name: 'orders', input: { 'retention.ms': '1' } }),
+    async () => ann.call('GET /groups/{group}', { name: 'others' }),
+    async () => ann.call('GET /why', { input: { type: 'group', name: 'others' } }),
+    async () => ann.call('GET /history', { input: { group: 'others', topic: 'orders' } }),
+    async () => ann.call('POST /groups/{group}/reset', { name: 'others', input: { to: 'latest' } }),
+    async () => ann.call('DELETE /groups/{group}', { name: 'readers' }),
+    async () => ann.call('PUT /users/{user}', { name: 'admin', input: { password: 'mine' } }),
     ...(['doctor', 'history', 'quorum', 'metadata', 'users', 'acls', 'quotas'] as const).map(
-      (name) => async () => ann.ask(`GET /${name}`),
+      (name) => async () => ann.call(`GET /${name}`),
     ),
   ]
-  for (const ask of denied)
-    await expect(ask(), String(ask)).rejects.toThrow(/^403 \w+_AUTHORIZATION_FAILED/)
+  for (const call of denied)
+    await expect(call(), String(call)).rejects.toThrow(/^403 \w+_AUTHORIZATION_FAILED/)
 
   // The partition leader authorizes access to scheduled records, whichever node receives the request.
   await using sender = admin.producer()
@@ -138,15 +140,15 @@ test('the same ACLs apply over HTTP, whichever node is the leader or coordinator
   for (const { http } of running.status.nodes) {
     const there = new WebApi(http, `ann:${passwords.ann}`)
     await expect
-      .poll(async () => there.ask('GET /queues'), { timeout: 60_000 })
+      .poll(async () => there.call('GET /queues'), { timeout: 60_000 })
       .toMatchObject([{ topic: 'orders' }])
     await expect(
-      there.ask('POST /topics/{topic}/queue/delete', { name: 'orders', asked: { id } }),
+      there.call('POST /topics/{topic}/queue/delete', { name: 'orders', input: { id } }),
     ).rejects.toThrow('lacks the permission delete')
   }
-  await root.ask('POST /topics/{topic}/queue/delete', { name: 'orders', asked: { id } })
+  await root.call('POST /topics/{topic}/queue/delete', { name: 'orders', input: { id } })
 
-  const asked = {
+  const input = {
     principal: 'User:ann',
     permission: 'allow',
     operation: 'describe',
@@ -155,25 +157,25 @@ test('the same ACLs apply over HTTP, whichever node is the leader or coordinator
     name: 'bi',
     host: '*',
   } as const
-  await root.ask('POST /acls', { asked })
-  expect(await root.ask('GET /acls')).toContainEqual(asked)
-  await root.ask('POST /acls/remove', { asked })
+  await root.call('POST /acls', { input })
+  expect(await root.call('GET /acls')).toContainEqual(input)
+  await root.call('POST /acls/remove', { input })
   await untilBrokersKnow(admin)
-  for (const name of ['readers', 'others']) await root.ask('DELETE /groups/{group}', { name })
+  for (const name of ['readers', 'others']) await root.call('DELETE /groups/{group}', { name })
 })
 
 test('the audit log records HTTP denials with the client address, but not items filtered from lists', async () => {
   const address = running.status.nodes[0]?.http ?? ''
   await admin.admin.users.set('cy', 'own')
   await admin.admin.groups.resetOffsets('unseen', 'earliest', { topic: 'orders' })
-  await new WebApi(address, `admin:${passwords.admin}`).ask('GET /groups/{group}', {
+  await new WebApi(address, `admin:${passwords.admin}`).call('GET /groups/{group}', {
     name: 'unseen',
   })
   const cy = new WebApi(address, 'cy:own')
-  await expect.poll(async () => cy.ask('GET /groups'), { timeout: 60_000 }).toEqual([])
-  for (const name of ['topics', 'brokers', 'streams', 'why'] as const) await cy.ask(`GET /${name}`)
-  await expect(cy.ask('DELETE /users/{user}', { name: 'ann' })).rejects.toThrow('403')
-  await expect(new WebApi(address, 'mistyped:own').ask('GET /node')).rejects.toThrow('401')
+  await expect.poll(async () => cy.call('GET /groups'), { timeout: 60_000 }).toEqual([])
+  for (const name of ['topics', 'brokers', 'streams', 'why'] as const) await cy.call(`GET /${name}`)
+  await expect(cy.call('DELETE /users/{user}', { name: 'ann' })).rejects.toThrow('403')
+  await expect(new WebApi(address, 'mistyped:own').call('GET /node')).rejects.toThrow('401')
 
   const host: unknown = expect.stringMatching(/^127\.0\.0\.1:\d+$/)
   const lines: unknown[] = []
@@ -244,7 +246,7 @@ test('consumer.run reports every missing ACL at startup, with a command that gra
   // Each broker learns of the last ACL separately, and the consumer may contact any broker.
   for (const { http } of running.status.nodes) {
     const there = new WebApi(http, `bob:${passwords.bob}`)
-    await expect.poll(async () => there.ask('GET /topics'), { timeout: 60_000 }).toHaveLength(2)
+    await expect.poll(async () => there.call('GET /topics'), { timeout: 60_000 }).toHaveLength(2)
   }
   const working = run()
   const members = async (): Promise<number> =>

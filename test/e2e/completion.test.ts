@@ -6,8 +6,8 @@ import { sluice } from '../processes/command.ts'
 test('bash completes commands, subcommands and options from the word at the cursor', async () => {
   const { stdout: script } = await sluice(['completion', 'bash'])
   const complete = (...words: readonly string[]): readonly string[] => {
-    const ask = 'COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _sluice; echo "${COMPREPLY[@]}"'
-    const args = ['-c', `${script}\n${ask}`, 'bash', 'sluice', ...words]
+    const invoke = 'COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _sluice; echo "${COMPREPLY[@]}"'
+    const args = ['-c', `${script}\n${invoke}`, 'bash', 'sluice', ...words]
     return execFileSync('bash', args, { encoding: 'utf8' }).trim().split(' ')
   }
   expect(complete('top')).toEqual(['topic'])

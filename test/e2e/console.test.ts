@@ -47,7 +47,7 @@ beforeAll(async () => {
     clientId: markup,
     logger: { debug() {}, info() {}, warn() {}, error() {} },
   })
-  await api.ask('POST /topics', { asked: { name: 'orders', partitions: 3 } })
+  await api.call('POST /topics', { input: { name: 'orders', partitions: 3 } })
   const values = ['{"id":9007199254740993}', broken, markup, '=1+1']
   const records = values.map((value) => ({
     key: markup,
@@ -55,7 +55,7 @@ beforeAll(async () => {
     partition: 1,
     headers: { [markup]: [markup, null] },
   }))
-  await api.ask('POST /topics/{topic}/records', { name: 'orders', asked: { records } })
+  await api.call('POST /topics/{topic}/records', { name: 'orders', input: { records } })
   const handle = async ({ value }: { readonly value: string }): Promise<void> => {
     if (value === broken) await once(stop.signal, 'abort')
   }
@@ -65,14 +65,14 @@ beforeAll(async () => {
     .run(orders, handle, { signal: stop.signal })
     .catch(() => undefined)
   // The group counts as stuck from the first cluster status poll that sees it.
-  await vi.waitUntil(async () => (await api.ask('GET /groups'))[0]?.lag === 3, patiently)
+  await vi.waitUntil(async () => (await api.call('GET /groups'))[0]?.lag === 3, patiently)
   if (!hasBrowser) return
   browser = await launchBrowser()
   page = await browser.newPage()
   page.on('pageerror', (error) => mishaps.push(error.message))
   page.on(
     'request',
-    (asked) => /^(blob:)?http:\/\/127\.0\.0\.1:/.test(asked.url()) || mishaps.push(asked.url()),
+    (input) => /^(blob:)?http:\/\/127\.0\.0\.1:/.test(input.url()) || mishaps.push(input.url()),
   )
 })
 
@@ -96,13 +96,13 @@ async function write(
 /** Follows the cursor of a search to its end, and returns all records. */
 async function readAll(
   name: string,
-  asked: Takes<'POST /topics/{topic}/search'>,
+  input: Takes<'POST /topics/{topic}/search'>,
 ): Promise<RecordView[]> {
   const records: RecordView[] = []
   for (let cursor: string | null | undefined; cursor !== null;) {
-    const step = await api.ask('POST /topics/{topic}/search', {
+    const step = await api.call('POST /topics/{topic}/search', {
       name,
-      asked: { ...asked, ...(cursor !== undefined && { cursor }) },
+      input: { ...input, ...(cursor !== undefined && { cursor }) },
     })
     expect(step.problems).toEqual([])
     records.push(...step.records)
@@ -139,8 +139,8 @@ test('paged search returns each record once and in order, in both directions, ac
   })
   await expect(aborted).rejects.toThrow('aborted')
   await write('mixed', run(930, 30, 400_000))
-  const numbers = async (asked: Takes<'POST /topics/{topic}/search'>): Promise<number[]> =>
-    (await readAll('mixed', asked)).map(
+  const numbers = async (input: Takes<'POST /topics/{topic}/search'>): Promise<number[]> =>
+    (await readAll('mixed', input)).map(
       ({ value }) => (JSON.parse(value as string) as { n: number }).n,
     )
   const all = Array.from({ length: 960 }, (_, index) => index)
@@ -187,7 +187,7 @@ test('a live tail returns all records after a cursor, or a sample and the number
 
 test('a trailing transaction marker does not make a group stuck, an open transaction can be aborted, and dead letters can be retried', async () => {
   await expect(
-    api.ask('POST /groups/{group}/reset', { name: group, asked: { to: '0' } }),
+    api.call('POST /groups/{group}/reset', { name: group, input: { to: '0' } }),
   ).rejects.toThrow('409 NON_EMPTY_GROUP')
   await client.admin.createTopic('pay', { partitions: 1 })
   await client.admin.createTopic('pay.dead', { partitions: 1 })
@@ -196,22 +196,22 @@ test('a trailing transaction marker does not make a group stuck, an open transac
   await expect.poll(async () => readAll('pay', {}), patiently).toHaveLength(1)
   await client.admin.groups.resetOffsets('careful', { offset: 1 }, { topic: 'pay' })
   await expect
-    .poll(async () => api.ask('GET /groups/{group}', { name: 'careful' }), patiently)
+    .poll(async () => api.call('GET /groups/{group}', { name: 'careful' }), patiently)
     .toMatchObject({ lag: 1, standstill: null, partitions: [{ committed: 1, end: 2 }] })
-  await api.ask('POST /groups/{group}/reset', { name: 'careful', asked: { shift: -1 } })
-  expect(await api.ask('GET /groups/{group}', { name: 'careful' })).toMatchObject({
+  await api.call('POST /groups/{group}/reset', { name: 'careful', input: { shift: -1 } })
+  expect(await api.call('GET /groups/{group}', { name: 'careful' })).toMatchObject({
     lag: 2,
     standstill: { cause: 'no-members' },
   })
 
   const open = producer.transaction(async (tx) => {
     await tx.send('pay', { value: 'never' })
-    expect((await api.ask('GET /transactions'))[0]).toMatchObject({
+    expect((await api.call('GET /transactions'))[0]).toMatchObject({
       transactionalId: 'payer',
       state: 'ongoing',
       partitions: ['pay-0'],
     })
-    await api.ask('POST /transactions/{id}/abort', { name: 'payer' })
+    await api.call('POST /transactions/{id}/abort', { name: 'payer' })
   })
   await expect(open).rejects.toMatchObject({ name: 'SluiceError' })
 
@@ -226,11 +226,14 @@ test('a trailing transaction marker does not make a group stuck, an open transac
     },
   })
   await write('pay.dead', ['late', 'late', 'wrong'].map(letter))
-  expect((await api.ask('GET /topics/{topic}/queue', { name: 'pay.dead' })).dead.reasons).toEqual([
+  expect((await api.call('GET /topics/{topic}/queue', { name: 'pay.dead' })).dead.reasons).toEqual([
     { reason: 'late', count: 2 },
     { reason: 'wrong', count: 1 },
   ])
-  await api.ask('POST /topics/{topic}/queue/retry', { name: 'pay.dead', asked: { reason: 'late' } })
+  await api.call('POST /topics/{topic}/queue/retry', {
+    name: 'pay.dead',
+    input: { reason: 'late' },
+  })
   await expect
     .poll(async () => (await readAll('pay', {})).map(({ value }) => value), patiently)
     .toEqual(['one', 'late', 'late'])
@@ -250,7 +253,7 @@ test('a share group reports its lag and its in-flight records', async () => {
     .run(work, { signal: stop.signal })
     .catch(() => undefined)
   const groupOf = async (): Promise<unknown> =>
-    (await api.ask('GET /groups')).find(({ type }) => type === 'share')
+    (await api.call('GET /groups')).find(({ type }) => type === 'share')
   const inFlight: unknown = expect.toSatisfy((count: number) => count > 0)
   await expect
     .poll(groupOf, patiently)
@@ -258,17 +261,17 @@ test('a share group reports its lag and its in-flight records', async () => {
 })
 
 test('every endpoint without path parameters matches its OpenAPI schema, and the script bundle is small', async () => {
-  const { paths } = (await api.ask('GET /openapi.json')) as { paths: Record<string, object> }
+  const { paths } = (await api.call('GET /openapi.json')) as { paths: Record<string, object> }
   const described = Object.entries(paths).flatMap(([path, methods]) =>
     Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
   )
   expect(described.toSorted()).toEqual(Object.keys(endpoints).toSorted())
   for (const name of described.filter((each) => /^GET [^{]*$/.test(each) && each !== 'GET /acls'))
-    await api.ask(name as 'GET /node')
-  expect((await api.ask('GET /metadata', { asked: { path: '/topics/orders' } })).children).toEqual([
-    'partitions/',
-  ])
-  expect((await api.ask('GET /history', { asked: { group, range: 'recent' } })).lag).toContain(3)
+    await api.call(name as 'GET /node')
+  expect((await api.call('GET /metadata', { input: { path: '/topics/orders' } })).children).toEqual(
+    ['partitions/'],
+  )
+  expect((await api.call('GET /history', { input: { group, range: 'recent' } })).lag).toContain(3)
   const folder = new URL('../../dist/console', import.meta.url).pathname
   const scripts = readdirSync(folder).filter((name) => name.endsWith('.js'))
   expect(
@@ -336,7 +339,7 @@ test.runIf(hasBrowser)(
     await page.keyboard.press('Enter')
     await page.getByRole('heading', { name: 'Topics' }).waitFor()
     await expect
-      .poll(async () => (await api.ask('GET /topics')).map(({ name }) => name), patiently)
+      .poll(async () => (await api.call('GET /topics')).map(({ name }) => name), patiently)
       .not.toContain('fresh')
   },
 )
@@ -397,15 +400,15 @@ test('with a broker down, the API returns the available data and names what it c
   await client.admin.groups.resetOffsets('lonely', 'earliest', { topic: 'alone' })
   await running.cluster.kill(3)
   await expect
-    .poll(async () => (await api.ask('GET /brokers')).map(({ state }) => state), patiently)
+    .poll(async () => (await api.call('GET /brokers')).map(({ state }) => state), patiently)
     .toEqual(['running', 'running', 'fenced'])
   await expect
     .poll(
-      async () => (await api.ask('GET /groups/{group}', { name: 'lonely' })).standstill,
+      async () => (await api.call('GET /groups/{group}', { name: 'lonely' })).standstill,
       patiently,
     )
     .toMatchObject({ cause: 'no-leader', partition: 1 })
-  expect(await api.ask('GET /topics/{topic}/records', { name: 'alone' })).toMatchObject({
+  expect(await api.call('GET /topics/{topic}/records', { name: 'alone' })).toMatchObject({
     records: [{ partition: 0 }],
     problems: [{ partition: 1 }],
   })
@@ -439,15 +442,15 @@ test('settings can hide records and forbid changes; behind a proxy, the printed 
   for (const [name, { kind }] of Object.entries(endpoints).filter(
     ([, row]) => row.kind !== 'plain',
   ))
-    await expect(third.ask(name as 'GET /node', { name: 'orders' })).rejects.toThrow(
+    await expect(third.call(name as 'GET /node', { name: 'orders' })).rejects.toThrow(
       kind === 'change' ? '403 CHANGES_FORBIDDEN' : '403 RECORDS_HIDDEN',
     )
   const deleted = await fetch(`http://${http}/subjects/orders-value`, { method: 'DELETE' })
   expect(await deleted.text()).toContain('http.changes.enable is false')
   if (browser === undefined) return
 
-  await using proxy = createServer((asked, response) => {
-    const { url = '', method = '', headers } = asked
+  await using proxy = createServer((input, response) => {
+    const { url = '', method = '', headers } = input
     if (!url.startsWith('/kafka/')) {
       response.setHeader('content-type', 'text/html').end(`<iframe src="${base}"></iframe>`)
       return
@@ -459,7 +462,7 @@ test('settings can hide records and forbid changes; behind a proxy, the printed 
     onward.on('response', (reply) =>
       reply.pipe(response.writeHead(reply.statusCode ?? 500, reply.headers)),
     )
-    asked.pipe(onward.on('error', () => response.destroy()))
+    input.pipe(onward.on('error', () => response.destroy()))
   })
   await once(proxy.listen(0, '127.0.0.1'), 'listening')
   const origin = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`
@@ -484,7 +487,7 @@ test('settings can hide records and forbid changes; behind a proxy, the printed 
   )
   expect(await page.frames()[1]?.locator('.menu').count()).toBe(0)
   expect(
-    (await api.ask('GET /topics'))
+    (await api.call('GET /topics'))
       .map(({ name }) => name)
       .filter((name) => ['orders', 'forged'].includes(name)),
   ).toEqual(['orders'])

@@ -28,7 +28,7 @@ test('lag excludes deleted records and includes transaction markers in every int
 
   async function lagsOf(group: string): Promise<object> {
     const { partitions } = await admin.groups.describe(group)
-    const { lag, standstill } = await api.ask('GET /groups/{group}', { name: group })
+    const { lag, standstill } = await api.call('GET /groups/{group}', { name: group })
     const metrics = await (await fetch(`http://${http}/metrics`)).text()
     const sample = new RegExp(`^kafka_consumergroup_lag\\{consumergroup="${group}".* (\\d+)$`, 'm')
     const metric = Number(sample.exec(metrics)?.[1])

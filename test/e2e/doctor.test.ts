@@ -3,7 +3,7 @@ import { createServer as createWebServer } from 'node:http'
 import { createServer, type Server } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import { afterEach, expect, test } from 'vitest'
-import { askPort } from '../../src/app/doctor/ask-port.ts'
+import { probePort } from '../../src/app/doctor/ask-port.ts'
 import { int16At, int32At } from '../../src/base/fields.ts'
 import { codecOf } from '../../src/core/wire/codecs.ts'
 import { apiVersionsApi, metadataApi } from '../../src/core/wire/schemas/cluster.ts'
@@ -78,7 +78,7 @@ test.each<[string, () => Server, string]>([
 ])('%s is recognised', async (_, serve, type) => {
   const port = await portOf(serve())
   const timeoutMs = type === 'silent' ? 500 : 60_000 // only silence is detected by timeout
-  expect(await askPort({ host: '127.0.0.1', port }, timeoutMs)).toMatchObject({ type })
+  expect(await probePort({ host: '127.0.0.1', port }, timeoutMs)).toMatchObject({ type })
 })
 
 test('an advertised address with no listener is explained, with exit status 1', async () => {

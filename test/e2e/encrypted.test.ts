@@ -100,26 +100,26 @@ test('the CLI takes its certificates from options or the environment', async () 
 
 test('the HTTP port identifies callers by certificate, and rejects all others', async () => {
   const place = `${running.status.nodes[0]?.http ?? ''}/api/v1`
-  const ask = async (path: string, cert?: string): Promise<unknown> =>
+  const request = async (path: string, cert?: string): Promise<unknown> =>
     new Promise((resolve, reject) => {
       const options = { ca: authority.text, cert, key: cert, agent: false }
       get(`https://${place}${path}`, options, (response) => {
         resolve(json(response))
       }).on('error', reject)
     })
-  expect(await ask('/node', text(alice))).toMatchObject({ principal: 'User:CN=alice' })
-  expect(await ask('/topics/orders/records', text(alice))).toMatchObject({
+  expect(await request('/node', text(alice))).toMatchObject({ principal: 'User:CN=alice' })
+  expect(await request('/topics/orders/records', text(alice))).toMatchObject({
     records: [{ value: 'from the SDK' }, { value: 'from kafkajs' }],
     problems: [],
   })
   const ended = /ECONNRESET|EPIPE|hang up|alert/
-  await expect(ask('/node')).rejects.toThrow(ended)
+  await expect(request('/node')).rejects.toThrow(ended)
   expect(await (await fetch(`http://${place}/node`)).json()).toMatchObject({
     error: { code: 'CERTIFICATE_REQUIRED' },
   })
   using stranger = new Authority('somebody else')
   const untrusted = text(stranger.issue('other', { subject: '/CN=alice' }))
-  await expect(ask('/node', untrusted)).rejects.toThrow(ended)
+  await expect(request('/node', untrusted)).rejects.toThrow(ended)
 })
 
 test('a client that is untrusted, or does not trust the cluster, gets the reason in its error', async () => {

@@ -30,7 +30,7 @@ beforeAll(async () => {
     ],
   })
   api = new WebApi(running.status.nodes[0]?.http ?? '')
-  await api.ask('POST /topics', { asked: { name: 'orders', partitions: 3 } })
+  await api.call('POST /topics', { input: { name: 'orders', partitions: 3 } })
 })
 
 afterAll(async () => {
@@ -44,75 +44,77 @@ async function runShown({ command }: { readonly command: string }): Promise<void
 
 test('invalid input is named in the error, and reading a topic does not auto-create it', async () => {
   const records = 'GET /topics/{topic}/records'
-  await expect(api.ask(records, { name: 'typo' })).rejects.toThrow('404 UNKNOWN_TOPIC_OR_PARTITION')
-  await expect(api.ask('GET /topics/{topic}/config', { name: 'typo' })).rejects.toThrow('404')
-  await api.ask('GET /topics/{topic}/queue', { name: 'typo' }).catch(() => undefined)
-  await expect(api.ask(records, { name: 'orders', asked: { max: 0 } })).rejects.toThrow(
+  await expect(api.call(records, { name: 'typo' })).rejects.toThrow(
+    '404 UNKNOWN_TOPIC_OR_PARTITION',
+  )
+  await expect(api.call('GET /topics/{topic}/config', { name: 'typo' })).rejects.toThrow('404')
+  await api.call('GET /topics/{topic}/queue', { name: 'typo' }).catch(() => undefined)
+  await expect(api.call(records, { name: 'orders', input: { max: 0 } })).rejects.toThrow(
     'query.max is not an integer from 1 to',
   )
-  await expect(api.ask(records, { name: 'orders', asked: { from: 'noon' } })).rejects.toThrow(
+  await expect(api.call(records, { name: 'orders', input: { from: 'noon' } })).rejects.toThrow(
     /400 .* not 'noon'/,
   )
-  await expect(api.ask(records, { name: 'orders', asked: { partition: 3 } })).rejects.toThrow(
+  await expect(api.call(records, { name: 'orders', input: { partition: 3 } })).rejects.toThrow(
     'partitions 0 to 2',
   )
-  await expect(api.ask(records, { name: 'orders', asked: { cursor: '0:5-1' } })).rejects.toThrow(
+  await expect(api.call(records, { name: 'orders', input: { cursor: '0:5-1' } })).rejects.toThrow(
     'Invalid cursor',
   )
   await expect(
-    api.ask('POST /topics', { asked: { name: 'a', partition: 1 } as never }),
+    api.call('POST /topics', { input: { name: 'a', partition: 1 } as never }),
   ).rejects.toThrow('use partitions')
   await expect(
-    api.ask('POST /topics', { asked: { name: 'orders' }, dryRun: true }),
+    api.call('POST /topics', { input: { name: 'orders' }, dryRun: true }),
   ).rejects.toThrow('409')
   const misspelt = await fetch(
     `http://${running.status.nodes[0]?.http ?? ''}/api/v1/topics/orders?dryrun=true`,
     { method: 'DELETE' },
   )
   expect(misspelt.status).toBe(400)
-  expect((await api.ask('GET /topics')).map(({ name }) => name)).toEqual(['orders'])
+  expect((await api.call('GET /topics')).map(({ name }) => name)).toEqual(['orders'])
 })
 
 test('a dry run changes nothing, and the command that it returns makes the change', async () => {
   const [name, dryRun] = ['-odd', true] as const
-  const creation = await api.ask('POST /topics', {
+  const creation = await api.call('POST /topics', {
     dryRun,
-    asked: { name, partitions: 1, config: { 'retention.ms': '7200000' } },
+    input: { name, partitions: 1, config: { 'retention.ms': '7200000' } },
   })
-  await expect(api.ask('GET /topics/{topic}', { name })).rejects.toThrow('404')
+  await expect(api.call('GET /topics/{topic}', { name })).rejects.toThrow('404')
   await runShown(creation)
-  await expect.poll(async () => (await api.ask('GET /topics')).length, patiently).toBe(2)
+  await expect.poll(async () => (await api.call('GET /topics')).length, patiently).toBe(2)
   const record = { key: { base64: '/wA=' }, value: `it's "$HOME"\n\\`, headers: { a: ['1', null] } }
   await runShown(
-    await api.ask('POST /topics/{topic}/records', { name, dryRun, asked: { records: [record] } }),
+    await api.call('POST /topics/{topic}/records', { name, dryRun, input: { records: [record] } }),
   )
-  expect((await api.ask('GET /topics/{topic}/records', { name })).records).toMatchObject([record])
+  expect((await api.call('GET /topics/{topic}/records', { name })).records).toMatchObject([record])
   await runShown(
-    await api.ask('POST /topics/{topic}/partitions', { name, dryRun, asked: { partitions: 2 } }),
+    await api.call('POST /topics/{topic}/partitions', { name, dryRun, input: { partitions: 2 } }),
   )
   await runShown(
-    await api.ask('PATCH /topics/{topic}/config', {
+    await api.call('PATCH /topics/{topic}/config', {
       name,
       dryRun,
-      asked: { 'retention.ms': null },
+      input: { 'retention.ms': null },
     }),
   )
   await runShown(
-    await api.ask('PATCH /quotas', {
+    await api.call('PATCH /quotas', {
       dryRun,
-      asked: { user: '', clientId: 'a b', quotas: { producer_byte_rate: 9999 } },
+      input: { user: '', clientId: 'a b', quotas: { producer_byte_rate: 9999 } },
     }),
   )
   await expect
-    .poll(async () => api.ask('GET /quotas'), patiently)
+    .poll(async () => api.call('GET /quotas'), patiently)
     .toEqual([{ user: '', clientId: 'a b', quotas: { producer_byte_rate: 9999 } }])
-  expect((await api.ask('GET /topics/{topic}', { name })).partitions).toHaveLength(2)
+  expect((await api.call('GET /topics/{topic}', { name })).partitions).toHaveLength(2)
   expect(
-    (await api.ask('GET /topics/{topic}/config', { name })).filter(
+    (await api.call('GET /topics/{topic}/config', { name })).filter(
       ({ source }) => source === 'topic',
     ),
   ).toEqual([])
-  await runShown(await api.ask('DELETE /topics/{topic}', { name, dryRun }))
+  await runShown(await api.call('DELETE /topics/{topic}', { name, dryRun }))
 })
 
 test('a record with a registered schema is shown as JSON, and can be produced again unchanged', async () => {
@@ -129,16 +131,16 @@ test('a record with a registered schema is shown as JSON, and can be produced ag
   expect(await registered.json()).toMatchObject({ id: 1 })
   const [name, value] = ['orders', '\0\0\0\0\u0001\u0006tea']
   // The key only looks like schema-encoded data: its schema ID is unknown.
-  await api.ask('POST /topics/{topic}/records', {
+  await api.call('POST /topics/{topic}/records', {
     name,
-    asked: { records: [{ key: '\0\0\0\0\u0009', value }] },
+    input: { records: [{ key: '\0\0\0\0\u0009', value }] },
   })
-  const { records } = await api.ask('GET /topics/{topic}/records', { name })
+  const { records } = await api.call('GET /topics/{topic}/records', { name })
   expect(records).toMatchObject([{ value, readableValue: { schemaId: 1, json: '{"item":"tea"}' } }])
   expect(records[0]).not.toHaveProperty('readableKey')
-  await api.ask('POST /topics/{topic}/records', { name, asked: { records } })
+  await api.call('POST /topics/{topic}/records', { name, input: { records } })
   expect(
-    (await api.ask('GET /topics/{topic}/records', { name, asked: { where: 'tea' } })).records,
+    (await api.call('GET /topics/{topic}/records', { name, input: { where: 'tea' } })).records,
   ).toHaveLength(2)
 })
 
@@ -149,7 +151,7 @@ test('a compacted topic is readable from either end, and unusual records are ret
     'segment.ms': '100',
     'min.cleanable.dirty.ratio': '0',
   }
-  await api.ask('POST /topics', { asked: { name, partitions: 1, config } })
+  await api.call('POST /topics', { input: { name, partitions: 1, config } })
   const odd = {
     key: 'odd',
     value: '',
@@ -157,18 +159,18 @@ test('a compacted topic is readable from either end, and unusual records are ret
     headers: { ['__proto__']: null, '': ['a', 'a'] },
   }
   const many = Array.from({ length: 20_000 }, () => ({ key: 'often', value: 'x' }))
-  await api.ask('POST /topics/{topic}/records', { name, asked: { records: [odd, ...many] } })
+  await api.call('POST /topics/{topic}/records', { name, input: { records: [odd, ...many] } })
   const keysOf = async (order: 'oldest' | 'newest'): Promise<readonly unknown[]> => {
-    const { records } = await api.ask('GET /topics/{topic}/records', { name, asked: { order } })
+    const { records } = await api.call('GET /topics/{topic}/records', { name, input: { order } })
     return [...new Set(records.map(({ key }) => key))]
   }
   // Only rolled segments are compacted, so keep producing.
   await expect
     .poll(
       async () => {
-        await api.ask('POST /topics/{topic}/records', {
+        await api.call('POST /topics/{topic}/records', {
           name,
-          asked: { records: [{ key: 'last', value: 'x' }] },
+          input: { records: [{ key: 'last', value: 'x' }] },
         })
         return keysOf('newest')
       },
@@ -176,7 +178,7 @@ test('a compacted topic is readable from either end, and unusual records are ret
     )
     .toEqual(['last', 'often', 'odd'])
   expect(await keysOf('oldest')).toEqual(['odd', 'often', 'last'])
-  const { records } = await api.ask('GET /topics/{topic}/records', { name, asked: { max: 1 } })
+  const { records } = await api.call('GET /topics/{topic}/records', { name, input: { max: 1 } })
   expect(Object.entries(records[0]?.headers ?? {})).toEqual(Object.entries(odd.headers))
 })
 
@@ -227,7 +229,7 @@ test('no HTTP response contains a password from a setting, a user or an invalid 
     const [status, text] = await responseTo(...request)
     expect([request, status < 500, text.includes(mark)]).toEqual([request, true, false])
   }
-  expect(await api.ask('GET /users')).toMatchObject([{ name: 'ann' }])
+  expect(await api.call('GET /users')).toMatchObject([{ name: 'ann' }])
 })
 
 test.runIf(spawnSync('curl', ['--version']).status === 0)(

@@ -62,7 +62,7 @@ test('a controller rejoins the quorum with an empty disk, and the last surviving
     await client.admin.groups.resetOffsets(name, 'earliest', { topic: 'read' })
   await client.close()
   const states = async (): Promise<readonly string[]> =>
-    (await api.ask('GET /groups')).map(({ state }) => state).toSorted()
+    (await api.call('GET /groups')).map(({ state }) => state).toSorted()
   await expect.poll(states, patience).toEqual(['Empty', 'Empty', 'Empty'])
 
   // With another controller down, every commit needs the vote of the new one.
@@ -72,25 +72,25 @@ test('a controller rejoins the quorum with an empty disk, and the last surviving
   expect((await quorum()).voters.map(({ id }) => id)).toEqual([1, 2, 3])
 
   // The JSON API keeps the last known entry for that broker's group, drops a deleted group, and names the broker.
-  await expect.poll(async () => (await api.ask('GET /brokers'))[0]?.state, patience).toBe('fenced')
+  await expect.poll(async () => (await api.call('GET /brokers'))[0]?.state, patience).toBe('fenced')
   await expect.poll(states, patience).toEqual(['Empty', 'Empty', 'Unknown'])
-  const name = (await api.ask('GET /groups')).find(({ state }) => state === 'Empty')?.group ?? ''
-  await api.ask('DELETE /groups/{group}', { name })
+  const name = (await api.call('GET /groups')).find(({ state }) => state === 'Empty')?.group ?? ''
+  await api.call('DELETE /groups/{group}', { name })
   await expect
-    .poll(async () => [await states(), (await api.ask('GET /node')).unheardBrokers], patience)
+    .poll(async () => [await states(), (await api.call('GET /node')).unheardBrokers], patience)
     .toEqual([['Empty', 'Unknown'], [1]])
 
   // Without a majority, the JSON API and the metrics report that there is no active controller.
   await expect
-    .poll(async () => api.ask('GET /node'), patience)
+    .poll(async () => api.call('GET /node'), patience)
     .toMatchObject({ hasController: true })
   await running.cluster.kill(3)
   await expect
-    .poll(async () => api.ask('GET /node'), patience)
+    .poll(async () => api.call('GET /node'), patience)
     .toMatchObject({ hasController: false })
   const [doctor, state, metrics] = await Promise.all([
-    api.ask('GET /doctor'),
-    api.ask('GET /quorum'),
+    api.call('GET /doctor'),
+    api.call('GET /quorum'),
     fetch(`http://${http}/metrics`).then(async (response) => response.text()),
   ])
   expect(doctor.findings.filter(({ ok }) => ok)).toEqual([])

@@ -75,14 +75,14 @@ test('the dashboard queries only metrics that exist', async () => {
     for (const value of ['a', 'b', 'c']) await producer.send('any', { value: Buffer.from(value) })
     await client.admin.groups.resetOffsets('billing', { offset: 1 }, { topic: 'any' })
     const dashboard = readFileSync('cluster/monitoring/grafana.json', 'utf8')
-    const asked = new Set(dashboard.match(/(?:kafka|sluice|process)_[a-z_]+/g))
+    const queried = new Set(dashboard.match(/(?:kafka|sluice|process)_[a-z_]+/g))
     const unknown = async (): Promise<readonly string[]> => {
       const told = await scrape(running.status)
-      return [...asked].filter((name) => !told.includes(`\n${name}`))
+      return [...queried].filter((name) => !told.includes(`\n${name}`))
     }
     // Metrics of a partition appear once the broker has created it.
     await expect.poll(unknown, { timeout: limitMs }).toEqual([])
-    expect(asked.size).toBeGreaterThan(12)
+    expect(queried.size).toBeGreaterThan(12)
     expect(await scrape(running.status)).toContain(
       'kafka_consumergroup_lag{consumergroup="billing",topic="any",partition="0"} 2\n',
     )

@@ -38,15 +38,15 @@ test('a plan balances a topic over four brokers, and is applied while records ar
   const sent = Array.from({ length: 100 }, async (_, key) =>
     producer.send('orders', { key: Buffer.from(`${key}`), value: Buffer.from(`${key}`) }),
   )
-  const asked = await on(['reassign', 'plan', '--topics', 'orders', '--json'])
-  const plan = JSON.parse(asked.stdout) as { readonly brokers: readonly unknown[] }
+  const planned = await on(['reassign', 'plan', '--topics', 'orders', '--json'])
+  const plan = JSON.parse(planned.stdout) as { readonly brokers: readonly unknown[] }
   expect(plan.brokers).toEqual([
     { id: 1, replicas: { now: 4, then: 3 }, leaders: { now: 4, then: 1 } },
     { id: 2, replicas: { now: 4, then: 3 }, leaders: { now: 0, then: 1 } },
     { id: 3, replicas: { now: 4, then: 3 }, leaders: { now: 0, then: 1 } },
     { id: 4, replicas: { now: 0, then: 3 }, leaders: { now: 0, then: 1 } },
   ])
-  const applied = await on(['reassign', 'apply', '-', '--wait'], asked.stdout)
+  const applied = await on(['reassign', 'apply', '-', '--wait'], planned.stdout)
   expect(applied).toMatchObject({ status: 0, stdout: '3 of 3 partitions have moved.\n' })
   await Promise.all(sent)
   const leaders = async () => (await placesOf('orders')).map(([first]) => first).toSorted()

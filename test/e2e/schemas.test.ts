@@ -123,7 +123,7 @@ test('over HTTP, every broker requires authentication and ACLs on the subject’
   await untilBrokersKnow(client)
 
   for (const { http } of cluster.status.nodes) {
-    const ask = async (user: string, line: string): Promise<Response> => {
+    const request = async (user: string, line: string): Promise<Response> => {
       const [method = '', path = ''] = line.split(' ')
       return fetch(`http://${http}${path}`, {
         method,
@@ -132,7 +132,7 @@ test('over HTTP, every broker requires authentication and ACLs on the subject’
       })
     }
     await expect
-      .poll(async () => (await ask('ann', 'GET /subjects')).status, { timeout: 60_000 })
+      .poll(async () => (await request('ann', 'GET /subjects')).status, { timeout: 60_000 })
       .toBe(200)
     for (const [user, line, status] of [
       ['', 'GET /subjects', 401],
@@ -145,10 +145,12 @@ test('over HTTP, every broker requires authentication and ACLs on the subject’
       ['ann', 'PUT /config/orders-value', 403],
       ['ann', 'PUT /config', 403],
     ] as const)
-      expect([user, line, (await ask(user, line)).status]).toEqual([user, line, status])
-    expect(await (await ask('ann', 'GET /subjects')).json()).toEqual(['orders-value'])
-    expect(await (await ask('ann', 'GET /schemas/ids/1/subjects')).json()).toEqual(['orders-value'])
-    expect(await (await ask('ann', 'GET /schemas')).text()).not.toContain('bills')
-    expect(await (await ask('ann', 'GET /schemas/ids/1')).text()).not.toContain('bills')
+      expect([user, line, (await request(user, line)).status]).toEqual([user, line, status])
+    expect(await (await request('ann', 'GET /subjects')).json()).toEqual(['orders-value'])
+    expect(await (await request('ann', 'GET /schemas/ids/1/subjects')).json()).toEqual([
+      'orders-value',
+    ])
+    expect(await (await request('ann', 'GET /schemas')).text()).not.toContain('bills')
+    expect(await (await request('ann', 'GET /schemas/ids/1')).text()).not.toContain('bills')
   }
 })

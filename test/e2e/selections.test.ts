@@ -47,10 +47,10 @@ test.each(['retry', 'delete'] as const)(
   async (verb) => {
     const [name, endpoint] = [`dead-${verb}`, `POST /topics/{topic}/queue/${verb}`] as const
     await fail(name, ['order 1', 'order 12'])
-    const asked = { exactReason: 'order 1' }
-    const { snapshot = '', command } = await api.ask(endpoint, { name, asked, dryRun: true })
+    const input = { exactReason: 'order 1' }
+    const { snapshot = '', command } = await api.call(endpoint, { name, input, dryRun: true })
     await fail(name, ['order 1'])
-    await api.ask(endpoint, { name, asked: { ...asked, snapshot } })
+    await api.call(endpoint, { name, input: { ...input, snapshot } })
     expect(await idsOf(name)).toEqual(['0@1', '0@2'])
     await typed(verb === 'delete' ? `${command} --yes` : command, running)
     expect(await idsOf(name)).toEqual(['0@1'])
@@ -61,7 +61,7 @@ test.each(['retry', 'delete'] as const)(
       { all: true, exactReason: 'x' },
       { all: true, snapshot: 'x' },
     ])
-      await expect(api.ask(endpoint, { name, asked: wrong })).rejects.toThrow('400')
+      await expect(api.call(endpoint, { name, input: wrong })).rejects.toThrow('400')
   },
 )
 
@@ -96,25 +96,25 @@ test.runIf(process.platform === 'linux' && existsSync('/usr/bin/script'))(
 )
 
 test('an invalid reset target is reported by its JSON key, not by a command-line flag', async () => {
-  const reset = api.ask('POST /groups/{group}/reset', { name: 'any', asked: { to: 'yesterday' } })
+  const reset = api.call('POST /groups/{group}/reset', { name: 'any', input: { to: 'yesterday' } })
   await expect(reset).rejects.toThrow(/ to takes earliest, .* not 'yesterday'/)
 })
 
 test('an offset reset with the snapshot of its dry run skips no record that arrived since', async () => {
   await fail('skipped', ['a', 'b'])
-  const [name, asked] = ['readers', { to: 'latest', topic: 'skipped' }]
+  const [name, input] = ['readers', { to: 'latest', topic: 'skipped' }]
   await client.admin.groups.resetOffsets(name, 'earliest', { topic: 'skipped' })
   const endpoint = 'POST /groups/{group}/reset'
-  const { snapshot = '', offsets } = await api.ask(endpoint, { name, asked, dryRun: true })
+  const { snapshot = '', offsets } = await api.call(endpoint, { name, input, dryRun: true })
   await fail('skipped', ['c'])
-  expect(await api.ask(endpoint, { name, asked: { ...asked, snapshot } })).toMatchObject({
+  expect(await api.call(endpoint, { name, input: { ...input, snapshot } })).toMatchObject({
     offsets,
   })
   expect((await client.admin.groups.describe(name)).partitions).toMatchObject([
     { committed: 2, lag: 1 },
   ])
   const other = { to: 'latest', topic: 'jobs', snapshot }
-  await expect(api.ask(endpoint, { name, asked: other })).rejects.toThrow('400')
+  await expect(api.call(endpoint, { name, input: other })).rejects.toThrow('400')
 })
 
 test('streams reset deletes the topics of one application, though another ID starts with its own', async () => {

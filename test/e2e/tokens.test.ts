@@ -138,9 +138,9 @@ test('a command reads its token from a file', async () => {
 })
 
 test('connections of all clients outlive their tokens', async () => {
-  const askedCounts = [0, 0, 0]
+  const tokenCounts = [0, 0, 0]
   const shortLived = (of: number) => async (): Promise<string> => {
-    askedCounts[of] = (askedCounts[of] ?? 0) + 1
+    tokenCounts[of] = (tokenCounts[of] ?? 0) + 1
     return tokenFor('ann', { seconds: 5 })
   }
   const brokers = running.bootstrap.split(',')
@@ -161,9 +161,9 @@ test('connections of all clients outlive their tokens', async () => {
   const [own, kafkajs] = [client.producer(), kafka.producer()]
   await kafkajs.connect()
   await other.send({ messages: [{ topic: 'orders', value: Buffer.from('first') }] })
-  const first = [...askedCounts]
+  const first = [...tokenCounts]
   let count = 1
-  while (askedCounts.some((asked, of) => asked <= (first[of] ?? 0))) {
+  while (tokenCounts.some((tokenCount, of) => tokenCount <= (first[of] ?? 0))) {
     await own.send('orders', { value: 'own' })
     await kafkajs.send({ topic: 'orders', messages: [{ value: 'kafkajs' }] })
     await other.send({ messages: [{ topic: 'orders', value: Buffer.from('other') }] })

@@ -158,8 +158,8 @@ export class RaftScript {
       case 'halt':
         return { type: 'halt' }
       case 'propose': {
-        const asked = after(words, 'epoch')
-        const own = asked === undefined ? local.status().leader.epoch : epoch(Number(asked))
+        const requested = after(words, 'epoch')
+        const own = requested === undefined ? local.status().leader.epoch : epoch(Number(requested))
         return { type: 'propose', epoch: own, recordCount: number }
       }
       case 'lost':
@@ -173,7 +173,7 @@ export class RaftScript {
         return { type: 'change-voters', requestId: number, change }
       }
       case 'ask':
-        return this.#ask(number, words)
+        return this.#requestEvent(number, words)
       case 'answer':
         return this.#responseEvent(number, words)
       default:
@@ -181,9 +181,9 @@ export class RaftScript {
     }
   }
 
-  #ask(requestId: number, words: readonly string[]): RaftEvent {
+  #requestEvent(requestId: number, words: readonly string[]): RaftEvent {
     const from = keyOf(Number(after(words, 'from')))
-    const asked = epoch(Number(after(words, 'epoch')))
+    const requested = epoch(Number(after(words, 'epoch')))
     const common = { clusterId: cluster }
     const voter = this.#local
     switch (words[2]) {
@@ -195,7 +195,7 @@ export class RaftScript {
           ...common,
           candidate: from,
           voter,
-          epoch: asked,
+          epoch: requested,
           lastEpoch: epoch(last.epoch),
           lastOffset: offset(last.at),
           isPreVote: words[2] === 'pre-vote',
@@ -203,7 +203,7 @@ export class RaftScript {
         return { type: 'request', requestId, request }
       }
       case 'begin': {
-        const leader = { leaderId: from.nodeId, leaderEpoch: asked }
+        const leader = { leaderId: from.nodeId, leaderEpoch: requested }
         return {
           type: 'request',
           requestId,
@@ -213,7 +213,7 @@ export class RaftScript {
       case 'end': {
         const ids = (after(words, 'successors') ?? '').split(',').filter((id) => id !== '')
         const preferredSuccessors = ids.map((id) => keyOf(Number(id)))
-        const leader = { leaderId: from.nodeId, leaderEpoch: asked }
+        const leader = { leaderId: from.nodeId, leaderEpoch: requested }
         return {
           type: 'request',
           requestId,
@@ -226,7 +226,7 @@ export class RaftScript {
           api: 'fetch-snapshot' as const,
           ...common,
           replica: from,
-          currentEpoch: asked,
+          currentEpoch: requested,
           ...piece,
           bytesMax: 1000,
         }
@@ -238,7 +238,7 @@ export class RaftScript {
           api: 'quorum-fetch' as const,
           ...common,
           replica: from,
-          currentEpoch: asked,
+          currentEpoch: requested,
           fetchOffset: offset(at.at),
           lastFetchedEpoch: epoch(at.epoch),
           highWatermark: offset(Number(after(words, 'hw') ?? '0')),

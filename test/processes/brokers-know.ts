@@ -4,7 +4,7 @@
  * any broker.
  */
 import { type Client } from '../../src/app/sdk/index.ts'
-import { askAnyBroker } from '../../src/engine/client/ask-any-broker.ts'
+import { requestAnyBroker } from '../../src/engine/client/ask-any-broker.ts'
 import { deadlineOf } from '../../src/engine/client/waiting.ts'
 import { until } from '../chaos/until.ts'
 
@@ -17,8 +17,13 @@ export async function untilBrokersKnow(client: Client, down?: number): Promise<v
   const { brokers } = await client.admin.describeCluster()
   for (const { id: to } of brokers.filter(({ id }) => id !== down))
     await until(`broker ${to} has the metadata up to ${highWatermark}`, limitMs, async () => {
-      const asked = { to, deadline: deadlineOf(cluster.ports.clock, {}, limitMs) }
-      const { metadataOffset } = await askAnyBroker(cluster, 'metadata', { topics: 'none' }, asked)
+      const options = { to, deadline: deadlineOf(cluster.ports.clock, {}, limitMs) }
+      const { metadataOffset } = await requestAnyBroker(
+        cluster,
+        'metadata',
+        { topics: 'none' },
+        options,
+      )
       return metadataOffset >= highWatermark || undefined
     })
 }

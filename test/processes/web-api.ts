@@ -8,9 +8,9 @@ import {
 import { wrongWith } from '../../src/core/web/json-schema.ts'
 import { errorView } from '../../src/core/web/views.ts'
 
-interface Question<E extends EndpointName> {
+interface CallOptions<E extends EndpointName> {
   readonly name?: string
-  readonly asked?: Takes<E>
+  readonly input?: Takes<E>
   readonly dryRun?: true
 }
 
@@ -26,8 +26,8 @@ export class WebApi {
   }
 
   /** Calls an endpoint. On an error response, rejects with its status, code and message. */
-  async ask<E extends EndpointName>(endpoint: E, question: Question<E> = {}): Promise<Gives<E>> {
-    const response = await this.#send(endpoint, question)
+  async call<E extends EndpointName>(endpoint: E, options: CallOptions<E> = {}): Promise<Gives<E>> {
+    const response = await this.#send(endpoint, options)
     const json: unknown = await response.json()
     const wrong = wrongWith(response.ok ? endpoints[endpoint].gives : errorView, json, 'answer')
     if (wrong !== undefined) throw new Error(`${endpoint}: ${wrong}`)
@@ -39,7 +39,7 @@ export class WebApi {
   /** Tails a topic and yields its server-sent events until the caller stops iterating. */
   async *follow(
     name: string,
-    asked: Takes<'GET /topics/{topic}/records'>,
+    input: Takes<'GET /topics/{topic}/records'>,
   ): AsyncGenerator<{
     readonly event: string
     readonly id: string
@@ -47,7 +47,7 @@ export class WebApi {
   }> {
     const { body } = await this.#send('GET /topics/{topic}/records', {
       name,
-      asked: { ...asked, follow: true },
+      input: { ...input, follow: true },
     })
     let rest = ''
     for await (const text of body?.pipeThrough(new TextDecoderStream()) ?? []) {
@@ -64,10 +64,10 @@ export class WebApi {
 
   async #send<E extends EndpointName>(
     endpoint: E,
-    { name = '', asked, dryRun }: Question<E>,
+    { name = '', input, dryRun }: CallOptions<E>,
   ): Promise<Response> {
     const [method = '', path = ''] = endpoint.split(' ')
-    const parameters = Object.entries((method === 'GET' ? asked : dryRun && { dryRun }) ?? {})
+    const parameters = Object.entries((method === 'GET' ? input : dryRun && { dryRun }) ?? {})
     const query = new URLSearchParams(
       parameters.map(([key, value]): [string, string] => [key, String(value)]),
     )
@@ -76,7 +76,7 @@ export class WebApi {
       {
         method,
         headers: this.#headers,
-        ...(method !== 'GET' && { body: JSON.stringify(asked ?? {}) }),
+        ...(method !== 'GET' && { body: JSON.stringify(input ?? {}) }),
       },
     )
   }

@@ -77,8 +77,8 @@ test('every accepted ACL matches some request', () => {
         principal: principal === 'User:*' ? 'User:ann' : principal,
         host: host === '*' ? '10.0.0.9' : seen(host),
       }
-      const asked = operation === 'all' ? 'describe' : operation
-      expect(new AclIndex([acl]).decide(caller, asked, { type, name: some })).toBe('allowed')
+      const requested = operation === 'all' ? 'describe' : operation
+      expect(new AclIndex([acl]).decide(caller, requested, { type, name: some })).toBe('allowed')
     }),
     { numRuns: 5000 },
   )

@@ -114,7 +114,7 @@ export const anyAct: fc.Arbitrary<Act> = fc.oneof(
   topic.map(
     (name): Act =>
       (clerk) =>
-        clerk.ask('delete-topics', { names: [name] }),
+        clerk.request('delete-topics', { names: [name] }),
   ),
   fc.tuple(topic, fc.shuffledSubarray(brokerIds, { minLength: 1 })).map(
     ([name, replicas]): Act =>

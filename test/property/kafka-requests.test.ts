@@ -103,9 +103,9 @@ test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
   '%s: any request can be planned, and its error response can be encoded',
   (_, api) => {
     const { schema } = api
-    const asked = fc.tuple(versionsOf(api), arbitraryOf(schema.request))
+    const anyRequest = fc.tuple(versionsOf(api), arbitraryOf(schema.request))
     fc.assert(
-      fc.property(asked, ([version, request]) => {
+      fc.property(anyRequest, ([version, request]) => {
         const step = respondTo(api, version, received(api, version, request))
         if (!('response' in step)) return
         codecOf(schema, schema.response, version).write(new WireWriter(), step.response as object)
@@ -170,9 +170,9 @@ function numbersIn(response: unknown): readonly number[] {
 test.each(kafkaApis.map((api) => [api.schema.name, api] as const))(
   '%s: a response has only error codes that clients of its version know',
   (_, api) => {
-    const asked = fc.tuple(versionsOf(api), arbitraryOf(api.schema.request))
+    const anyRequest = fc.tuple(versionsOf(api), arbitraryOf(api.schema.request))
     fc.assert(
-      fc.property(asked, fc.constantFrom(...errorCodes), ([version, request], code) => {
+      fc.property(anyRequest, fc.constantFrom(...errorCodes), ([version, request], code) => {
         const step = respondTo(api, version, received(api, version, request), code)
         const unknown = unknownNumbers(api, version)
         return !numbersIn(step).some((number) => unknown.includes(number))

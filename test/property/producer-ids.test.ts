@@ -25,13 +25,20 @@ test('no two callers get the same producer ID', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(request, { minLength: 2, maxLength: 12 }), async (requests) => {
       await onBrokers(1, async (stage) => {
-        await stage.ask(1, 'find-coordinator', { type: 'transaction', keys: ['first', 'second'] })
+        await stage.request(1, 'find-coordinator', {
+          type: 'transaction',
+          keys: ['first', 'second'],
+        })
         await stage.sleep(1000)
         const owners = new Map<number, string>()
         for (const [index, each] of requests.entries()) {
           const none: Outcome<unknown> = { ok: false, code: 'NOT_READY', message: '' }
-          const [asked] = planned(initProducerId, each, none)
-          const outcome = await stage.ask(1, 'init-producer-id', asked as InitProducerIdRequest)
+          const [initRequest] = planned(initProducerId, each, none)
+          const outcome = await stage.request(
+            1,
+            'init-producer-id',
+            initRequest as InitProducerIdRequest,
+          )
           if (!outcome.ok) continue
           const { producerId }: ProducerIdentity = outcome.value
           const caller = each.transactionalId ?? `caller ${index}`
@@ -61,7 +68,7 @@ const joining = { memberEpoch: 0, rebalanceTimeoutMs: 100 }
 const classicJoin =
   (isMemberIdRequired: boolean): Join =>
   async (stage, claim) =>
-    stage.ask(1, 'join-group', {
+    stage.request(1, 'join-group', {
       ...claim,
       sessionTimeoutMs: 10_000,
       rebalanceTimeoutMs: 100,
@@ -84,16 +91,16 @@ const joins = {
   classic: classicJoin(false),
   'classic in two steps': classicJoin(true),
   consumer: async (stage, claim) =>
-    stage.ask(1, 'consumer-group-heartbeat', { ...claim, ...joining, topicNames: ['t'] }),
+    stage.request(1, 'consumer-group-heartbeat', { ...claim, ...joining, topicNames: ['t'] }),
   share: async (stage, { groupId, memberId }) =>
-    stage.ask(1, 'share-group-heartbeat', {
+    stage.request(1, 'share-group-heartbeat', {
       groupId: `share-${groupId}`,
       memberId,
       memberEpoch: 0,
       topicNames: ['t'],
     }),
   streams: async (stage, { groupId, memberId }) =>
-    stage.ask(1, 'streams-group-heartbeat', {
+    stage.request(1, 'streams-group-heartbeat', {
       ...joining,
       groupId: `streams-${groupId}`,
       memberId,
@@ -124,19 +131,19 @@ test('a member gets either a fresh ID or the one that it sent, even after a rest
     1,
     async (stage) => {
       await stage.topic('t', [1])
-      await stage.ask(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+      await stage.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
       const known = ['made up']
       for (const life of [1, 2]) {
         await stage.sleep(1000)
         const served = new Set<string>()
         for (const [index, each] of fc.sample(join, { numRuns: 100, seed: life }).entries()) {
           const {
-            kind: [name, ask],
+            kind: [name, send],
             names,
             instance,
           } = each
           const memberId = names === null ? '' : (known.at(-1 - (names % 4)) ?? '')
-          const outcome = await ask(stage, { groupId: `g${index >> 3}`, memberId, ...instance })
+          const outcome = await send(stage, { groupId: `g${index >> 3}`, memberId, ...instance })
           if (!outcome.ok || (memberId !== '' && outcome.value.memberId === memberId)) continue
           expect(['', ...known], name).not.toContain(outcome.value.memberId)
           known.push(outcome.value.memberId)

@@ -45,7 +45,7 @@ test('epoch end offsets match a list of the epoch of every record', () => {
     { maxLength: 6 },
   )
   fc.assert(
-    fc.property(lengths, fc.nat({ max: 20 }), fc.nat({ max: 30 }), (runs, asked, cut) => {
+    fc.property(lengths, fc.nat({ max: 20 }), fc.nat({ max: 30 }), (runs, queriedEpoch, cut) => {
       const naive: number[] = []
       const history = new EpochHistory()
       let last = 0
@@ -56,9 +56,9 @@ test('epoch end offsets match a list of the epoch of every record', () => {
       }
       naive.length = Math.min(naive.length, cut)
       history.truncateTo(offset(cut))
-      const below = naive.filter((one) => one <= asked)
+      const below = naive.filter((one) => one <= queriedEpoch)
       const want = below.length === 0 ? undefined : { epoch: below.at(-1), endOffset: below.length }
-      expect(history.endOffsetFor(epoch(asked), offset(naive.length))).toEqual(want)
+      expect(history.endOffsetFor(epoch(queriedEpoch), offset(naive.length))).toEqual(want)
     }),
   )
 })

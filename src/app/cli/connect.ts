@@ -20,7 +20,7 @@ const connectRetryMs = 3000
 const oneOfManyMs = 5000
 
 /** Options for a request that is sent to all brokers, so that a broker that is down delays the result only briefly. */
-export function askedAsOneOfMany(shell: Shell): { readonly timeoutMs: number } {
+export function fanOutOptions(shell: Shell): { readonly timeoutMs: number } {
   return { timeoutMs: shell.options.timeoutMs ?? oneOfManyMs }
 }
 

@@ -91,13 +91,13 @@ function firstLine([line = '']: readonly string[], path: string): string {
 /** Prompts twice for a new password on a terminal. Otherwise reads the first line of stdin. */
 export async function newPassword(username: string, note: Note): Promise<string> {
   if (!process.stdin.isTTY) return passwordIn('-', note)
-  const password = await ask(`New password for ${username}: `)
+  const password = await promptHidden(`New password for ${username}: `)
   if (password === '') throw new CommandError('USAGE', 'The password must not be empty.')
-  if ((await ask('Repeat the password: ')) === password) return password
+  if ((await promptHidden('Repeat the password: ')) === password) return password
   throw new CommandError('USAGE', 'The passwords do not match.')
 }
 
-async function ask(question: string): Promise<string> {
+async function promptHidden(question: string): Promise<string> {
   process.stderr.write(question)
   const silent = new Writable({
     write: (_chunk, _encoding, done) => {

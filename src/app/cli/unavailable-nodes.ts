@@ -11,7 +11,7 @@ import { describeFailure } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
 
 /** Timeout of the extra requests that diagnose a failure. */
-const askAfterFailureMs = 2000
+const diagnosisTimeoutMs = 2000
 
 /**
  * Like `withClient`, for commands that show cluster state. Without an active controller it warns that the result may be
@@ -40,7 +40,7 @@ async function isFailureWithoutController(client: Client, cause: unknown): Promi
   // NOT_CONTROLLER needs no explanation, and a cluster that has never responded would only cause a second timeout.
   if (describeFailure(cause).code === 'NOT_CONTROLLER') return false
   if (client.connection().cache.brokers.length === 0) return false
-  return client.admin.describeCluster({ timeoutMs: askAfterFailureMs }).then(
+  return client.admin.describeCluster({ timeoutMs: diagnosisTimeoutMs }).then(
     ({ controllerId }) => controllerId === undefined,
     () => false,
   )
@@ -57,7 +57,7 @@ export async function gatherBrokerFacts({ admin }: Client): Promise<BrokerFacts>
   const serving = cluster.brokers.filter(({ isFenced }) => !isFenced)
   const faulty = await Promise.all(
     serving.map(async ({ id }) =>
-      admin.describeLogDirs(id, { topics: [], timeoutMs: askAfterFailureMs }).then(
+      admin.describeLogDirs(id, { topics: [], timeoutMs: diagnosisTimeoutMs }).then(
         (directories) => (directories.some(isFaulty) ? [id] : []),
         () => [id],
       ),

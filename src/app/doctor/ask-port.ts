@@ -65,7 +65,7 @@ const correlationId = 0x5175
 const responseBytesMax = 1 << 20
 
 /** Probes the server at `address`, over TLS if `tls` is given. */
-export async function askPort(
+export async function probePort(
   address: Address,
   timeoutMs: number,
   tls?: CallerTls,
@@ -121,7 +121,7 @@ async function exchange(
       const isUntrusted = bytes.length === 0 && distrust !== undefined
       resolve(isUntrusted ? { type: 'untrusted', text: distrust ?? '' } : found)
     }
-    const ask = (to: Socket): void => {
+    const send = (to: Socket): void => {
       to.on('data', (piece) => {
         bytes = Buffer.concat([bytes, piece])
         const isDone = isForeign(bytes) || bodyOf(bytes) !== undefined
@@ -138,9 +138,9 @@ async function exchange(
     }, timeoutMs)
     socket.on('connect', () => {
       isConnected = true
-      if (tls === undefined) ask(socket)
+      if (tls === undefined) send(socket)
       else
-        encrypt(socket, { ...tls, host, port, failed, isKafka: true }).then(ask, () => {
+        encrypt(socket, { ...tls, host, port, failed, isKafka: true }).then(send, () => {
           end({ bytes, isEnded: true })
         })
     })

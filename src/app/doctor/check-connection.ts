@@ -6,20 +6,20 @@
 import { isIP } from 'node:net'
 import { type Address, addressText } from '../../core/client/address.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
-import { type AdvertisedBroker, askPort, type FoundServer, type Trouble } from './ask-port.ts'
+import { type AdvertisedBroker, probePort, type FoundServer, type Trouble } from './ask-port.ts'
 import { type Finding } from './finding.ts'
 
-const askedAtOnceMax = 16
+const concurrencyMax = 16
 
-type Asker = (address: Address, timeoutMs: number) => Promise<FoundServer>
+type Prober = (address: Address, timeoutMs: number) => Promise<FoundServer>
 
 /** Checks one bootstrap address, and then the advertised address of every broker. */
 export async function checkConnection(
   bootstrap: Address,
-  { timeoutMs, ask = askPort }: { readonly timeoutMs: number; readonly ask?: Asker },
+  { timeoutMs, probe = probePort }: { readonly timeoutMs: number; readonly probe?: Prober },
 ): Promise<readonly Finding[]> {
   const place = addressText(bootstrap)
-  const found = await ask(bootstrap, timeoutMs)
+  const found = await probe(bootstrap, timeoutMs)
   if (found.type !== 'cluster') {
     const message = `${place} ${troubles[found.type](found.text)}: ${bootstrapAdvice[found.type]}.`
     return [{ isOk: false, check: 'bootstrap', message }]
@@ -34,8 +34,8 @@ export async function checkConnection(
     const message = 'No broker is up: start one, or see why it is fenced: sluice broker list'
     return [first, { isOk: false, check: 'brokers', message }]
   }
-  const checked = await mapBounded(askedAtOnceMax, brokers, async (broker) =>
-    checkBroker(broker, { bootstrap, clusterId, brokers, found: await ask(broker, timeoutMs) }),
+  const checked = await mapBounded(concurrencyMax, brokers, async (broker) =>
+    checkBroker(broker, { bootstrap, clusterId, brokers, found: await probe(broker, timeoutMs) }),
   )
   return [first, ...checked]
 }

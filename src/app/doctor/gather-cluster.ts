@@ -7,7 +7,7 @@ import { type Admin } from '../../engine/client/admin.ts'
 import { type ClusterFacts } from './check-cluster.ts'
 
 /** The timeout of each diagnostic request. */
-export const askMs = 3000
+export const probeTimeoutMs = 3000
 /** A transaction that is open for longer than this is reported as hanging. */
 export const hangingMs = 60_000
 
@@ -16,16 +16,18 @@ export async function gatherCluster(admin: Admin): Promise<ClusterFacts> {
   const live = metadata.brokers.filter(({ isFenced }) => !isFenced)
   const silent: number[] = []
   const [quorum, hanging, security, ...directories] = await Promise.all([
-    admin.describeQuorum({ timeoutMs: askMs }).catch(() => undefined),
+    admin.describeQuorum({ timeoutMs: probeTimeoutMs }).catch(() => undefined),
     admin.transactions
       .list({ states: ['ongoing'], runsLongerThanMs: hangingMs })
       .catch(() => undefined),
     gatherSecurity(admin, live),
     ...live.map(async ({ id }) => {
-      const found = await admin.describeLogDirs(id, { topics: [], timeoutMs: askMs }).catch(() => {
-        silent.push(id)
-        return []
-      })
+      const found = await admin
+        .describeLogDirs(id, { topics: [], timeoutMs: probeTimeoutMs })
+        .catch(() => {
+          silent.push(id)
+          return []
+        })
       return found.map((directory) => ({ ...directory, broker: id }))
     }),
   ])
@@ -41,7 +43,7 @@ async function gatherSecurity(
   const all = await Promise.all(
     brokers.map(async ({ id }) => {
       const entries = await admin
-        .describeConfig({ type: 'broker', name: String(id) }, { timeoutMs: askMs })
+        .describeConfig({ type: 'broker', name: String(id) }, { timeoutMs: probeTimeoutMs })
         .catch(() => [])
       const valueOf = (name: string): string => entries.find(({ key }) => key === name)?.value ?? ''
       const listOf = (name: string): readonly string[] => valueOf(name).match(/[^,\s]+/g) ?? []

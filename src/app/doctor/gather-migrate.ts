@@ -11,7 +11,13 @@ import { type Admin } from '../../engine/client/admin.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { nameOf, SourceCluster, type SourceLayout } from '../../engine/mirror/source-cluster.ts'
 import { orFault, type SourceLink } from '../../engine/mirror/source-link.ts'
-import { askConfigs, askGroups, askQuotas, askRights, survey } from '../../engine/mirror/survey.ts'
+import {
+  describeConfigs,
+  listGroups,
+  describeQuotas,
+  describeAcls,
+  survey,
+} from '../../engine/mirror/survey.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
 import { type SourceFacts, type TargetFacts } from './check-migrate.ts'
 
@@ -31,7 +37,7 @@ export async function gatherSource(
     access,
   )
   try {
-    return await orFault(ask(source, chosen))
+    return await orFault(inspectSource(source, chosen))
   } finally {
     source.close()
   }
@@ -75,13 +81,13 @@ export async function gatherTarget(admin: Admin): Promise<TargetFacts> {
   }
 }
 
-async function ask(source: SourceCluster, chosen: Chosen): Promise<SourceFacts> {
+async function inspectSource(source: SourceCluster, chosen: Chosen): Promise<SourceFacts> {
   const layout = await source.layout()
   const names = [...layout.topics.keys()].filter(chosen.topics)
   const surveyed = await survey(layout, chosen, true)
   const responses = await Promise.all(
     [...layout.brokers].map(async ([id, address]) =>
-      orFault(askBroker(source.link(address), id, layout)),
+      orFault(inspectBroker(source.link(address), id, layout)),
     ),
   )
   const brokers = responses.flatMap((response) =>
@@ -89,8 +95,8 @@ async function ask(source: SourceCluster, chosen: Chosen): Promise<SourceFacts> 
   )
   const sizes = new Map(brokers.flatMap((broker) => broker.sizes ?? []))
   const partitions = names.flatMap((name) => layout.topics.get(name)?.partitions ?? [])
-  const rights = await askRights(layout.link)
-  const described = await askConfigs(layout.link, 'topic', names)
+  const rights = await describeAcls(layout.link)
+  const described = await describeConfigs(layout.link, 'topic', names)
   return {
     surveyed,
     partitions,
@@ -110,14 +116,14 @@ async function ask(source: SourceCluster, chosen: Chosen): Promise<SourceFacts> 
       typeof rights === 'string'
         ? 0
         : planRights(rights, { topics: names, groups: chosen.groups }).leftOutCount,
-    quotaProblems: (await askQuotas(layout.link)).problems,
+    quotaProblems: (await describeQuotas(layout.link)).problems,
   }
 }
 
-async function askBroker(link: SourceLink, id: number, layout: SourceLayout) {
-  const groups = await askGroups(link)
-  const [own] = await askConfigs(link, 'broker', [String(id)])
-  const { errorCode, results } = await link.ask(
+async function inspectBroker(link: SourceLink, id: number, layout: SourceLayout) {
+  const groups = await listGroups(link)
+  const [own] = await describeConfigs(link, 'broker', [String(id)])
+  const { errorCode, results } = await link.request(
     describeLogDirsApi,
     { topics: null },
     { min: 1, max: 4 },

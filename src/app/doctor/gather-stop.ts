@@ -4,7 +4,7 @@
  */
 import { type MetadataResponse } from '../../core/api/metadata.ts'
 import { brokersMeant } from '../../core/metadata/machines.ts'
-import { askAnyBroker } from '../../engine/client/ask-any-broker.ts'
+import { requestAnyBroker } from '../../engine/client/ask-any-broker.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { mapBounded } from '../../engine/runtime/gate.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
@@ -23,7 +23,7 @@ export async function gatherStop(
   const { admin } = client
   const ids = brokersMeant(known.brokers, id)
   const [{ cluster, silent }, { quorum, silentVoters }] = await Promise.all([
-    askEveryBroker(client, known, timeoutMs),
+    pollBrokers(client, known, timeoutMs),
     awaitVoters(client, ids, timeoutMs),
   ])
   const names = cluster.topics
@@ -38,7 +38,7 @@ export async function gatherStop(
 }
 
 /** The newest metadata that any broker has, and the unfenced brokers that do not respond. */
-async function askEveryBroker(
+async function pollBrokers(
   client: Client,
   known: MetadataResponse,
   timeoutMs: number,
@@ -51,8 +51,13 @@ async function askEveryBroker(
   await Promise.all(
     live.map(async ({ id: to }) => {
       try {
-        const asked = { to, deadline }
-        const { metadataOffset } = await askAnyBroker(view, 'metadata', { topics: 'none' }, asked)
+        const options = { to, deadline }
+        const { metadataOffset } = await requestAnyBroker(
+          view,
+          'metadata',
+          { topics: 'none' },
+          options,
+        )
         if (metadataOffset > newest.metadataOffset) newest = { to, metadataOffset }
       } catch (cause) {
         if (!(cause instanceof SluiceError)) throw cause
@@ -62,7 +67,7 @@ async function askEveryBroker(
   )
   if (newest.to === -1) return { cluster: known, silent }
   const again = { to: newest.to, deadline: { atMs: view.ports.clock.nowMs() + timeoutMs } }
-  return { cluster: await askAnyBroker(view, 'metadata', { topics: 'all' }, again), silent }
+  return { cluster: await requestAnyBroker(view, 'metadata', { topics: 'all' }, again), silent }
 }
 
 /**

@@ -16,7 +16,7 @@ export interface ReadableValue {
   readonly message?: string
 }
 
-const askMs = 5000
+const lookupTimeoutMs = 5000
 /**
  * Lookups stop after this many unknown IDs: the topic then holds other data that starts with a zero byte, such as
  * counters.
@@ -86,15 +86,15 @@ export class ReadableRecords {
 
   #lacking(bytes: Uint8Array | undefined): number | undefined {
     const id = bytes && schemaIdAt(bytes)
-    const mayAsk = this.#failure === undefined && this.#missCount < missCountMax
-    return mayAsk && id !== undefined && id > 0 && this.#known.get(id) === undefined
+    const mayLookUp = this.#failure === undefined && this.#missCount < missCountMax
+    return mayLookUp && id !== undefined && id > 0 && this.#known.get(id) === undefined
       ? id
       : undefined
   }
 
   async #translation(id: number): Promise<RecordJson | string> {
     const known = knownSchemas(this.#cluster)
-    await known.learn(id, { atMs: this.#cluster.ports.clock.nowMs() + askMs })
+    await known.learn(id, { atMs: this.#cluster.ports.clock.nowMs() + lookupTimeoutMs })
     const writer = known.get(id) ?? ''
     let translation: RecordJson | string
     try {

@@ -4,14 +4,14 @@
  */
 import { parentPort } from 'node:worker_threads'
 import { judge } from '../../core/schema/judge.ts'
-import { type Question } from '../../core/schema/question.ts'
+import { type CheckRequest } from '../../core/schema/question.ts'
 import { type JudgeMessage } from '../../edge/system/schema-thread.ts'
 
 function say(message: JudgeMessage): void {
   parentPort?.postMessage(message)
 }
 
-parentPort?.on('message', (question: Question) => {
-  say(judge(question))
+parentPort?.on('message', (request: CheckRequest) => {
+  say(judge(request))
 })
 say('ready')

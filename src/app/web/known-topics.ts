@@ -21,7 +21,7 @@ export async function clusterOf(
   reach: Reach,
 ): Promise<Omit<MetadataResponse, 'topics'> & { readonly topics: readonly SeenTopic[] }> {
   reach.requireBroker()
-  const cluster = valueOf(await reach.ask('metadata', { topics: 'all' }))
+  const cluster = valueOf(await reach.request('metadata', { topics: 'all' }))
   return { ...cluster, topics: cluster.topics.filter(exists) }
 }
 
@@ -29,7 +29,7 @@ export async function clusterOf(
 export async function topicOf(reach: Reach, name: string): Promise<SeenTopic> {
   reach.requireBroker()
   const [topic] = valueOf(
-    await reach.ask('metadata', { topics: [name], createsNothing: true }),
+    await reach.request('metadata', { topics: [name], createsNothing: true }),
   ).topics
   if (topic !== undefined && exists(topic)) return topic
   const { code, message } = topic?.error ?? { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: name }

@@ -44,7 +44,7 @@ export async function offsetsAt(
     byLeader.set(place.leader, led)
     led.push([index, place])
   }
-  const asking = Array.from(byLeader, async ([leader, led]) => {
+  const requests = Array.from(byLeader, async ([leader, led]) => {
     let outcome: Outcome<ListOffsetsResponse> | undefined
     for (let from = 0; from < led.length; from += partitionCountMax) {
       const some = led.slice(from, from + partitionCountMax)
@@ -54,7 +54,7 @@ export async function offsetsAt(
         question,
       }))
       const call = { api: 'list-offsets', request: { isolation, partitions } } as const
-      if (outcome?.ok !== false) outcome = await reach.askBroker(leader, call, brokerMsMax)
+      if (outcome?.ok !== false) outcome = await reach.requestBroker(leader, call, brokerMsMax)
       for (const [at, [index]] of some.entries()) {
         const result = outcome.ok ? outcome.value.partitions[at] : undefined
         if (!outcome.ok) outcomes[index] = outcome
@@ -64,6 +64,6 @@ export async function offsetsAt(
       }
     }
   })
-  await Promise.all(asking)
+  await Promise.all(requests)
   return outcomes
 }

@@ -133,7 +133,7 @@ export class Reach {
   }
 
   /** Sends a request to this node's own handler, as a connected client would. */
-  async ask<A extends ApiName>(
+  async request<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     timeoutMs = requestTimeoutMs,
@@ -144,7 +144,7 @@ export class Reach {
   }
 
   /** Sends a request to one broker, without retries. A timeout is returned as a rejection. */
-  async askBroker<A extends ApiName>(
+  async requestBroker<A extends ApiName>(
     id: NodeId,
     call: { readonly api: A; readonly request: Apis[A]['request'] },
     timeoutMs: number,
@@ -226,7 +226,7 @@ export class Reach {
       resourceType: 'topic' as const,
       name,
     }))
-    const outcome = await this.ask('check-rights', { rights })
+    const outcome = await this.request('check-rights', { rights })
     if (!outcome.ok) return outcome
     const error = outcome.value.results.find((result) => result.error !== undefined)?.error
     return error && reject(error.code, error.message)

@@ -50,7 +50,7 @@ function Users(): VNode {
       title="Add user"
       endpoint={endpoint}
       fields={{ name: { label: 'Name', isNeeded: true }, password }}
-      question={({ name, ...asked }) => ({ name, asked })}
+      request={({ name, ...requested }) => ({ name, asked: requested })}
     />
   )
   return (
@@ -79,14 +79,14 @@ function Users(): VNode {
                       title={`Set the password of ${name}`}
                       endpoint={endpoint}
                       fields={{ password }}
-                      question={(asked) => ({ name, asked })}
+                      request={(requested) => ({ name, asked: requested })}
                     />
                     <ChangeButton
                       isDangerous
                       label="Remove"
                       title={`Remove ${name}`}
                       endpoint="DELETE /users/{user}"
-                      question={() => ({ name })}
+                      request={() => ({ name })}
                     />
                   </>
                 ),
@@ -117,7 +117,7 @@ function Rights(): VNode {
         patternType: { label: 'Pattern type', options: ['literal', 'prefixed'] },
         host: { label: 'Host', value: '*', isNeeded: true },
       }}
-      question={(values) => ({
+      request={(values) => ({
         asked: {
           ...values,
           ...(values.resourceType === 'cluster' && { name: 'kafka-cluster' }),
@@ -169,13 +169,13 @@ const rightColumns: readonly Column<Acl>[] = [
   {
     head: '',
     is: 'buttons',
-    cell: (asked) => (
+    cell: (requested) => (
       <ChangeButton
         isDangerous
         label="Remove"
         title="Remove ACL"
         endpoint="POST /acls/remove"
-        question={() => ({ asked })}
+        request={() => ({ asked: requested })}
       />
     ),
   },
@@ -194,7 +194,7 @@ function Quotas(): VNode {
         key: { label: 'Quota', options: quotaKeys },
         value: { label: 'Value (per broker)', is: 'number', isNeeded: true },
       }}
-      question={({ type, name, key, value }) => {
+      request={({ type, name, key, value }) => {
         if (!Number.isFinite(Number(value))) throw new Error(`${value} is not a number.`)
         const [owner = ''] = Object.entries(owners).find(([, label]) => label === type) ?? []
         return { asked: { [owner]: name, quotas: { [key]: Number(value) } } }
@@ -239,7 +239,7 @@ function Quotas(): VNode {
                     label="Unset"
                     title={`Unset ${key}`}
                     endpoint="PATCH /quotas"
-                    question={() => ({ asked: { ...owner, quotas: { [key]: null } } })}
+                    request={() => ({ asked: { ...owner, quotas: { [key]: null } } })}
                   />
                 ),
               },

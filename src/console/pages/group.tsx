@@ -87,7 +87,7 @@ function Buttons({ group: { group: name, partitions } }: { readonly group: Group
           topic: { label: 'Topic', options: topics.length === 1 ? topics : [every, ...topics] },
           partition: { label: 'Partition', is: 'number', hint: 'all' },
         }}
-        question={({ to, topic, partition }) => ({
+        request={({ to, topic, partition }) => ({
           name,
           asked: {
             ...(/^[+-]\d+$/.test(to) ? { shift: Number(to) } : { to }),
@@ -100,7 +100,7 @@ function Buttons({ group: { group: name, partitions } }: { readonly group: Group
         isDangerous
         title="Delete group"
         endpoint="DELETE /groups/{group}"
-        question={() => ({ name })}
+        request={() => ({ name })}
         next={() => link(['groups'])}
       />
     </>

@@ -186,7 +186,7 @@ export function Queue({ name }: { readonly name: string }): VNode {
                     cell: ({ scheduleId: id }) => (
                       <Ways
                         name={name}
-                        asked={{ id }}
+                        input={{ id }}
                         labels={['Deliver now', 'Cancel delivery']}
                       />
                     ),
@@ -211,7 +211,7 @@ function Dead({ name, dead }: { readonly name: string; readonly dead: QueueView[
         title={`${counted(dead.count, 'dead-letter record')}, by reason`}
         aside={
           <span class="actions">
-            <Ways name={name} asked={{ all: true }} labels={['Retry all', 'Delete all']} />
+            <Ways name={name} input={{ all: true }} labels={['Retry all', 'Delete all']} />
           </span>
         }
       >
@@ -250,7 +250,7 @@ function Dead({ name, dead }: { readonly name: string; readonly dead: QueueView[
                 </>
               ),
             },
-            { head: '', is: 'buttons', cell: ({ id }) => <Ways name={name} asked={{ id }} /> },
+            { head: '', is: 'buttons', cell: ({ id }) => <Ways name={name} input={{ id }} /> },
           ]}
         />
       </Section>
@@ -278,29 +278,29 @@ function reasonColumns(
       is: 'buttons',
       // This row aggregates all reasons beyond the first 1000, so its records cannot be selected by reason.
       cell: ({ reason }) =>
-        reason === '(other reasons)' ? '' : <Ways name={name} asked={{ exactReason: reason }} />,
+        reason === '(other reasons)' ? '' : <Ways name={name} input={{ exactReason: reason }} />,
     },
   ]
 }
 
 function Ways(props: {
   readonly name: string
-  readonly asked: Takes<'POST /topics/{topic}/queue/retry'>
+  readonly input: Takes<'POST /topics/{topic}/queue/retry'>
   readonly labels?: readonly [string, string]
 }): VNode {
-  const { name, asked, labels: [back, away] = ['Retry', 'Delete'] } = props
+  const { name, input: requested, labels: [back, away] = ['Retry', 'Delete'] } = props
   return (
     <>
       <ChangeButton
         title={back}
         endpoint="POST /topics/{topic}/queue/retry"
-        question={() => ({ name, asked })}
+        request={() => ({ name, asked: requested })}
       />
       <ChangeButton
         isDangerous
         title={away}
         endpoint="POST /topics/{topic}/queue/delete"
-        question={() => ({ name, asked })}
+        request={() => ({ name, asked: requested })}
       />
     </>
   )

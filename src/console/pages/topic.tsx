@@ -90,7 +90,7 @@ function Buttons({ name }: { readonly name: string }): VNode {
           headers: { label: 'Headers', is: 'lines', hint: 'trace=x1' },
           partition: { label: 'Partition', is: 'number', hint: 'chosen by key' },
         }}
-        question={({ key, value, empty, headers, partition }) => {
+        request={({ key, value, empty, headers, partition }) => {
           const pairs = pairsIn(headers)
           const all = pairs.map(
             ([header]) =>
@@ -110,7 +110,7 @@ function Buttons({ name }: { readonly name: string }): VNode {
         title="Delete topic"
         endpoint="DELETE /topics/{topic}"
         typed={name}
-        question={() => ({ name })}
+        request={() => ({ name })}
         next={() => link(['topics'])}
       />
     </>
@@ -128,7 +128,7 @@ function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView
         <ChangeButton
           title="Elect preferred leaders"
           endpoint="POST /topics/{topic}/elect"
-          question={() => ({ name })}
+          request={() => ({ name })}
         />
       )}
       <ChangeButton
@@ -142,7 +142,7 @@ function Partitions({ topic: { name, partitions } }: { readonly topic: TopicView
             isNeeded: true,
           },
         }}
-        question={({ total }) => ({
+        request={({ total }) => ({
           name,
           asked: { partitions: 0, ...numberField('partitions', total) },
         })}
@@ -290,7 +290,7 @@ function settingColumns(
                 label="Unset"
                 title={`Unset ${key}`}
                 endpoint={endpoint}
-                question={() => ({ name, asked: { [key]: null } })}
+                request={() => ({ name, asked: { [key]: null } })}
               />
             )}
             <ChangeButton
@@ -298,7 +298,7 @@ function settingColumns(
               title={`Set ${key}`}
               endpoint={endpoint}
               fields={{ next: { label: key, value } }}
-              question={({ next }) => ({ name, asked: { [key]: next } })}
+              request={({ next }) => ({ name, asked: { [key]: next } })}
             />
           </>
         ),

@@ -30,7 +30,7 @@ export function Topics(): VNode {
             copies: { label: 'Replication factor', is: 'number', hint: 'cluster default' },
             config: { label: 'Settings', is: 'lines', hint: 'retention.ms=86400000' },
           }}
-          question={({ name, partitions, copies, config }) => ({
+          request={({ name, partitions, copies, config }) => ({
             asked: {
               name,
               ...numberField('partitions', partitions),

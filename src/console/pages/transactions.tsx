@@ -107,7 +107,7 @@ const columns: readonly Column<TransactionView>[] = [
           label="Abort"
           title={`Abort ${name}`}
           endpoint="POST /transactions/{id}/abort"
-          question={() => ({ name })}
+          request={() => ({ name })}
         />
       ),
   },

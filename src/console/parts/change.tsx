@@ -7,7 +7,7 @@ import type { VNode } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 import type { ChangeName } from '../../core/web/endpoints.ts'
 import type { ChangeView } from '../../core/web/views.ts'
-import { apiErrorOf, ask, node, type Question } from '../api.ts'
+import { apiErrorOf, callApi, node, type ApiRequest } from '../api.ts'
 import { changeCount } from '../use-answer.ts'
 import { count, visible } from '../words.ts'
 import { Copy, Note, Sentence } from './basics.tsx'
@@ -30,7 +30,7 @@ export interface Change<E extends ChangeName = ChangeName, N extends string = st
   readonly endpoint: E
   readonly fields?: Readonly<Record<N, Field>>
   /** Builds the request. May throw an `Error` that describes invalid values. */
-  readonly question: (values: Values<N>) => Question<E>
+  readonly request: (values: Values<N>) => ApiRequest<E>
   readonly isDangerous?: true
   /** Text that the user must type to confirm the change. */
   readonly typed?: string
@@ -102,7 +102,7 @@ function Dialog({ change }: { readonly change: Change }): VNode {
     event.preventDefault()
     if (!isReady) return
     isBusy.value = true
-    ask(change.endpoint, confirmed(change.question(values.value), preview.value?.change)).then(
+    callApi(change.endpoint, confirmed(change.request(values.value), preview.value?.change)).then(
       ({ records: [first] = [] }) => {
         done.value = `${visible(title)}: done${first === undefined ? '' : `, at offset ${first.offset} of partition ${first.partition}`}.`
         dialog.current?.close()
@@ -155,11 +155,11 @@ function Dialog({ change }: { readonly change: Change }): VNode {
 
 /** Limits a change to what its preview showed. */
 function confirmed(
-  question: Question<ChangeName>,
+  request: ApiRequest<ChangeName>,
   shown: ChangeView | undefined,
-): Question<ChangeName> {
+): ApiRequest<ChangeName> {
   const snapshot = shown?.snapshot
-  return snapshot === undefined ? question : { ...question, asked: { ...question.asked, snapshot } }
+  return snapshot === undefined ? request : { ...request, asked: { ...request.asked, snapshot } }
 }
 
 function firstValues(fields: Readonly<Record<string, Field>>): Values {
@@ -170,7 +170,7 @@ function firstValues(fields: Readonly<Record<string, Field>>): Values {
 
 /** Requests a dry run, debounced while the user types. */
 function usePreview(
-  { endpoint, question, fields = {} }: Change,
+  { endpoint, request, fields = {} }: Change,
   values: Values,
 ): { value: Preview | undefined } {
   const preview = useSignal<Preview | undefined>(undefined)
@@ -183,8 +183,8 @@ function usePreview(
         )
       )
         return undefined
-      const asked = { ...question(values), dryRun: true, signal: abort.signal }
-      return ask(endpoint, asked).then(
+      const requested = { ...request(values), dryRun: true, signal: abort.signal }
+      return callApi(endpoint, requested).then(
         (change) => ({ values, change }),
         (cause: unknown) => ({ values, error: apiErrorOf(cause).message }),
       )

@@ -77,7 +77,7 @@ export function RecordDetail({ record }: { readonly record: RecordView }): VNode
               isNeeded: true,
             },
           }}
-          question={({ to }) => ({
+          request={({ to }) => ({
             name: to,
             asked: { records: [{ key, value, headers, ...(headerOrder && { headerOrder }) }] },
           })}

@@ -7,7 +7,7 @@ import { adjust, place, type Place } from '../place.ts'
 import { count, counted, time } from '../words.ts'
 import { Glimpse, RecordDetail } from './record-detail.tsx'
 import { csvOf, lineOf, whyNotJson } from './record-text.ts'
-import { type Asked, liveCountMax, type Records, useRecords } from './use-records.ts'
+import { type SearchInput, liveCountMax, type Records, useRecords } from './use-records.ts'
 
 const starts = {
   newest: 'Newest first',
@@ -19,15 +19,15 @@ const starts = {
 export function RecordsTab({ topic }: { readonly topic: TopicView }): VNode {
   const { query } = place.value
   const isLive = query['live'] === 'on'
-  const asked = askedIn(query)
-  const records = useRecords(topic.name, asked, isLive)
+  const input = searchInputOf(query)
+  const records = useRecords(topic.name, input, isLive)
   const { reading } = records
   const [problem] = reading.problems
   const isOpen = topic.partitions.some(
     ({ lastStableOffset, highWatermark }) => (lastStableOffset ?? 0) < (highWatermark ?? 0),
   )
   const isLinked = (record: RecordView): boolean =>
-    asked.partition === record.partition && asked.from === String(record.offset)
+    input.partition === record.partition && input.from === String(record.offset)
   return (
     <>
       <Toolbar partitionCount={topic.partitions.length} />
@@ -75,22 +75,22 @@ export function RecordsTab({ topic }: { readonly topic: TopicView }): VNode {
         </div>
       )}
       {reading.records.length === 0 && reading.error === undefined && (
-        <p class="empty">{emptyText(records, { isLive, topic, asked })}</p>
+        <p class="empty">{emptyText(records, { isLive, topic, input })}</p>
       )}
-      {isOpen && asked.isolation === undefined && (
+      {isOpen && input.isolation === undefined && (
         <p class="dim">Select “Uncommitted” to see records after an open transaction.</p>
       )}
     </>
   )
 }
 
-function askedIn({
+function searchInputOf({
   start = 'newest',
   at = '',
   partition = '',
   where = '',
   uncommitted,
-}: Place['query']): Asked {
+}: Place['query']): SearchInput {
   const atMs = new Date(at).getTime()
   const from = start === 'offset' ? at : start === 'time' && !Number.isNaN(atMs) ? `@${atMs}` : ''
   return {
@@ -104,14 +104,14 @@ function askedIn({
 
 function emptyText(
   { reading }: Records,
-  of: { readonly isLive: boolean; readonly topic: TopicView; readonly asked: Asked },
+  of: { readonly isLive: boolean; readonly topic: TopicView; readonly input: SearchInput },
 ): string {
   if (of.isLive) return 'Waiting for new records…'
   if (reading.isRunning) return 'Reading…'
   if (reading.cursor !== null) return 'No matches yet.'
   if (of.topic.recordCount === 0)
     return `No records yet. Write one with “Produce”, or: echo hello | sluice produce ${of.topic.name}`
-  return of.asked.where === undefined
+  return of.input.where === undefined
     ? 'No records at or after this position.'
     : 'No records match the search.'
 }

@@ -6,10 +6,10 @@ import { type Signal, useSignal } from '@preact/signals'
 import { useEffect, useRef } from 'preact/hooks'
 import type { Takes } from '../../core/web/endpoints.ts'
 import type { RecordView, StepView } from '../../core/web/views.ts'
-import { apiErrorOf, ask, listen } from '../api.ts'
+import { apiErrorOf, callApi, listen } from '../api.ts'
 import { changeCount } from '../use-answer.ts'
 
-export type Asked = Takes<'POST /topics/{topic}/search'>
+export type SearchInput = Takes<'POST /topics/{topic}/search'>
 
 export interface Reading extends StepView {
   readonly isRunning: boolean
@@ -41,7 +41,7 @@ const begun: Reading = {
   leftOutCount: 0,
 }
 
-export function useRecords(topic: string, asked: Asked, isLive: boolean): Records {
+export function useRecords(topic: string, input: SearchInput, isLive: boolean): Records {
   const reading = useSignal(begun)
   const running = useRef(new AbortController())
   const stop = (): void => {
@@ -55,7 +55,7 @@ export function useRecords(topic: string, asked: Asked, isLive: boolean): Record
     const end = (error?: string): void => {
       if (!signal.aborted) reading.value = { ...reading.value, isRunning: false, error }
     }
-    work(reading, { topic, asked, signal }).then(
+    work(reading, { topic, input, signal }).then(
       () => {
         end()
       },
@@ -79,7 +79,7 @@ export function useRecords(topic: string, asked: Asked, isLive: boolean): Record
       document.removeEventListener('visibilitychange', look)
       stop()
     }
-  }, [topic, JSON.stringify(asked), isLive, isLive || changeCount.value])
+  }, [topic, JSON.stringify(input), isLive, isLive || changeCount.value])
   return {
     reading: reading.value,
     more: () => {
@@ -91,11 +91,11 @@ export function useRecords(topic: string, asked: Asked, isLive: boolean): Record
 
 interface Work {
   readonly topic: string
-  readonly asked: Asked
+  readonly input: SearchInput
   readonly signal: AbortSignal
 }
 
-async function search(reading: Signal<Reading>, { topic, asked, signal }: Work): Promise<void> {
+async function search(reading: Signal<Reading>, { topic, input, signal }: Work): Promise<void> {
   const wantedCount = reading.value.records.length + pageCount
   for (;;) {
     const before = reading.value
@@ -103,9 +103,9 @@ async function search(reading: Signal<Reading>, { topic, asked, signal }: Work):
       max: wantedCount - before.records.length,
       ...(before.cursor !== null && { cursor: before.cursor }),
     }
-    const step = await ask('POST /topics/{topic}/search', {
+    const step = await callApi('POST /topics/{topic}/search', {
       name: topic,
-      asked: { ...asked, ...more },
+      asked: { ...input, ...more },
       signal,
     })
     signal.throwIfAborted()
@@ -121,7 +121,7 @@ async function search(reading: Signal<Reading>, { topic, asked, signal }: Work):
       problems: [...problems.values()],
     }
     const isFull =
-      records.length >= wantedCount || (asked.where === undefined && step.records.length > 0)
+      records.length >= wantedCount || (input.where === undefined && step.records.length > 0)
     if (step.cursor === null || step.passedCount === 0 || isFull) return
   }
 }
@@ -143,8 +143,8 @@ async function follow(reading: Signal<Reading>, work: Work): Promise<void> {
   }
 }
 
-async function followOnce(reading: Signal<Reading>, { topic, asked, signal }: Work): Promise<void> {
-  const { where, partition, isolation } = asked
+async function followOnce(reading: Signal<Reading>, { topic, input, signal }: Work): Promise<void> {
+  const { where, partition, isolation } = input
   const kept = {
     ...(where !== undefined && { where }),
     ...(partition !== undefined && { partition }),

@@ -10,7 +10,7 @@ import { scheduledTopic } from '../api/internal-topics.ts'
 import { type MetadataImage } from '../metadata/image/image.ts'
 import {
   type Acl,
-  type AskedOperation,
+  type RequestOperation,
   clusterName,
   type Resource,
   type ResourceType,
@@ -68,7 +68,7 @@ export class Authorizer {
   }: {
     readonly principal: string
     readonly peer: string
-    readonly operation: AskedOperation
+    readonly operation: RequestOperation
     readonly resource: Resource
   }): Acl | 'super user' | 'no entry is about it' {
     if (this.#options.superUsers.has(principal)) return 'super user'
@@ -101,7 +101,7 @@ export class Authorizer {
 const topicCountMax = 100_000
 
 /** The cached decisions for one topic, by operation. A key with the value `undefined` means allowed. */
-type DecidedRights = { [O in AskedOperation]?: Rejection | undefined }
+type DecidedRights = { [O in RequestOperation]?: Rejection | undefined }
 
 /** The permissions of one caller. An instance is valid until the ACLs change. */
 export class Access {
@@ -117,7 +117,7 @@ export class Access {
   }
 
   /** Returns the authorization error for an operation, or undefined if the caller may perform it. */
-  denial(operation: AskedOperation, resource: Resource): Rejection | undefined {
+  denial(operation: RequestOperation, resource: Resource): Rejection | undefined {
     if (resource.name === scheduledTopic && resource.type === 'topic') {
       if (this.#mayPassThrough(operation, resource)) return undefined
       // `__scheduled` holds records of every topic, so reading it also requires Alter on the cluster. A caller with
@@ -132,7 +132,7 @@ export class Access {
   }
 
   /** Like `denial`, for a topic ID. The decision is cached. */
-  denialByTopicId(operation: AskedOperation, id: TopicId): Rejection | undefined {
+  denialByTopicId(operation: RequestOperation, id: TopicId): Rejection | undefined {
     let decided = this.#topics.get(id)
     if (decided === undefined) {
       if (this.#topics.size >= topicCountMax) this.#topics.clear()
@@ -149,7 +149,7 @@ export class Access {
   }
 
   /** Whether the caller may perform the operation on at least one resource of this type. */
-  maySome(operation: AskedOperation, type: ResourceType): boolean {
+  maySome(operation: RequestOperation, type: ResourceType): boolean {
     return this.#options.allowsUnlisted || this.#index.allowsSome(this.caller, operation, type)
   }
 
@@ -170,7 +170,7 @@ export class Access {
    * Scheduling a record needs no ACL on `__scheduled`. The leader of that partition authorizes the record's target
    * topic instead.
    */
-  #mayPassThrough(operation: AskedOperation, resource: Resource): boolean {
+  #mayPassThrough(operation: RequestOperation, resource: Resource): boolean {
     if (operation !== 'write' && operation !== 'describe') return false
     return (
       this.maySome(operation, 'topic') && !this.#index.forbids(this.caller, operation, resource)
@@ -188,7 +188,7 @@ const codes: Readonly<Record<ResourceType, ErrorCode>> = {
 /** Builds an authorization error whose message includes the command that grants the missing permission. */
 function authorizationError(
   principal: string,
-  operation: AskedOperation,
+  operation: RequestOperation,
   { type, name }: Resource,
 ): Rejection {
   const what = type === 'cluster' ? 'the cluster' : `the ${type.replace('-', ' ')} ${name}`
@@ -202,7 +202,7 @@ function authorizationError(
 /** The `sluice acl add` command that grants one permission to a principal. */
 export function grantCommand(
   principal: string,
-  operation: AskedOperation,
+  operation: RequestOperation,
   { type, name }: Resource,
 ): string {
   const right = `sluice acl add --principal ${quoted(principal)} --operation ${operation}`

@@ -8,12 +8,12 @@ import { type ItemError } from '../api/error-code.ts'
 import { scheduledTopic } from '../api/internal-topics.ts'
 import { type ChangingApi } from '../api/operations.ts'
 import { scheduleIdOf } from '../api/scheduled.ts'
-import { type Acl, type AskedOperation, clusterName, type Resource } from '../security/acl.ts'
+import { type Acl, type RequestOperation, clusterName, type Resource } from '../security/acl.ts'
 import { topicOfSubject } from './guards/schemas.ts'
 
 /** An administrative change and the permission that it requires. */
 export interface Deed {
-  readonly operation: AskedOperation
+  readonly operation: RequestOperation
   readonly resource: Resource
   readonly detail?: string
 }
@@ -33,26 +33,26 @@ interface Item {
 
 const cluster: Resource = { type: 'cluster', name: clusterName }
 
-export function onTopic(operation: AskedOperation, name: string, detail?: string): Deed {
+export function onTopic(operation: RequestOperation, name: string, detail?: string): Deed {
   return { operation, resource: { type: 'topic', name }, ...(detail !== undefined && { detail }) }
 }
 
-function onCluster(operation: AskedOperation, detail: string): Deed {
+function onCluster(operation: RequestOperation, detail: string): Deed {
   return { operation, resource: cluster, detail }
 }
 
-function onSubject(operation: AskedOperation, subject: string | undefined, what: string): Deed {
+function onSubject(operation: RequestOperation, subject: string | undefined, what: string): Deed {
   const [topic, detail] = [topicOfSubject(subject ?? ''), `${subject ?? 'all subjects'}: ${what}`]
   return topic === undefined ? onCluster('alter', detail) : onTopic(operation, topic, detail)
 }
 
-function onGroup(operation: AskedOperation, name: string, detail?: string): Deed {
+function onGroup(operation: RequestOperation, name: string, detail?: string): Deed {
   return { operation, resource: { type: 'group', name }, ...(detail !== undefined && { detail }) }
 }
 
 /** Returns the request items that succeeded. `results` is in the same order as the items. */
-function done<T>(asked: readonly T[], results: readonly Item[]): readonly T[] {
-  return asked.slice(0, results.length).filter((_, index) => results[index]?.error === undefined)
+function done<T>(items: readonly T[], results: readonly Item[]): readonly T[] {
+  return items.slice(0, results.length).filter((_, index) => results[index]?.error === undefined)
 }
 
 interface MovedOffset {
@@ -66,7 +66,7 @@ interface MovedOffset {
  * partitions.
  */
 function onOffsets(
-  operation: AskedOperation,
+  operation: RequestOperation,
   moved: readonly MovedOffset[],
   {
     request,

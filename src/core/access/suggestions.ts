@@ -5,8 +5,8 @@
  */
 import {
   type Acl,
-  type AskedOperation,
-  askedOperations,
+  type RequestOperation,
+  requestOperations,
   clusterName,
   everybody,
   type Resource,
@@ -20,7 +20,7 @@ import { grantCommand, hostOf } from './authorizer.ts'
 /** A permission that was denied and is still missing. */
 export interface Suggestion {
   readonly principal: string
-  readonly operation: AskedOperation
+  readonly operation: RequestOperation
   readonly resourceType: ResourceType
   readonly name: string
   readonly refusalCount: number
@@ -68,7 +68,7 @@ export class Suggestions {
 }
 
 interface DeniedAccess extends Caller {
-  readonly operation: AskedOperation
+  readonly operation: RequestOperation
   readonly resource: Resource
 }
 
@@ -79,7 +79,7 @@ function parseDenial(line: string): DeniedAccess | undefined {
   if (typeof host !== 'string' || typeof text !== 'string') return undefined
   // Reject control characters, so that a command stays on one line.
   if (/\p{Cc}/u.test(principal + text)) return undefined
-  const operation = askedOperations.find((name) => name === word)
+  const operation = requestOperations.find((name) => name === word)
   const resource = resourceOf(text)
   if (operation === undefined || resource === undefined) return undefined
   return { principal, host: hostOf(host), operation, resource }

@@ -24,7 +24,7 @@ import {
  * - `max-timestamp`: the first record with the largest timestamp (KIP-734).
  * - `at-time`: the first record, in offset order, whose timestamp is at least `timestampMs`.
  */
-export const offsetQuestion = either(
+export const offsetQuery = either(
   shape({ type: exactly('earliest') }),
   shape({ type: exactly('latest') }),
   shape({ type: exactly('max-timestamp') }),
@@ -35,7 +35,7 @@ export const offsetQuestion = either(
  *
  * @useDeclaredType
  */
-export type OffsetQuestion = Value<typeof offsetQuestion>
+export type OffsetQuestion = Value<typeof offsetQuery>
 
 /** The result for one partition. */
 export const listedOffset = shape({
@@ -60,7 +60,7 @@ export const listOffsets = {
       shape({
         topicId,
         partition,
-        question: offsetQuestion,
+        question: offsetQuery,
         /** `earliest` means the local log start offset, excluding tiered storage (KIP-405). */
         isLocal: kafkaOnly(mark),
         /** The client's current leader epoch (KIP-320). If present, it must match the leader's. */

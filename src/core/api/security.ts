@@ -16,7 +16,7 @@ import {
   word,
 } from './shape.ts'
 import {
-  askedOperations,
+  requestOperations,
   operationNames,
   patternTypes,
   permissions,
@@ -67,7 +67,7 @@ export const checkRights = {
   /** Checks whether the caller is authorized for each operation, without performing it. */
   request: shape({
     rights: list(
-      shape({ operation: word(askedOperations), resourceType: word(resourceTypes), name: text }),
+      shape({ operation: word(requestOperations), resourceType: word(resourceTypes), name: text }),
     ),
   }),
   /**

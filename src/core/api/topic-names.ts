@@ -2,7 +2,7 @@
  * Synchronous lookups for the Kafka listener. Kafka clients identify topics by name, whereas operations use topic IDs.
  */
 import { type TopicId } from '../../base/id.ts'
-import { type AskedOperation, type Resource } from '../security/acl.ts'
+import { type RequestOperation, type Resource } from '../security/acl.ts'
 import { type ItemError } from './error-code.ts'
 
 /** Lookups use the node's latest metadata image. */
@@ -10,7 +10,7 @@ export interface TopicNames {
   readonly idOf: (name: string) => TopicId | undefined
   readonly nameOf: (id: string) => string | undefined
   /** Returns the error if the caller is not authorized for the operation. Absent if the caller has full access. */
-  readonly rejectionTo?: (operation: AskedOperation, resource: Resource) => ItemError | undefined
+  readonly rejectionTo?: (operation: RequestOperation, resource: Resource) => ItemError | undefined
   /** Reports to the audit log a denial that is returned without calling a handler. */
   readonly onDenied?: (rejection: ItemError) => void
 }

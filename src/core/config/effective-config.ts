@@ -116,9 +116,9 @@ export function minInsyncReplicas(
   const text =
     layers.configs.get(topicResource(topic.name))?.[minIsrKey] ??
     layers.configs.get(clusterResource)?.[minIsrKey]
-  const asked = text === undefined ? -1 : Number(text)
-  if (asked < 1) return topic.replicaCount >= 3 ? 2 : 1
-  return Math.min(asked, topic.replicaCount)
+  const configured = text === undefined ? -1 : Number(text)
+  if (configured < 1) return topic.replicaCount >= 3 ? 2 : 1
+  return Math.min(configured, topic.replicaCount)
 }
 
 /**

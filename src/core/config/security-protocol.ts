@@ -61,16 +61,16 @@ export function wrongProtocolMap(
  */
 export function wrongBrokerProtocol(
   settings: Mapped & Pick<Settings, 'inter.broker.listener.name'>,
-  asked: string,
+  requested: string,
 ): string | undefined {
   const listener = settings['inter.broker.listener.name']
   const protocol = protocolOf(settings, listener)
-  const wanted = protocolNamed(asked)
-  if (asked === '' || wanted === 'PLAINTEXT' || wanted === protocol) return undefined
+  const wanted = protocolNamed(requested)
+  if (requested === '' || wanted === 'PLAINTEXT' || wanted === protocol) return undefined
   if (wanted !== undefined && protocol === 'SASL_SSL') return undefined
   // When set alone, the key names the inter-broker listener, even if that name is not a protocol.
-  if (findListener([listener], asked) !== undefined && wanted === undefined) return undefined
-  return `specifies ${asked}, but the inter-broker listener ${listener} uses ${protocol}: remove the setting, or change inter.broker.listener.name or listener.security.protocol.map`
+  if (findListener([listener], requested) !== undefined && wanted === undefined) return undefined
+  return `specifies ${requested}, but the inter-broker listener ${listener} uses ${protocol}: remove the setting, or change inter.broker.listener.name or listener.security.protocol.map`
 }
 
 /** As in Kafka, listener names in the map are case-insensitive. */

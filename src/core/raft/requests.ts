@@ -120,7 +120,7 @@ function vote(
     next = { to: 'unattached', electionAtMs: nowMs + state.electionMs() }
   }
   if (request.isPreVote && !isUpToDate && role instanceof Prospective)
-    role.askAgain(request.candidate)
+    role.retryVoter(request.candidate)
   state.respond({ api: 'vote', requestId, leader: state.currentLeader(), isGranted })
   return next
 }

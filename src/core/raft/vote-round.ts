@@ -60,7 +60,7 @@ export class VoteRound {
   }
 
   /** Sends a request to each voter that has not responded, has no request in flight, and is not in backoff. */
-  ask(nowMs: number): void {
+  sendRequests(nowMs: number): void {
     for (const ballot of this.#ballots) {
       const endpoint = ballot.voter.endpoints[0]
       const isDue = ballot.requestId === undefined && ballot.retryAtMs <= nowMs

@@ -13,7 +13,7 @@ export class Confirmations {
   /** The latest round that each follower has confirmed. */
   readonly #confirmed = new Map<NodeId, number>()
   /** When each follower's oldest unconfirmed round began. */
-  readonly #askedAtMs = new Map<NodeId, number>()
+  readonly #requestedAtMs = new Map<NodeId, number>()
   #round = 0
 
   /** `followers` returns the maximal ISR without the leader. */
@@ -23,7 +23,8 @@ export class Confirmations {
 
   /** Starts a round and returns its number. */
   begin(nowMs: number): number {
-    for (const id of this.#followers()) if (!this.#askedAtMs.has(id)) this.#askedAtMs.set(id, nowMs)
+    for (const id of this.#followers())
+      if (!this.#requestedAtMs.has(id)) this.#requestedAtMs.set(id, nowMs)
     this.#round += 1
     return this.#round
   }
@@ -36,7 +37,7 @@ export class Confirmations {
   /** Records a fetch in this leader epoch that was sent after `round` began. It also confirms all earlier rounds. */
   confirm(id: NodeId, round: number): void {
     this.#confirmed.set(id, Math.max(round, this.#confirmed.get(id) ?? 0))
-    this.#askedAtMs.delete(id)
+    this.#requestedAtMs.delete(id)
   }
 
   /** Whether the reads of this round may complete. */
@@ -46,6 +47,6 @@ export class Confirmations {
 
   /** The followers that have had a confirmation pending since before `atMs`. */
   *owingSince(atMs: number): Generator<NodeId> {
-    for (const [id, askedAtMs] of this.#askedAtMs) if (askedAtMs < atMs) yield id
+    for (const [id, requestedAtMs] of this.#requestedAtMs) if (requestedAtMs < atMs) yield id
   }
 }

@@ -28,7 +28,7 @@ export interface Fetcher {
   readonly brokerEpoch: BrokerEpoch
 }
 
-interface AskingFollower {
+interface FollowerRequest {
   readonly position: ReplicaPosition
   readonly fetcher: Fetcher
 }
@@ -37,7 +37,7 @@ interface AskingFollower {
 export function checkReplicaFetch(
   partition: Partition,
   log: LogView,
-  fetch: AskingFollower,
+  fetch: FollowerRequest,
 ): FetchVerdict {
   const { position, fetcher } = fetch
   const verdict = partition.checkEpoch(position.leaderEpoch)
@@ -56,7 +56,7 @@ export function checkReplicaFetch(
 
 function checkPosition(
   log: LogView,
-  { position, fetcher }: AskingFollower,
+  { position, fetcher }: FollowerRequest,
   leader: Leader,
 ): FetchVerdict {
   const { fetchOffset, lastFetchedEpoch } = position
@@ -97,7 +97,7 @@ function checkPosition(
  */
 function rejectUnverifiable(
   start: Offset,
-  { position, fetcher: { replicaId } }: AskingFollower,
+  { position, fetcher: { replicaId } }: FollowerRequest,
   leader: Leader,
 ): FetchVerdict | undefined {
   const { highWatermark, lastFetchedEpoch } = position

@@ -118,8 +118,8 @@ export class Leader {
 
   /** The union of the committed ISR and the proposed ISR. */
   maximalIsr(): readonly NodeId[] {
-    const asked = this.#proposal?.newIsr.map((member) => member.brokerId) ?? []
-    return [...new Set([...this.#registration.isr, ...asked])]
+    const proposed = this.#proposal?.newIsr.map((member) => member.brokerId) ?? []
+    return [...new Set([...this.#registration.isr, ...proposed])]
   }
 
   /**

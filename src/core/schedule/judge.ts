@@ -17,7 +17,7 @@ import { keepsSchemas } from '../metadata/schemas-topic.ts'
 import { batchHeaderBytes } from '../record/batch-header.ts'
 import { recordBytesMax } from '../record/batch-writer.ts'
 import { schemaIdAt } from '../schema/framing.ts'
-import { type AskedOperation } from '../security/acl.ts'
+import { type RequestOperation } from '../security/acl.ts'
 import { isInDoubt, withDoubt, type Entry, type Sender } from './entry.ts'
 
 export interface JudgeFacts {
@@ -48,7 +48,7 @@ export class Judge {
   }
 
   /** Returns the denial if the caller lacks this permission on the topic. */
-  authorize(caller: Sender, operation: AskedOperation, topic: string): Rejection | undefined {
+  authorize(caller: Sender, operation: RequestOperation, topic: string): Rejection | undefined {
     const access = this.#facts.authorizer?.accessOf(caller.principal, caller.peer)
     if (access === undefined) return undefined
     const id = this.image.topicIds.get(topic)

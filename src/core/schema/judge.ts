@@ -20,36 +20,36 @@ import { linkProto } from './protobuf/link.ts'
 import { protoForms } from './protobuf/print.ts'
 import { protoText } from './protobuf/read-descriptor.ts'
 import { descriptorOf } from './protobuf/write-descriptor.ts'
-import { type Earlier, type Question, type TypedSource, type Verdict } from './question.ts'
+import { type Earlier, type CheckRequest, type TypedSource, type Verdict } from './question.ts'
 
 /** Maximum number of incompatibilities in one result. */
 const problemCountMax = 20
 
 /** Rejects an invalid schema with INVALID_SCHEMA. Throws only if there is a bug. */
-export function judge(question: Question): Outcome<Verdict> {
+export function judge(request: CheckRequest): Outcome<Verdict> {
   try {
-    return { ok: true, value: { forms: [], texts: [], problems: [], ...execute(question) } }
+    return { ok: true, value: { forms: [], texts: [], problems: [], ...execute(request) } }
   } catch (cause) {
     if (!(cause instanceof SchemaError)) throw cause
-    const of = 'schema' in question ? `${question.schema.type} ` : ''
+    const of = 'schema' in request ? `${request.schema.type} ` : ''
     return reject('INVALID_SCHEMA', `The ${of}schema is invalid: ${cause.message}.`)
   }
 }
 
-function execute(question: Question): Partial<Verdict> {
-  switch (question.type) {
+function execute(request: CheckRequest): Partial<Verdict> {
+  switch (request.type) {
     case 'identify': {
-      const { schema } = question
+      const { schema } = request
       const text = formats[schema.type].stored(schema.text)
       return { texts: [text], forms: [formats[schema.type].forms(text)] }
     }
     case 'forms':
-      return { forms: question.stored.map(storedForms) }
+      return { forms: request.stored.map(storedForms) }
     case 'compare':
-      return { problems: formats[question.schema.type].problems(question.schema, question.earlier) }
+      return { problems: formats[request.schema.type].problems(request.schema, request.earlier) }
     case 'descriptors': {
-      const { schema } = question
-      const files = [...schema.imports, { name: question.name, text: schema.text }]
+      const { schema } = request
+      const files = [...schema.imports, { name: request.name, text: schema.text }]
       const imports = schema.imports.map(({ name, text }) => ({ name, text: protoText(text) }))
       const texts = files.map(({ name, text }, index) =>
         toBase64(descriptorOf({ text: protoText(text), imports: imports.slice(0, index) }, name)),
@@ -57,7 +57,7 @@ function execute(question: Question): Partial<Verdict> {
       return { texts }
     }
     default:
-      return unreachable(question)
+      return unreachable(request)
   }
 }
 

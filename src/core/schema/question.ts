@@ -19,7 +19,7 @@ export interface Earlier {
   readonly isReader: boolean
 }
 
-export type Question =
+export type CheckRequest =
   /** Returns the text to store and its canonical forms. */
   | { readonly type: 'identify'; readonly schema: Omit<TypedSource, 'imports'> }
   /** Returns the canonical forms of each stored schema. */

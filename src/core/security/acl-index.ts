@@ -5,7 +5,7 @@
 import {
   type Acl,
   type AclOperation,
-  type AskedOperation,
+  type RequestOperation,
   everybody,
   type Resource,
   type ResourceType,
@@ -31,7 +31,7 @@ interface OfType {
 }
 
 /** Maps an operation to the operations whose permission implies it. */
-const implied: { readonly [O in AskedOperation]?: readonly AclOperation[] } = {
+const implied: { readonly [O in RequestOperation]?: readonly AclOperation[] } = {
   describe: ['read', 'write', 'delete', 'alter'],
   'describe-configs': ['alter-configs'],
 }
@@ -44,7 +44,7 @@ export class AclIndex {
   }
 
   /** Decides whether the caller may perform an operation on a resource. */
-  decide(caller: Caller, operation: AskedOperation, { type, name }: Resource): Verdict {
+  decide(caller: Caller, operation: RequestOperation, { type, name }: Resource): Verdict {
     let hasEntries = false
     let isAllowed = false
     for (const acls of this.#about(type, name)) {
@@ -58,21 +58,21 @@ export class AclIndex {
   }
 
   /** Whether a deny ACL matches. In contrast, `decide` also denies an operation that no ACL allows. */
-  forbids(caller: Caller, operation: AskedOperation, { type, name }: Resource): boolean {
+  forbids(caller: Caller, operation: RequestOperation, { type, name }: Resource): boolean {
     return this.#about(type, name)
       .flat()
       .some((acl) => acl.permission === 'deny' && matches(acl, caller, operation))
   }
 
   /** Returns an allow ACL that matches, if there is one. */
-  allowing(caller: Caller, operation: AskedOperation, { type, name }: Resource): Acl | undefined {
+  allowing(caller: Caller, operation: RequestOperation, { type, name }: Resource): Acl | undefined {
     return this.#about(type, name)
       .flat()
       .find((acl) => acl.permission === 'allow' && matches(acl, caller, operation))
   }
 
   /** Whether a deny ACL matches, in which case no allow ACL can grant the operation. */
-  isDenied(caller: Caller, operation: AskedOperation, { type, name }: Resource): boolean {
+  isDenied(caller: Caller, operation: RequestOperation, { type, name }: Resource): boolean {
     return this.#about(type, name)
       .flat()
       .some((acl) => acl.permission === 'deny' && matches(acl, caller, operation))
@@ -82,7 +82,7 @@ export class AclIndex {
    * Whether the operation is allowed on at least one existing or future resource of a type, like Kafka's
    * `authorizeByResourceType`.
    */
-  allowsSome(caller: Caller, operation: AskedOperation, type: ResourceType): boolean {
+  allowsSome(caller: Caller, operation: RequestOperation, type: ResourceType): boolean {
     const ofType = this.#types.get(type)
     if (ofType === undefined) return false
     const theirs = [...ofType.literal.values(), ...ofType.prefixed.values()]
@@ -121,7 +121,7 @@ export class AclIndex {
   }
 }
 
-function matches(acl: Acl, { principal, host }: Caller, operation: AskedOperation): boolean {
+function matches(acl: Acl, { principal, host }: Caller, operation: RequestOperation): boolean {
   if (acl.principal !== principal && acl.principal !== everybody) return false
   if (acl.host !== host && acl.host !== wildcard) return false
   if (acl.operation === operation || acl.operation === 'all') return true

@@ -16,7 +16,7 @@ export const patternTypes = ['literal', 'prefixed'] as const
 
 export type PatternType = (typeof patternTypes)[number]
 
-export const askedOperations = [
+export const requestOperations = [
   'read',
   'write',
   'create',
@@ -30,9 +30,9 @@ export const askedOperations = [
 ] as const
 
 /** An operation that a request can require: any except `all`. */
-export type AskedOperation = (typeof askedOperations)[number]
+export type RequestOperation = (typeof requestOperations)[number]
 
-export const operationNames = ['all', ...askedOperations] as const
+export const operationNames = ['all', ...requestOperations] as const
 
 /** The operation that an ACL allows or denies. `all` matches every operation. */
 export type AclOperation = (typeof operationNames)[number]

@@ -33,7 +33,7 @@ export interface TierPolicy {
 const asTotal = -2
 
 /** Whether the topic sets `remote.storage.enable`. The topic may still be ineligible: see `tierPolicy`. */
-export function asksForStore(image: MetadataImage, topicName: string): boolean {
+export function isRemoteStorageEnabled(image: MetadataImage, topicName: string): boolean {
   return image.configs.get(topicResource(topicName))?.['remote.storage.enable'] === 'true'
 }
 
@@ -68,7 +68,7 @@ export function tierPolicy(
   const total = config['cleanup.policy'].includes('delete')
     ? { retentionMs: config['retention.ms'], retentionBytes: config['retention.bytes'] }
     : { retentionMs: -1, retentionBytes: -1 }
-  if (!asksForStore(image, name)) {
+  if (!isRemoteStorageEnabled(image, name)) {
     const isEmptied = own['remote.log.delete.on.disable'] === 'true' || hasLeftStore(image, name)
     return isEmptied ? { mode: 'emptying', local: total, total } : undefined
   }

@@ -35,12 +35,12 @@ export function registerReflection(
       },
     }
     options.streams.add(stream)
-    call.on('data', (question: ReflectionRequest) => {
+    call.on('data', (request: ReflectionRequest) => {
       files ??= describedFiles()
       const hasCapacity = call.write({
-        validHost: question.host,
-        originalRequest: question,
-        ...responseTo(question, files, options.services),
+        validHost: request.host,
+        originalRequest: request,
+        ...responseTo(request, files, options.services),
       })
       // A short request has a long response, so responses must not pile up for a client that does not read them.
       if (!hasCapacity) call.pause()
@@ -59,22 +59,22 @@ export function registerReflection(
 }
 
 function responseTo(
-  question: ReflectionRequest,
+  request: ReflectionRequest,
   files: readonly DescribedFile[],
   services: ReadonlySet<string>,
 ): Written<wire.ServerReflectionResponse> {
-  switch (question.messageRequest) {
+  switch (request.messageRequest) {
     case 'listServices':
       return { listServicesResponse: { service: [...services].map((name) => ({ name })) } }
     case 'fileByFilename':
-      return fileResponse(files.find(({ name }) => name === question.fileByFilename))
+      return fileResponse(files.find(({ name }) => name === request.fileByFilename))
     case 'fileContainingSymbol':
       return fileResponse(
-        files.find(({ symbols }) => symbols.has(question.fileContainingSymbol ?? '')),
+        files.find(({ symbols }) => symbols.has(request.fileContainingSymbol ?? '')),
       )
     case 'allExtensionNumbersOfType':
       return {
-        allExtensionNumbersResponse: { baseTypeName: question.allExtensionNumbersOfType ?? '' },
+        allExtensionNumbersResponse: { baseTypeName: request.allExtensionNumbersOfType ?? '' },
       }
     default:
       return fileResponse(undefined)

@@ -109,7 +109,7 @@ export class WebServer<Reach> {
     const { route, params } = routeOf(family.routes, request.method ?? '', path, response)
     const call = async (body: Uint8Array): Promise<WebResponse> => {
       abort.signal.throwIfAborted()
-      const asked: WebRequest = {
+      const webRequest: WebRequest = {
         params,
         query: new URLSearchParams((request.url ?? '').slice(path.length)),
         header: (name) => headerOf(request, name),
@@ -118,7 +118,7 @@ export class WebServer<Reach> {
         caller: callerOf(request, principal),
         signal: abort.signal,
       }
-      return route.handle(asked, this.#options.reachOf(asked))
+      return route.handle(webRequest, this.#options.reachOf(webRequest))
     }
     // Pages need no authentication, so any client could hold request slots with a body that never comes.
     if (family.audience === 'page') return call(new Uint8Array(0))

@@ -12,7 +12,7 @@ import { type Outcome } from '../../core/api/error-code.ts'
 import { codecOf } from '../../core/wire/codecs.ts'
 import { FetchSessions } from '../../core/wire/apis/fetch-sessions.ts'
 import { ShareSessions } from '../../core/wire/apis/share-sessions.ts'
-import { type Asks, type Step } from '../../core/wire/apis/step.ts'
+import { type OperationSteps, type Step } from '../../core/wire/apis/step.ts'
 import { type RequestHeader, writeResponseHeader } from '../../core/wire/header.ts'
 import { WireWriter } from '../../core/wire/writer.ts'
 import { systemPasswords } from '../system/system-passwords.ts'
@@ -225,7 +225,7 @@ export class KafkaConnection {
       principal: this.#principal(),
       hello,
       share,
-      pause: this.#askForPause,
+      pause: this.#throttle,
     }
     const life = new RequestLife(facts, service.clock.nowMs() + defaultTimeoutMs)
     const letGo = share.hand(frameBytes)
@@ -320,7 +320,7 @@ export class KafkaConnection {
   }
 
   #perform(exchange: RequestInHand, step: Step<unknown>): void {
-    if ('operation' in step) this.#ask(exchange, step)
+    if ('operation' in step) this.#dispatch(exchange, step)
     else if ('response' in step) this.#respond(exchange, step.response as object)
     else {
       this.#mute()
@@ -330,7 +330,7 @@ export class KafkaConnection {
   }
 
   // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- A ties the parts inside together
-  #ask<A extends ApiName>(exchange: RequestInHand, step: Asks<unknown>[A]): void {
+  #dispatch<A extends ApiName>(exchange: RequestInHand, step: OperationSteps<unknown>[A]): void {
     const { service, share } = this.#options
     const { life } = exchange
     life.deadlineAtMs = service.clock.nowMs() + (step.timeoutMs ?? defaultTimeoutMs)
@@ -339,12 +339,12 @@ export class KafkaConnection {
     const call = { api: step.operation, request: step.request, life }
     dispatch<A>(service, call, (outcome: Outcome<Apis[A]['response']>) => {
       share.expect(-expectedBytes)
-      if (!outcome.ok && outcome.code === 'THROTTLED') this.#askForPause(throttleMs)
+      if (!outcome.ok && outcome.code === 'THROTTLED') this.#throttle(throttleMs)
       this.#perform(exchange, step.next(outcome))
     })
   }
 
-  readonly #askForPause = (ms: number): void => {
+  readonly #throttle = (ms: number): void => {
     this.#pauseMs = Math.max(this.#pauseMs, ms)
   }
 

@@ -51,14 +51,14 @@ export function dispatch<A extends ApiName>(
 export function failureOf(
   { listen, telemetry }: Pick<Service, 'listen' | 'telemetry'>,
   cause: unknown,
-  asked: { readonly api: string; readonly peer: string },
+  fields: { readonly api: string; readonly peer: string },
 ): Rejection {
   if (cause instanceof Defect) {
     setImmediate(() => {
       throw cause
     })
   }
-  telemetry.log('error', 'request-failed', { ...asked, cause })
+  telemetry.log('error', 'request-failed', { ...fields, cause })
   const what = cause instanceof Error ? cause.message : String(cause)
   return reject('UNKNOWN_SERVER_ERROR', `Node ${listen.nodeId} failed: ${what}`)
 }

@@ -5,15 +5,15 @@ import type * as Crc32 from '@node-rs/crc32'
 import { installNativeCrc32c } from '../../base/crc32c.ts'
 import { optionalModule } from './optional-module.ts'
 
-let isAsked = false
+let isRequested = false
 
 /**
  * Call at startup. The package loads asynchronously, and until then the JavaScript implementation computes the same
  * values.
  */
 export function useNativeCrc32c(): void {
-  if (isAsked) return
-  isAsked = true
+  if (isRequested) return
+  isRequested = true
   optionalModule('@node-rs/crc32').then(
     (found) => {
       const native = found as typeof Crc32 | undefined

@@ -5,7 +5,7 @@
  */
 import { Worker } from 'node:worker_threads'
 import { type Outcome, reject } from '../../core/api/error-code.ts'
-import { type Question, type Verdict } from '../../core/schema/question.ts'
+import { type CheckRequest, type Verdict } from '../../core/schema/question.ts'
 import { type SchemaJudge } from '../../engine/ports/schema-judge.ts'
 import { Gate, GateFullError } from '../../engine/runtime/gate.ts'
 
@@ -17,7 +17,7 @@ const heapMegabytesMax = 512
 export type JudgeMessage = 'ready' | Outcome<Verdict>
 
 /** `program` is the module that the thread runs. A request's timeout starts once the thread is ready. */
-export function threadJudge(program: URL, questionMsMax = 5000): SchemaJudge {
+export function threadJudge(program: URL, timeoutMs = 5000): SchemaJudge {
   const gate = new Gate({ widthMax: 1, queueCountMax: waitingCountMax })
   let worker: Worker | undefined
   let idle: NodeJS.Timeout | undefined
@@ -25,7 +25,7 @@ export function threadJudge(program: URL, questionMsMax = 5000): SchemaJudge {
     worker?.terminate().catch(() => undefined) // The thread has already exited.
     worker = undefined
   }
-  const ask = async (question: Question): Promise<Outcome<Verdict>> => {
+  const check = async (request: CheckRequest): Promise<Outcome<Verdict>> => {
     clearTimeout(idle)
     try {
       if (worker === undefined) {
@@ -34,8 +34,8 @@ export function threadJudge(program: URL, questionMsMax = 5000): SchemaJudge {
         })
         await nextMessage(worker, idleMs)
       }
-      worker.postMessage(question)
-      const result = await nextMessage(worker, questionMsMax)
+      worker.postMessage(request)
+      const result = await nextMessage(worker, timeoutMs)
       worker.unref()
       idle = setTimeout(end, idleMs).unref()
       return result as Outcome<Verdict> // decoder: only the first message is `ready`
@@ -45,9 +45,9 @@ export function threadJudge(program: URL, questionMsMax = 5000): SchemaJudge {
       return reject('INVALID_SCHEMA', `The schema could not be checked: ${why}.`)
     }
   }
-  return async (question) => {
+  return async (request) => {
     try {
-      return await gate.run(async () => ask(question))
+      return await gate.run(async () => check(request))
     } catch (cause) {
       if (!(cause instanceof GateFullError)) throw cause
       return reject('THROTTLED', 'Too many schema checks are pending: try again shortly.')

@@ -18,7 +18,7 @@ import { encodeGap } from '../../core/record/producer-reset.ts'
 import { type StoredPosition } from '../../core/tiered/documents.ts'
 import { endOf } from '../../core/tiered/manifest.ts'
 import { type Admin } from '../client/admin.ts'
-import { askLeaders, retryUntilDone } from '../client/ask-leaders.ts'
+import { requestLeaders, retryUntilDone } from '../client/ask-leaders.ts'
 import { type ClusterView } from '../client/cluster-view.ts'
 import { CoordinatorCalls } from '../client/coordinator-calls.ts'
 import { SluiceError } from '../client/errors.ts'
@@ -253,9 +253,9 @@ class Restore {
     const inquiry = { topic, partition }
     const timeoutMs = Math.min(attemptMsMax, options.timeoutMs)
     const responses = await retryUntilDone(cluster, [inquiry], this.#deadline(), async (open) => {
-      const outcomes = await askLeaders(cluster, open, {
+      const outcomes = await requestLeaders(cluster, open, {
         onFault: 'BROKER_NOT_AVAILABLE',
-        ask: async (leader, [located]) => {
+        send: async (leader, [located]) => {
           if (located === undefined) return { ok: true, value: [] }
           const whole = { ...located.place, ...request }
           const outcome = await cluster.request(leader, 'restore-records', whole, { timeoutMs })
@@ -288,7 +288,7 @@ class Restore {
         return [{ topicId, partition: partitionIndex(partition), offset: at, metadata }]
       })
       const calls = new CoordinatorCalls(this.#deps.cluster, { type: 'group', key: group })
-      const outcome = await calls.ask(
+      const outcome = await calls.request(
         'commit-offsets',
         { groupId: group, partitions },
         this.#deadline(),

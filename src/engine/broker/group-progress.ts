@@ -88,15 +88,15 @@ export async function endsOf(
   type: 'earliest' | 'latest' = 'latest',
 ): Promise<ReadonlyMap<string, Offset>> {
   const image = deps.metadata.current()
-  const asked = new Map<NodeId, Map<string, PartitionId>>()
+  const byLeader = new Map<NodeId, Map<string, PartitionId>>()
   for (const { topicId, partition } of positions) {
     const leader = image.topics.get(topicId)?.partitions.at(partition)?.leader
     if (leader === undefined) continue
-    const ofLeader = asked.get(leader) ?? new Map<string, PartitionId>()
-    asked.set(leader, ofLeader.set(partitionKey({ topicId, partition }), { topicId, partition }))
+    const ofLeader = byLeader.get(leader) ?? new Map<string, PartitionId>()
+    byLeader.set(leader, ofLeader.set(partitionKey({ topicId, partition }), { topicId, partition }))
   }
   const ends = new Map<string, Offset>()
-  const asking = Array.from(asked, async ([leader, places]) => {
+  const requests = Array.from(byLeader, async ([leader, places]) => {
     const partitions = Array.from(places.values(), (place) => ({
       ...place,
       question: { type },
@@ -106,6 +106,6 @@ export async function endsOf(
     for (const each of outcome?.ok === true ? outcome.value.partitions : [])
       if (each.offset !== undefined) ends.set(partitionKey(each), each.offset)
   })
-  await Promise.all(asking)
+  await Promise.all(requests)
   return ends
 }

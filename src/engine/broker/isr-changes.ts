@@ -55,7 +55,7 @@ const loggedCountMax = 20
 
 export class IsrChanges {
   readonly #deps: AlterPartitionManagerDeps
-  readonly #asking = new Map<string, HostedPartition>()
+  readonly #pending = new Map<string, HostedPartition>()
   readonly #resigning = new Map<
     string,
     { readonly hosted: HostedPartition; readonly alteration: PartitionAlteration }
@@ -83,7 +83,7 @@ export class IsrChanges {
       this.resign(hosted, leader, true)
     }
     if (proposal === undefined) return
-    this.#asking.set(hosted.key, hosted)
+    this.#pending.set(hosted.key, hosted)
     this.#added.notify()
   }
 
@@ -133,11 +133,11 @@ export class IsrChanges {
       }
       alterations.push({ ...alteration, partitionEpoch: now.partitionEpoch })
     }
-    for (const [key, hosted] of this.#asking) {
+    for (const [key, hosted] of this.#pending) {
       if (alterations.length >= countMaxPerRequest) break
       const proposal = hosted.state.leader()?.proposal()
       if (proposal === undefined || hosted.isDropped()) {
-        this.#asking.delete(key)
+        this.#pending.delete(key)
         continue
       }
       const { topicId, partition } = hosted
@@ -161,7 +161,9 @@ export class IsrChanges {
       }
       this.#rejections.passed()
       // A partition may be in the list twice, with a resignation and then a proposal. The map keeps the resignation.
-      const byKey = new Map(alterations.toReversed().map((asked) => [partitionKey(asked), asked]))
+      const byKey = new Map(
+        alterations.toReversed().map((requested) => [partitionKey(requested), requested]),
+      )
       const isMany = alterations.length > loggedCountMax
       if (isMany) this.#deps.telemetry.log('info', 'isrs-asked', { partitionCount: byKey.size })
       let isSettled = true
@@ -182,26 +184,26 @@ export class IsrChanges {
   /** Handles the result for one partition. Returns true if it needs no retry. */
   #handleResult(
     key: string,
-    asked: PartitionAlteration | undefined,
+    requested: PartitionAlteration | undefined,
     code: ErrorCode | undefined,
   ): boolean {
-    if (asked?.resigns === true) {
+    if (requested?.resigns === true) {
       // The new epoch may have arrived through the metadata log first, and this broker may have resigned from it too.
-      const isSame = this.#resigning.get(key)?.alteration.leaderEpoch === asked.leaderEpoch
+      const isSame = this.#resigning.get(key)?.alteration.leaderEpoch === requested.leaderEpoch
       if (code === undefined && isSame) this.#resigning.delete(key)
       return code === undefined
     }
-    const hosted = this.#asking.get(key)
+    const hosted = this.#pending.get(key)
     const leader = hosted?.state.leader()
     const proposal = leader?.proposal()
     if (hosted === undefined || leader === undefined || proposal === undefined) return true
-    if (proposal.partitionEpoch !== asked?.partitionEpoch) return true
+    if (proposal.partitionEpoch !== requested?.partitionEpoch) return true
     if (code === undefined) {
-      this.#asking.delete(key)
+      this.#pending.delete(key)
       return true
     }
     if (!finalCodes.has(code)) return false
-    this.#asking.delete(key)
+    this.#pending.delete(key)
     // The high watermark or a read may have been waiting only for the proposed replica.
     leader.proposalRefused(proposal)
     this.#deps.announcer.moved(hosted)
@@ -209,9 +211,13 @@ export class IsrChanges {
     return true
   }
 
-  #log(asked: PartitionAlteration | undefined, code: ErrorCode | undefined, isMany: boolean): void {
-    if (asked === undefined) return
-    const { topicId, partition, resigns, newIsr } = asked
+  #log(
+    requested: PartitionAlteration | undefined,
+    code: ErrorCode | undefined,
+    isMany: boolean,
+  ): void {
+    if (requested === undefined) return
+    const { topicId, partition, resigns, newIsr } = requested
     const isr = newIsr.map(({ brokerId }) => brokerId)
     const level = code === undefined && !isMany ? 'info' : 'debug'
     this.#deps.telemetry.log(level, 'isr-asked', { topicId, partition, isr, resigns, code })

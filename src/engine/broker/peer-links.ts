@@ -50,7 +50,7 @@ export class PeerLinks {
     options: RequestOptions,
   ): Promise<Outcome<Apis[A]['response']> | undefined> {
     if (to === this.#deps.localId && this.#localHandler !== undefined)
-      return this.#ask(this.#localHandler(call.api, call.request, this.#context(options)))
+      return this.#untilClosed(this.#localHandler(call.api, call.request, this.#context(options)))
     try {
       return await this.#linkTo(to).request(call.api, call.request, options)
     } catch (cause) {
@@ -79,7 +79,7 @@ export class PeerLinks {
   }
 
   /** Resolves with the response, or with undefined if `close` is called first. */
-  async #ask<T>(response: Promise<T>): Promise<T | undefined> {
+  async #untilClosed<T>(response: Promise<T>): Promise<T | undefined> {
     let end = (): void => undefined
     const closed = new Promise<undefined>((resolve) => {
       end = () => {

@@ -33,7 +33,7 @@ export class ProducerIds {
   readonly #rejections: RejectionMonitor
   #next = 0
   #end = 0
-  #asking: Promise<void> | undefined
+  #pendingRequest: Promise<void> | undefined
 
   constructor(deps: ProducerIdManagerDeps) {
     this.#deps = deps
@@ -48,7 +48,7 @@ export class ProducerIds {
       const leftMs = context.deadlineAtMs - clock.nowMs()
       if (leftMs <= 0 || context.signal?.aborted === true)
         return reject('NOT_READY', 'timed out waiting for producer IDs from the controller')
-      await this.#ask()
+      await this.#requestBlock()
       if (this.#next < this.#end) continue
       const timeout = { clock, ms: Math.min(retryMs, leftMs) }
       await controllerMoved.wait({ timeout, ...(context.signal && { signal: context.signal }) })
@@ -62,14 +62,14 @@ export class ProducerIds {
   }
 
   /** Concurrent callers share one request. */
-  async #ask(): Promise<void> {
-    this.#asking ??= this.#askOnce().finally(() => {
-      this.#asking = undefined
+  async #requestBlock(): Promise<void> {
+    this.#pendingRequest ??= this.#sendRequest().finally(() => {
+      this.#pendingRequest = undefined
     })
-    await this.#asking
+    await this.#pendingRequest
   }
 
-  async #askOnce(): Promise<void> {
+  async #sendRequest(): Promise<void> {
     const { link, standing, brokerId, telemetry } = this.#deps
     const brokerEpoch = standing.brokerEpoch()
     if (brokerEpoch === undefined) return

@@ -54,7 +54,7 @@ interface Parked {
 }
 
 /** A confirmation round that was pending when a response included its partition. */
-interface AskedRound {
+interface PendingRound {
   readonly confirmations: Confirmations
   readonly round: number
 }
@@ -62,13 +62,13 @@ interface AskedRound {
 interface Collected {
   readonly told: readonly ReplicaFetched[]
   readonly reading?: Promise<ReplicaFetched>
-  readonly asked: readonly (readonly [string, AskedRound])[]
+  readonly pendingRounds: readonly (readonly [string, PendingRound])[]
 }
 
 interface Stream {
   readonly session: LeaderSession
   /** The rounds that the follower's next position confirms, by partition. */
-  readonly asked: Map<string, AskedRound>
+  readonly pendingRounds: Map<string, PendingRound>
   parked: Parked | undefined
   /** Sends an advanced high watermark, unless records are sent first. */
   telling: WheelEntry | undefined
@@ -117,10 +117,10 @@ export class ReplicaSessions {
     stream.parked?.respond({ partitions: [] })
     const response = this.#park(stream, request, context)
     // The first request of a session does not follow a response, so it may predate the pending rounds.
-    if (request.sequence === 0) stream.asked.clear()
+    if (request.sequence === 0) stream.pendingRounds.clear()
     for (const position of request.positions) {
       // Confirm first, because a follower with an overdue confirmation may not join the ISR.
-      if (stream.asked.size > 0) this.#confirm(stream, position)
+      if (stream.pendingRounds.size > 0) this.#confirm(stream, position)
       this.#acknowledge(stream, position)
     }
     this.#due.add(stream)
@@ -183,7 +183,7 @@ export class ReplicaSessions {
     const session = new LeaderSession(request)
     const stream = {
       session,
-      asked: new Map<string, AskedRound>(),
+      pendingRounds: new Map<string, PendingRound>(),
       parked: undefined,
       telling: undefined,
       seenAtMs: 0,
@@ -245,28 +245,28 @@ export class ReplicaSessions {
   /** Counts a position as the follower's confirmation of the current leader epoch. */
   #confirm(stream: Stream, position: ReplicaPosition): void {
     const key = partitionKey(position)
-    const asked = stream.asked.get(key)
-    if (asked === undefined) return
-    stream.asked.delete(key)
+    const pending = stream.pendingRounds.get(key)
+    if (pending === undefined) return
+    stream.pendingRounds.delete(key)
     const hosted = this.#deps.partitions.withKey(key)
     if (hosted?.state.checkEpoch(position.leaderEpoch) !== 'right') return
-    if (hosted.state.leader()?.confirmations !== asked.confirmations) return
-    asked.confirmations.confirm(stream.session.replicaId, asked.round)
+    if (hosted.state.leader()?.confirmations !== pending.confirmations) return
+    pending.confirmations.confirm(stream.session.replicaId, pending.round)
     this.#deps.purgatory.moved(hosted)
   }
 
   #tryComplete(stream: Stream, tellsAll = false): void {
     const { parked } = stream
     if (parked === undefined) return
-    const { told, reading, asked } = this.#collect(stream, parked)
+    const { told, reading, pendingRounds: pending } = this.#collect(stream, parked)
     if (told.length === 0 && reading === undefined) return
-    if (reading === undefined && !tellsAll && asked.length === 0 && told.every(isWordOnly)) {
+    if (reading === undefined && !tellsAll && pending.length === 0 && told.every(isWordOnly)) {
       for (const partition of told) stream.session.mark(partitionKey(partition))
       this.#tellSoon(stream)
       return
     }
     stream.parked = undefined
-    for (const [key, round] of asked) stream.asked.set(key, round)
+    for (const [key, round] of pending) stream.pendingRounds.set(key, round)
     // This response carries the current high watermark. A later advance starts a new delay.
     stream.telling?.cancel()
     stream.telling = undefined
@@ -292,7 +292,7 @@ export class ReplicaSessions {
   /** Collects the updates for a response. Stops at the first disk read, because its size is not known yet. */
   #collect(stream: Stream, { bytesMax, takesAtMs }: Parked): Collected {
     const told: ReplicaFetched[] = []
-    const asked: [string, AskedRound][] = []
+    const pending: [string, PendingRound][] = []
     let bytesLeft = bytesMax
     for (const [key, position] of stream.session.candidates()) {
       if (bytesLeft <= 0) break
@@ -307,12 +307,12 @@ export class ReplicaSessions {
       if (news === undefined) continue
       const confirmations = hosted?.state.leader()?.confirmations
       const round = confirmations?.owedBy(stream.session.replicaId)
-      if (confirmations && round !== undefined) asked.push([key, { confirmations, round }])
-      if (news instanceof Promise) return { told, reading: news, asked }
+      if (confirmations && round !== undefined) pending.push([key, { confirmations, round }])
+      if (news instanceof Promise) return { told, reading: news, pendingRounds: pending }
       told.push(news)
       for (const slice of news.records) bytesLeft -= slice.length
     }
-    return { told, asked }
+    return { told, pendingRounds: pending }
   }
 
   /** Postpones a throttled partition. Returns true if it did. */

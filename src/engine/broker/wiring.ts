@@ -164,15 +164,15 @@ interface MirroringDeps extends Omit<
 export function makeMirrors(
   deps: MirroringDeps,
   groups: GroupCoordinator,
-  askController: MirrorDeps['askController'],
+  callController: MirrorDeps['callController'],
 ): Mirrors {
   const { signal } = deps.background
   return new Mirrors({
     ...deps,
     fenceOffsets: async (sourceId, deadlineAtMs) => groups.fenceMirror(sourceId, deadlineAtMs),
     applied: deps.replicas.applied,
-    askController,
-    askBroker: async (to, call, timeoutMs) =>
+    callController,
+    callBroker: async (to, call, timeoutMs) =>
       deps.peerLinks.request(to, call, { timeoutMs, signal }),
   })
 }

@@ -34,7 +34,7 @@ import {
   type TopicSummary,
   type VoterOptions,
 } from './admin-shapes.ts'
-import { askAnyBroker } from './ask-any-broker.ts'
+import { requestAnyBroker } from './ask-any-broker.ts'
 import { retryUntilDone } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
@@ -42,7 +42,7 @@ import { errorOfRejection, SluiceError } from './errors.ts'
 import { DeadLetterAdmin } from './dead-letter-admin.ts'
 import { checkDeletions, deleteRecords } from './delete-records.ts'
 import { GroupAdmin, type GroupAdminDeps } from './group/group-admin.ts'
-import { askOffsets } from './list-offsets.ts'
+import { requestOffsets } from './list-offsets.ts'
 import { throwItem, unlessDoneBefore } from './lost-answer.ts'
 import { MirrorAdmin } from './mirror-admin.ts'
 import { checkSelector, rejectForeignOptions } from './option-names.ts'
@@ -122,7 +122,7 @@ export class Admin {
       configs: configTexts(config ?? {}),
     }
     const request = { topics: [topic], validateOnly: options.validateOnly ?? false }
-    const [response] = (await this.#ask('create-topics', request, options)).topics
+    const [response] = (await this.#request('create-topics', request, options)).topics
     if (response?.error?.code === 'TOPIC_ALREADY_EXISTS' && options.ifNotExists === true) {
       return { name, id: undefined, isNew: false }
     }
@@ -134,7 +134,7 @@ export class Admin {
   async listTopics(
     options: CallOptions & { readonly internal?: boolean } = {},
   ): Promise<readonly TopicSummary[]> {
-    const { topics } = await this.#ask('metadata', { topics: 'all' }, options)
+    const { topics } = await this.#request('metadata', { topics: 'all' }, options)
     return topics
       .filter(({ name }) => options.internal === true || !isInternalTopic(name))
       .map(({ name, id, partitions }) => ({
@@ -174,7 +174,7 @@ export class Admin {
   /** Deletes a topic and its records. `UNKNOWN_TOPIC_OR_PARTITION`. */
   async deleteTopic(topic: NamedTopic, options: CallOptions = {}): Promise<void> {
     checkSelector('deleteTopic', options)
-    const value = await this.#ask('delete-topics', { names: [nameOf(topic)] }, options)
+    const value = await this.#request('delete-topics', { names: [nameOf(topic)] }, options)
     throwItem(value.topics[0]?.error)
   }
 
@@ -185,7 +185,7 @@ export class Admin {
     options: CallOptions = {},
   ): Promise<void> {
     const request = { topics: [{ name: nameOf(topic), partitionCount }], validateOnly: false }
-    const value = await this.#ask('create-partitions', request, options)
+    const value = await this.#request('create-partitions', request, options)
     throwItem(value.topics[0]?.error)
   }
 
@@ -195,7 +195,7 @@ export class Admin {
     options: CallOptions = {},
   ): Promise<readonly ConfigEntry[]> {
     const to = resource.type === 'broker' ? Number(resource.name) : undefined
-    const value = await this.#ask('describe-configs', { resources: [resource] }, options, to)
+    const value = await this.#request('describe-configs', { resources: [resource] }, options, to)
     throwItem(value.resources[0]?.error)
     return value.resources[0]?.entries ?? []
   }
@@ -212,7 +212,7 @@ export class Admin {
 
   /** Returns the finalized feature levels and the levels that all brokers support. */
   async describeFeatures(options: CallOptions = {}): Promise<readonly FeatureDescription[]> {
-    return (await this.#ask('describe-features', {}, options)).features
+    return (await this.#request('describe-features', {}, options)).features
   }
 
   /** Updates feature levels atomically. A downgrade requires `mayLower`. `INVALID_REQUEST`. */
@@ -222,7 +222,7 @@ export class Admin {
   ): Promise<void> {
     const { mayLower = false } = options
     const updates = Object.entries(levels).map(([name, level]) => ({ name, level, mayLower }))
-    await this.#ask('update-features', { updates, validateOnly: false }, options)
+    await this.#request('update-features', { updates, validateOnly: false }, options)
   }
 
   /** Updates configuration atomically. A key whose value is undefined is unset. `INVALID_CONFIG`. */
@@ -233,7 +233,7 @@ export class Admin {
   ): Promise<void> {
     const list = configChanges(changes)
     const request = { resources: [{ resource, changes: list }], validateOnly: false }
-    const value = await this.#ask('alter-configs', request, options)
+    const value = await this.#request('alter-configs', request, options)
     throwItem(value.resources[0]?.error)
   }
 
@@ -241,7 +241,7 @@ export class Admin {
   async describeCluster(
     options: CallOptions & { readonly topics?: 'all' | 'none' } = {},
   ): Promise<MetadataResponse> {
-    const response = await this.#ask('metadata', { topics: options.topics ?? 'none' }, options)
+    const response = await this.#request('metadata', { topics: options.topics ?? 'none' }, options)
     // Caches the brokers so that the next call can reach new ones. Even a broker that is partitioned from the cluster
     // responds.
     this.#cluster.cache.learn({ ...response, topics: [] })
@@ -254,8 +254,12 @@ export class Admin {
    */
   async unregisterBroker(broker: number, options: CallOptions = {}): Promise<void> {
     checkSelector('unregisterBroker', options)
-    const asked = this.#ask('unregister-broker', { brokerId: checkedNodeId(broker) }, options)
-    await asked.catch(unlessDoneBefore('BROKER_ID_NOT_REGISTERED'))
+    const requested = this.#request(
+      'unregister-broker',
+      { brokerId: checkedNodeId(broker) },
+      options,
+    )
+    await requested.catch(unlessDoneBefore('BROKER_ID_NOT_REGISTERED'))
   }
 
   /** Describes a broker's log directories and their logs, of all topics or only of `topics`. */
@@ -265,7 +269,7 @@ export class Admin {
   ): Promise<readonly DescribedLogDir[]> {
     const { topics } = options
     const request = topics === undefined ? {} : { topics: topics.map(nameOf) }
-    return (await this.#ask('describe-log-dirs', request, options, broker)).directories
+    return (await this.#request('describe-log-dirs', request, options, broker)).directories
   }
 
   /**
@@ -277,7 +281,7 @@ export class Admin {
     options: CallOptions = {},
   ): Promise<void> {
     const moves = [{ ...placeOf(move), path: move.path }]
-    const value = await this.#ask('alter-replica-log-dirs', { moves }, options, move.broker)
+    const value = await this.#request('alter-replica-log-dirs', { moves }, options, move.broker)
     throwItem(value.moves[0]?.error)
   }
 
@@ -291,21 +295,21 @@ export class Admin {
   async explain(subject: ExplainRequest, options: CallOptions = {}): Promise<readonly PastEvent[]> {
     const { type, name } = subject
     if (type !== 'group' && type !== 'transaction') {
-      const { events } = await this.#ask('explain', subject, options)
+      const { events } = await this.#request('explain', subject, options)
       if (events.length > 0) return events
       const code = type === 'topic' ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'BROKER_NOT_AVAILABLE'
       const message = `${type} ${name} does not exist, and the metadata log has no record of it`
       throw new SluiceError(code, message, { isRetriable: false })
     }
     const calls = new CoordinatorCalls(this.#cluster, { type, key: name })
-    const outcome = await calls.ask('explain', subject, this.#deadline(options))
+    const outcome = await calls.request('explain', subject, this.#deadline(options))
     if (outcome.ok) return outcome.value.events
     throw errorOfRejection(outcome)
   }
 
   /** Describes the metadata quorum, as seen by its leader. */
   async describeQuorum(options: CallOptions = {}): Promise<DescribeQuorumResponse> {
-    return this.#ask('describe-quorum', {}, options)
+    return this.#request('describe-quorum', {}, options)
   }
 
   /**
@@ -313,7 +317,7 @@ export class Admin {
    * `directoryId` is required only while two nodes with this ID are running.
    */
   async addVoter(id: number, options: VoterOptions = {}): Promise<readonly ReplicaKey[]> {
-    return (await this.#ask('add-voter', voterRequest(id, options), options)).voters
+    return (await this.#request('add-voter', voterRequest(id, options), options)).voters
   }
 
   /**
@@ -321,7 +325,7 @@ export class Admin {
    * Rejects if they could not currently form a majority.
    */
   async removeVoter(id: number, options: VoterOptions = {}): Promise<readonly ReplicaKey[]> {
-    return (await this.#ask('remove-voter', voterRequest(id, options), options)).voters
+    return (await this.#request('remove-voter', voterRequest(id, options), options)).voters
   }
 
   /**
@@ -342,7 +346,7 @@ export class Admin {
         ({ partition }) => options.partitions?.includes(partition) ?? true,
       )
       const found = await retryUntilDone(this.#cluster, partitions, deadline, async (open) =>
-        this.#askOffsets(name, open, question, {
+        this.#requestOffsets(name, open, question, {
           ...deadline,
           ...(isolation !== undefined && { isolation }),
         }),
@@ -416,17 +420,17 @@ export class Admin {
     options: CallOptions & ElectLeadersOptions = {},
   ): Promise<readonly ElectedPartition[]> {
     const request = electionOf(partitions?.map(placeOf), options)
-    return (await this.#ask('elect-leaders', request, options)).partitions
+    return (await this.#request('elect-leaders', request, options)).partitions
   }
 
-  async #ask<A extends AnyBrokerApi>(
+  async #request<A extends AnyBrokerApi>(
     api: A,
     request: Apis[A]['request'],
     options: CallOptions,
     to?: number,
   ): Promise<Apis[A]['response']> {
     const deadline = this.#deadline(options)
-    return await askAnyBroker(this.#cluster, api, request, {
+    return await requestAnyBroker(this.#cluster, api, request, {
       deadline,
       ...(to !== undefined && { to }),
     })
@@ -438,20 +442,20 @@ export class Admin {
     deadline: Deadline,
   ): Promise<readonly (Offset | undefined)[]> {
     const partitions = this.#cluster.cache.topic(name)?.partitions ?? []
-    const findings = await this.#askOffsets(name, partitions, question, deadline)
+    const findings = await this.#requestOffsets(name, partitions, question, deadline)
     return findings.map((finding) => (finding.ok ? finding.value.offset : undefined))
   }
 
-  async #askOffsets(
+  async #requestOffsets(
     topic: string,
     partitions: readonly PartitionDescription[],
     question: OffsetQuestion,
     { isolation, ...deadline }: Deadline & Pick<ListOffsetsOptions, 'isolation'>,
-  ): ReturnType<typeof askOffsets> {
+  ): ReturnType<typeof requestOffsets> {
     const inquiries = partitions.map(({ partition }) => ({ topic, partition, question }))
     const timeoutMs = Math.min(attemptMs, leftMs(this.#cluster.ports.clock, deadline, 1))
     const signal = deadline.signal === undefined ? {} : { signal: deadline.signal }
-    return askOffsets(this.#cluster, inquiries, {
+    return requestOffsets(this.#cluster, inquiries, {
       timeoutMs,
       ...signal,
       ...(isolation !== undefined && { isolation }),

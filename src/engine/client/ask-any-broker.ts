@@ -21,7 +21,7 @@ import { checkDeadline, leftMs, timedOut, type Deadline } from './waiting.ts'
 const readAttemptMs = 10_000
 
 /** The deadline and target of a request. */
-export interface AskOptions {
+export interface AnyBrokerOptions {
   readonly deadline: Deadline
   /**
    * ID of the only broker that can handle the request. Default: any broker. A function is called before each attempt,
@@ -33,29 +33,29 @@ export interface AskOptions {
 }
 
 /** Tries one broker after another, or only the broker `to`, until one responds. Rejects with `SluiceError`. */
-export async function askAnyBroker<A extends AnyBrokerApi>(
+export async function requestAnyBroker<A extends AnyBrokerApi>(
   cluster: ClusterView,
   api: A,
   request: Apis[A]['request'],
-  options: AskOptions,
+  options: AnyBrokerOptions,
 ): Promise<Apis[A]['response']> {
   const tries = { wasResponseLost: false }
   try {
-    const response = await askInTurn(cluster, { api, request, tries }, options)
+    const response = await requestWithRetries(cluster, { api, request, tries }, options)
     return tries.wasResponseLost ? uncertainResponse(response) : response
   } catch (cause) {
     throw tries.wasResponseLost && cause instanceof SluiceError ? unsureError(cause) : cause
   }
 }
 
-async function askInTurn<A extends AnyBrokerApi>(
+async function requestWithRetries<A extends AnyBrokerApi>(
   cluster: ClusterView,
   call: {
     readonly api: A
     readonly request: Apis[A]['request']
     readonly tries: { wasResponseLost: boolean }
   },
-  { deadline, to, isRepeatable = operationOf(call.api).isRepeatable === true }: AskOptions,
+  { deadline, to, isRepeatable = operationOf(call.api).isRepeatable === true }: AnyBrokerOptions,
 ): Promise<Apis[A]['response']> {
   const { api, request, tries } = call
   const { clock, entropy } = cluster.ports
@@ -72,7 +72,7 @@ async function askInTurn<A extends AnyBrokerApi>(
     if (!isKnown) await cluster.refreshUntilReached(deadline)
     const candidates = only === undefined ? cluster.candidates() : [cluster.addressOfBroker(only)]
     for (const address of candidates) {
-      const outcome = await askOne(cluster, address, { api, request, deadline })
+      const outcome = await sendOne(cluster, address, { api, request, deadline })
       if (outcome.ok) return outcome.value
       const { error } = outcome
       const isLost = error.code === 'UNKNOWN_OUTCOME' || error.code === 'BROKER_UNREACHABLE'
@@ -101,7 +101,7 @@ export async function existingTopic(
   deadline: Deadline,
 ): Promise<TopicDescription | undefined> {
   const request = { topics: [name], createsNothing: true } as const
-  const [topic] = (await askAnyBroker(cluster, 'metadata', request, { deadline })).topics
+  const [topic] = (await requestAnyBroker(cluster, 'metadata', request, { deadline })).topics
   if (topic?.error === undefined) return topic
   if (topic.error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return undefined
   throw new SluiceError(topic.error.code, topic.error.message)
@@ -111,7 +111,7 @@ type BrokerResult<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly error: SluiceError }
 
-async function askOne<A extends AnyBrokerApi>(
+async function sendOne<A extends AnyBrokerApi>(
   cluster: ClusterView,
   address: Address,
   call: { readonly api: A; readonly request: Apis[A]['request']; readonly deadline: Deadline },

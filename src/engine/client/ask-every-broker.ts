@@ -19,7 +19,7 @@ const patienceMs = 5000
 /** Timeout of one request to one broker. */
 const attemptMs = 2000
 const pauseMs = 200
-const askedAtOnceMax = 8
+const concurrencyMax = 8
 
 /** A registered broker that did not respond, or that is down with no other broker able to take over. */
 export interface SilentBroker {
@@ -42,23 +42,23 @@ export interface ListOptions extends CallOptions {
 type ListApi = 'list-groups' | 'list-transactions'
 
 /** Returns the responses of all live brokers or, with `onSilentBroker`, of those that respond. */
-export async function askEveryBroker<A extends ListApi>(
+export async function requestAllBrokers<A extends ListApi>(
   cluster: ClusterView,
   api: A,
   request: Apis[A]['request'],
-  asking: { readonly deadline: Deadline; readonly options: ListOptions },
+  call: { readonly deadline: Deadline; readonly options: ListOptions },
 ): Promise<readonly Apis[A]['response'][]> {
   const { clock } = cluster.ports
-  const { deadline, options } = asking
+  const { deadline, options } = call
   const untilMs = clock.nowMs() + Math.min(patienceMs, leftMs(clock, deadline) / 2)
   for (;;) {
     await cluster.refreshUntilReached(deadline)
     const brokers = cluster.cache.brokers.filter(({ isFenced }) => !isFenced)
     const responses: Apis[A]['response'][] = []
     const silent: SilentBroker[] = []
-    await mapBounded(askedAtOnceMax, brokers, async ({ id }) => {
+    await mapBounded(concurrencyMax, brokers, async ({ id }) => {
       try {
-        responses.push(await askOne(cluster, id, { api, request, deadline }))
+        responses.push(await sendOne(cluster, id, { api, request, deadline }))
       } catch (cause) {
         const error = sluiceErrorOf(cause, `the request ${api}`)
         if (!error.isRetriable) throw error
@@ -96,7 +96,7 @@ function awaitedIn(
   }))
 }
 
-async function askOne<A extends ListApi>(
+async function sendOne<A extends ListApi>(
   cluster: ClusterView,
   id: NodeId,
   call: { readonly api: A; readonly request: Apis[A]['request']; readonly deadline: Deadline },

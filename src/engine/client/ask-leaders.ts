@@ -34,7 +34,7 @@ export interface TopicIdPartition {
 export type Located<I> = I & { readonly place: TopicIdPartition }
 
 /** Sends the queries for one leader in one request. */
-export type AskLeader<I, T> = (
+export type SendToLeader<I, T> = (
   leader: NodeId,
   inquiries: readonly Located<I>[],
 ) => Promise<Outcome<readonly Outcome<T>[]>>
@@ -43,10 +43,10 @@ export type AskLeader<I, T> = (
  * Returns one result per query, in order. A transport fault with an unknown outcome becomes the error `onFault`.
  * Rejects if the request is cancelled.
  */
-export async function askLeaders<I extends Inquiry, T>(
+export async function requestLeaders<I extends Inquiry, T>(
   cluster: ClusterView,
   inquiries: readonly I[],
-  { ask, onFault }: { readonly ask: AskLeader<I, T>; readonly onFault: ErrorCode },
+  { send, onFault }: { readonly send: SendToLeader<I, T>; readonly onFault: ErrorCode },
 ): Promise<readonly Outcome<T>[]> {
   const results = inquiries.map((inquiry): Outcome<T> => noLeader(inquiry))
   const byLeader = new Map<NodeId, { readonly index: number; readonly inquiry: Located<I> }[]>()
@@ -59,10 +59,10 @@ export async function askLeaders<I extends Inquiry, T>(
     of.push({ index, inquiry: { ...inquiry, place } })
     byLeader.set(known.leader, of)
   }
-  const asked = Array.from(byLeader, async ([leader, those]) => {
-    const outcome = await askOne(leader, {
+  const requests = Array.from(byLeader, async ([leader, those]) => {
+    const outcome = await sendOne(leader, {
       those: those.map(({ inquiry }) => inquiry),
-      ask,
+      send,
       onFault,
     })
     for (const [at, { index }] of those.entries()) {
@@ -70,7 +70,7 @@ export async function askLeaders<I extends Inquiry, T>(
       if (result !== undefined) results[index] = result
     }
   })
-  await Promise.all(asked)
+  await Promise.all(requests)
   return results
 }
 
@@ -82,14 +82,14 @@ export async function retryUntilDone<I, T>(
   cluster: ClusterView,
   inquiries: readonly I[],
   deadline: Deadline,
-  ask: (inquiries: readonly I[]) => Promise<readonly Outcome<T>[]>,
+  send: (inquiries: readonly I[]) => Promise<readonly Outcome<T>[]>,
 ): Promise<ReadonlyMap<I, T>> {
   const { clock, entropy } = cluster.ports
   const backoff = new Backoff(retryPauses, entropy)
   const results = new Map<I, T>()
   const sinceMs = clock.nowMs()
   for (let open = inquiries; ; open = open.filter((inquiry) => !results.has(inquiry))) {
-    const outcomes = await ask(open)
+    const outcomes = await send(open)
     for (const [index, inquiry] of open.entries()) {
       const outcome = outcomes[index]
       if (outcome?.ok === true) results.set(inquiry, outcome.value)
@@ -106,16 +106,16 @@ export async function retryUntilDone<I, T>(
   }
 }
 
-async function askOne<I, T>(
+async function sendOne<I, T>(
   leader: NodeId,
   call: {
     readonly those: readonly Located<I>[]
-    readonly ask: AskLeader<I, T>
+    readonly send: SendToLeader<I, T>
     readonly onFault: ErrorCode
   },
 ): Promise<Outcome<readonly Outcome<T>[]>> {
   try {
-    return await call.ask(leader, call.those)
+    return await call.send(leader, call.those)
   } catch (cause) {
     if (!(cause instanceof TransportFault) || cause.code === 'cancelled') throw cause
     const isCertain = faultOutcome(cause) === 'refused'

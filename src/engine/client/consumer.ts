@@ -13,8 +13,8 @@ import { Lifecycle } from '../runtime/lifecycle.ts'
 import { retryUntilDone } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { isCutOff, SluiceError, sluiceErrorOf } from './errors.ts'
-import { type StartQuestion } from './fetcher.ts'
-import { askOffsets } from './list-offsets.ts'
+import { type StartSpec } from './fetcher.ts'
+import { requestOffsets } from './list-offsets.ts'
 import { withAllRights } from './missing-rights.ts'
 import { rejectForeignOptions } from './option-names.ts'
 import { type Ends, Reading } from './reading.ts'
@@ -118,7 +118,7 @@ export class Consumer {
   #isPaused = false
 
   constructor(cluster: ClusterView, options: Required<ConsumerOptions>) {
-    questionOf(options.from) // validates `from` early
+    startSpecOf(options.from) // validates `from` early
     this.#cluster = cluster
     this.#options = options
     this.#lifecycle = new Lifecycle(cluster.ports.telemetry)
@@ -210,7 +210,7 @@ export class Consumer {
 
   /** Sets the position in an assigned partition. */
   seek(place: NamedPlace, to: StartFrom): void {
-    this.#reading.fetcher.start(this.#reader(place), questionOf(to))
+    this.#reading.fetcher.start(this.#reader(place), startSpecOf(to))
   }
 
   /** Returns the offset after the last delivered record, or undefined while the start offset is being resolved. */
@@ -272,7 +272,7 @@ export class Consumer {
     const ending = eitherOf(this.#lifecycle.signal, options.signal)
     const isNew = !this.#subscriptions.has(name)
     if (isNew) this.#cluster.use(name)
-    let starts: ReadonlyMap<number, StartQuestion>
+    let starts: ReadonlyMap<number, StartSpec>
     try {
       const deadline = { atMs: Infinity, signal: ending.signal }
       const topic = await awaitTopic(this.#cluster, name, deadline)
@@ -309,8 +309,8 @@ export class Consumer {
     const { readers } = this.#reading
     try {
       const found = await retryUntilDone(this.#cluster, readers, deadline, async (open) => {
-        const asked = open.map(({ topic, partition }) => ({ topic, partition, question }))
-        return askOffsets(this.#cluster, asked, how)
+        const queries = open.map(({ topic, partition }) => ({ topic, partition, question }))
+        return requestOffsets(this.#cluster, queries, how)
       })
       return new Map(Array.from(found, ([reader, { offset: end }]) => [reader, end ?? offset(0)]))
     } finally {
@@ -331,7 +331,7 @@ export class Consumer {
     readers: Map<number, PartitionReader>,
     topic: string,
     partition: number,
-    start: StartQuestion,
+    start: StartSpec,
   ): void {
     const reader = new PartitionReader(topic, partitionIndex(partition))
     reader.isPaused = this.#isPaused
@@ -388,15 +388,15 @@ function startsOf(
   topic: string,
   partitions: readonly number[],
   from: NonNullable<SubscribeOptions['from']>,
-): ReadonlyMap<number, StartQuestion> {
+): ReadonlyMap<number, StartSpec> {
   const startOf = typeof from === 'function' ? from : (): StartFrom => from
   return new Map(
-    partitions.map((partition) => [partition, questionOf(startOf({ topic, partition }))]),
+    partitions.map((partition) => [partition, startSpecOf(startOf({ topic, partition }))]),
   )
 }
 
 /** Converts a start position to an offset or an offset lookup. Throws `INVALID_ARGUMENT` if it is invalid. */
-export function questionOf(from: StartFrom): StartQuestion {
+export function startSpecOf(from: StartFrom): StartSpec {
   if (from === 'beginning' || from === 'earliest') return { type: 'earliest' }
   if (from === 'end' || from === 'latest') return { type: 'latest' }
   // Untyped callers may pass anything.

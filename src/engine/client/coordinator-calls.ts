@@ -16,7 +16,7 @@ import { retryPauses } from '../../core/client/retry-policy.ts'
 import { faultOutcome, TransportFault } from '../ports/fault.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { askAnyBroker } from './ask-any-broker.ts'
+import { requestAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { checkDeadline, leftMs, type Deadline } from './waiting.ts'
@@ -38,7 +38,7 @@ type CoordinatorApi =
   | 'explain'
 
 /** The deadline and retry options of one call. */
-export interface Asking extends Deadline {
+export interface CoordinatorCallOptions extends Deadline {
   /**
    * If true, the call returns the retriable error of an attempt with an unknown outcome instead of retrying, so that
    * the caller can send a different request. Default false.
@@ -71,7 +71,7 @@ export class CoordinatorCalls {
   }
 
   /** Reports that the caller has been retrying after this error since `sinceMs`, so that a long wait is logged. */
-  asksAgain(what: string, { code, message }: Rejection, sinceMs: number): void {
+  reportRetry(what: string, { code, message }: Rejection, sinceMs: number): void {
     this.#cluster.waits.failed({ what, why: new SluiceError(code, message), sinceMs })
   }
 
@@ -87,10 +87,10 @@ export class CoordinatorCalls {
    * Resolves with the response or a non-retriable error. At the deadline, resolves with the last retriable error, or
    * rejects with `SluiceError`.
    */
-  async ask<A extends CoordinatorApi>(
+  async request<A extends CoordinatorApi>(
     api: A,
     request: Apis[A]['request'],
-    deadline: Asking,
+    deadline: CoordinatorCallOptions,
   ): Promise<Outcome<Apis[A]['response']>> {
     const { clock, entropy } = this.#cluster.ports
     const backoff = new Backoff(retryPauses, entropy)
@@ -130,7 +130,7 @@ export class CoordinatorCalls {
     const sinceMs = clock.nowMs()
     for (;;) {
       const request = { type: this.#of.type, keys: [this.key] }
-      const found = await askAnyBroker(this.#cluster, 'find-coordinator', request, { deadline })
+      const found = await requestAnyBroker(this.#cluster, 'find-coordinator', request, { deadline })
       const { nodeId, error } = found.coordinators[0] ?? {}
       const isKnown = this.#cluster.cache.brokers.some(({ id }) => id === nodeId)
       if (nodeId !== undefined && isKnown) {

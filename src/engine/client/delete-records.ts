@@ -3,7 +3,7 @@ import { offset, type Offset, partitionIndex } from '../../base/id.ts'
 import { type Outcome, outcomeOf } from '../../core/api/error-code.ts'
 import { type DeletedRecords } from '../../core/api/delete-records.ts'
 import { type DeletedPartition, type RecordDeletion } from './admin-shapes.ts'
-import { askLeaders, type Inquiry, retryUntilDone } from './ask-leaders.ts'
+import { requestLeaders, type Inquiry, retryUntilDone } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { checkSelector } from './option-names.ts'
@@ -61,10 +61,10 @@ async function requestDeletions(
   const timeoutMs = leftMs(cluster.ports.clock, deadline, 1)
   const options = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
   const waitMsMax = Math.max(1, Math.floor(timeoutMs * replicaWaitShare))
-  const outcomes = await askLeaders<Deletion, Offset>(cluster, deletions, {
+  const outcomes = await requestLeaders<Deletion, Offset>(cluster, deletions, {
     // The leader may or may not have applied the deletion.
     onFault: 'UNKNOWN_OUTCOME',
-    ask: async (leader, those) => {
+    send: async (leader, those) => {
       const partitions = those.map(({ place, before }) => ({
         ...place,
         before: before === 'end' ? ('high-watermark' as const) : offset(before),

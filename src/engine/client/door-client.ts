@@ -13,7 +13,7 @@ import {
   type TopicPlace,
 } from '../ports/partition-leaders.ts'
 import { type ListenOptions } from '../ports/transport.ts'
-import { askLeaders, retryUntilDone, type Inquiry, type Located } from './ask-leaders.ts'
+import { requestLeaders, retryUntilDone, type Inquiry, type Located } from './ask-leaders.ts'
 import { ClusterView, type ClientPorts } from './cluster-view.ts'
 import { rejectionOf, SluiceError } from './errors.ts'
 import { ownAddress, transportWithin } from './own-node.ts'
@@ -70,7 +70,7 @@ class PartitionLeaderClient implements PartitionLeaders {
     return error && reject(error.code, error.message)
   }
 
-  async ask<A extends LeaderApi>(
+  async send<A extends LeaderApi>(
     { topic, partition }: TopicPlace,
     call: { readonly api: A; readonly request: Apis[A]['request'] },
     context: RequestContext,
@@ -81,9 +81,9 @@ class PartitionLeaderClient implements PartitionLeaders {
       if (this.#cluster.cache.leaderOf(topic.name, partition) === undefined)
         await this.#cluster.refreshUntilReached(deadline)
       const results = await retryUntilDone(this.#cluster, [inquiry], deadline, async (open) => {
-        const outcomes = await askLeaders(this.#cluster, open, {
+        const outcomes = await requestLeaders(this.#cluster, open, {
           onFault: 'REQUEST_TIMED_OUT',
-          ask: async (leader, those) => {
+          send: async (leader, those) => {
             checkSame(topic, those)
             const timeoutMs = leftMs(this.#cluster.ports.clock, deadline, 1)
             const { signal } = deadline

@@ -23,7 +23,7 @@ import { Notifier } from '../runtime/bell.ts'
 import { Lifecycle } from '../runtime/lifecycle.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
-import { askOffsets, type FoundOffset } from './list-offsets.ts'
+import { requestOffsets, type FoundOffset } from './list-offsets.ts'
 
 export interface FetcherOptions {
   readonly isolation: Isolation
@@ -36,7 +36,7 @@ export interface FetcherOptions {
 }
 
 /** Where a reader starts: at an offset, or at the result of an offset lookup. */
-export type StartQuestion = OffsetQuestion | { readonly type: 'offset'; readonly offset: Offset }
+export type StartSpec = OffsetQuestion | { readonly type: 'offset'; readonly offset: Offset }
 
 /** A request to a leader that is in flight. */
 interface LeaderRequest {
@@ -80,7 +80,7 @@ export class Fetcher {
   readonly #starting = new Map<PartitionReader, OffsetQuestion>()
   readonly #inFlight = new Set<LeaderRequest & FetchInFlight>()
   /** In-flight lookups of start offsets. */
-  readonly #asking = new Set<LeaderRequest>()
+  readonly #offsetLookups = new Set<LeaderRequest>()
   #failure: ReaderFailure | undefined
 
   constructor(cluster: ClusterView, options: FetcherOptions) {
@@ -91,7 +91,7 @@ export class Fetcher {
   }
 
   /** Starts fetching a partition. */
-  add(reader: PartitionReader, start: StartQuestion): void {
+  add(reader: PartitionReader, start: StartSpec): void {
     this.#readers.add(reader)
     this.start(reader, start)
   }
@@ -107,7 +107,7 @@ export class Fetcher {
   }
 
   /** Repositions a reader. Responses to its in-flight fetches are dropped. */
-  start(reader: PartitionReader, start: StartQuestion): void {
+  start(reader: PartitionReader, start: StartSpec): void {
     if (start.type === 'offset') {
       this.#starting.delete(reader)
       reader.seek(start.offset)
@@ -139,7 +139,7 @@ export class Fetcher {
 
   /** Aborts all fetches. A second call also waits. */
   async close(): Promise<void> {
-    for (const { abort } of [...this.#inFlight, ...this.#asking]) abort.abort()
+    for (const { abort } of [...this.#inFlight, ...this.#offsetLookups]) abort.abort()
     await this.#lifecycle.close()
     this.arrived.notify()
   }
@@ -185,7 +185,7 @@ export class Fetcher {
   /** Aborts overdue requests to brokers that are no longer the leader. Returns the time of the next check. */
   #suspect(nowMs: number): number {
     let wakeAtMs = Infinity
-    for (const request of [...this.#inFlight, ...this.#asking]) {
+    for (const request of [...this.#inFlight, ...this.#offsetLookups]) {
       if (request.suspectAtMs <= nowMs) {
         request.suspectAtMs = nowMs + suspectAfterMs
         this.#cluster.refreshSoon()
@@ -369,7 +369,7 @@ export class Fetcher {
   /** Handles an offset outside the leader's log: either retention has deleted it, or it does not exist yet. */
   async #outOfRange(reader: PartitionReader, signal: AbortSignal): Promise<void> {
     const { topic, partition, generation, fetchOffset } = reader
-    const [start, end] = await askOffsets(
+    const [start, end] = await requestOffsets(
       this.#cluster,
       [
         { topic, partition, question: { type: 'earliest' } },
@@ -423,7 +423,7 @@ export class Fetcher {
   }
 
   async #findStarts(broker: NodeId, readers: readonly PartitionReader[]): Promise<void> {
-    const asked = readers.map((reader) => ({
+    const lookups = readers.map((reader) => ({
       reader,
       generation: reader.generation,
       question: this.#starting.get(reader) ?? ({ type: 'latest' } as const),
@@ -431,14 +431,18 @@ export class Fetcher {
     const sinceMs = this.#cluster.ports.clock.nowMs()
     const suspectAtMs = sinceMs + suspectAfterMs
     const request = { broker, readers, abort: new AbortController(), suspectAtMs, sinceMs }
-    this.#asking.add(request)
+    this.#offsetLookups.add(request)
     try {
-      const findings = await askOffsets(
+      const findings = await requestOffsets(
         this.#cluster,
-        asked.map(({ reader: { topic, partition }, question }) => ({ topic, partition, question })),
+        lookups.map(({ reader: { topic, partition }, question }) => ({
+          topic,
+          partition,
+          question,
+        })),
         { timeoutMs: this.#options.requestTimeoutMs, signal: request.abort.signal },
       )
-      for (const [index, { reader, generation }] of asked.entries()) {
+      for (const [index, { reader, generation }] of lookups.entries()) {
         if (reader.generation === generation) this.#found(reader, findings[index])
       }
     } catch (cause) {
@@ -446,7 +450,7 @@ export class Fetcher {
       if (!(cause instanceof TransportFault)) throw cause
     } finally {
       for (const reader of readers) reader.isInFlight = false
-      this.#asking.delete(request)
+      this.#offsetLookups.delete(request)
       this.#changed.notify()
     }
   }

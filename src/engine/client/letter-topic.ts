@@ -7,7 +7,7 @@ import { textOf, utf8 } from '../../base/bytes.ts'
 import { type TopicDescription } from '../../core/api/metadata.ts'
 import { consumerDefaults } from '../../core/config/client-defaults.ts'
 import { type ParsedDeadLetter, readDeadLetter } from '../../core/record/dead-letter-headers.ts'
-import { askAnyBroker, existingTopic } from './ask-any-broker.ts'
+import { requestAnyBroker, existingTopic } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { type ConsumedRecord } from './consumed-record.ts'
 import { Consumer } from './consumer.ts'
@@ -121,7 +121,7 @@ export class LetterTopic {
     const topics = [{ name: this.#settledName, partitionCount: 1, configs }]
     const { cluster, deadline } = this.#deps
     const request = { topics, validateOnly: false }
-    const made = await askAnyBroker(cluster, 'create-topics', request, { deadline: deadline() })
+    const made = await requestAnyBroker(cluster, 'create-topics', request, { deadline: deadline() })
     const error = made.topics[0]?.error
     if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS')
       throw errorOfRejection({ ok: false, ...error })

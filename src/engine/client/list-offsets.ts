@@ -4,7 +4,7 @@ import { type Outcome } from '../../core/api/error-code.ts'
 import { type Isolation } from '../../core/api/fetch.ts'
 import { type ListedOffset, type OffsetQuestion } from '../../core/api/list-offsets.ts'
 import { type RequestOptions } from '../ports/transport.ts'
-import { askLeaders, type Inquiry } from './ask-leaders.ts'
+import { requestLeaders, type Inquiry } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 
 /** An offset lookup in one partition. */
@@ -20,14 +20,14 @@ export interface FoundOffset {
 }
 
 /** Looks up offsets. Returns one result per query, in order. Rejects only if it is cancelled. */
-export async function askOffsets(
+export async function requestOffsets(
   cluster: ClusterView,
   inquiries: readonly OffsetInquiry[],
   { isolation, ...options }: RequestOptions & { readonly isolation?: Isolation },
 ): Promise<readonly Outcome<FoundOffset>[]> {
-  return askLeaders(cluster, inquiries, {
+  return requestLeaders(cluster, inquiries, {
     onFault: 'BROKER_NOT_AVAILABLE',
-    ask: async (leader, those) => {
+    send: async (leader, those) => {
       const partitions = those.map(({ place, question }) => ({ ...place, question }))
       const request = { partitions, ...(isolation !== undefined && { isolation }) }
       const outcome = await cluster.request(leader, 'list-offsets', request, options)

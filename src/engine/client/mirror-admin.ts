@@ -10,7 +10,7 @@ import {
 import { parseNames, someOf } from '../../core/mirror/names.ts'
 import { promotionResult, type PromotionResult } from '../../core/mirror/promotion-result.ts'
 import { sleep } from '../runtime/sleep.ts'
-import { askAnyBroker } from './ask-any-broker.ts'
+import { requestAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { unlessDoneBefore } from './lost-answer.ts'
@@ -91,7 +91,7 @@ export class MirrorAdmin {
     const encrypted = tls !== undefined && { tls: { checksHost: true, ...tls } }
     const settings = { ...rest, groups, copiesAcls, syncMs, ...encrypted }
     const deadline = this.#deadline(options)
-    return askAnyBroker(this.#cluster, 'start-mirror', { settings }, { deadline })
+    return requestAnyBroker(this.#cluster, 'start-mirror', { settings }, { deadline })
   }
 
   /** Lists the mirrors, with the current state of each partition as reported by its leader and the source. */
@@ -116,7 +116,7 @@ export class MirrorAdmin {
     const { now = false, topics: pattern, signal } = options
     checkType('mirrors.promote', { now }, 'boolean')
     if (pattern !== undefined) checkType('mirrors.promote', { topics: pattern }, 'string')
-    const asking = signal === undefined ? {} : { signal }
+    const callOptions = signal === undefined ? {} : { signal }
     const deadline = deadlineOf(this.#cluster.ports.clock, options, Infinity)
     const until = async (
       waitsFor: (mirror: MirrorStatus) => string | undefined,
@@ -127,7 +127,7 @@ export class MirrorAdmin {
       },
     ): Promise<MirrorStatus> => {
       for (;;) {
-        const all = await this.#describe(this.#deadline(asking), how.findsTorn)
+        const all = await this.#describe(this.#deadline(callOptions), how.findsTorn)
         const mirror = narrowed(chosenMirror(all, how.from), pattern)
         const reason = waitsFor(mirror)
         if (reason === undefined) return mirror
@@ -138,7 +138,7 @@ export class MirrorAdmin {
     const ready = await until(now ? () => undefined : readiness(), first)
     const topics = pattern === undefined ? [] : ready.topics.map(({ name }) => name)
     const { sourceId } = ready
-    await this.#alter({ sourceId, action: now ? 'promote-now' : 'promote', topics }, asking)
+    await this.#alter({ sourceId, action: now ? 'promote-now' : 'promote', topics }, callOptions)
     // Topics that the mirror has created since then are not part of this promotion.
     const unfinished = (mirror: MirrorStatus): string | undefined =>
       notPromoted({
@@ -179,7 +179,7 @@ export class MirrorAdmin {
   }
 
   async #describe(deadline: Deadline, findsTorn = false): Promise<readonly MirrorStatus[]> {
-    return (await askAnyBroker(this.#cluster, 'describe-mirrors', { findsTorn }, { deadline }))
+    return (await requestAnyBroker(this.#cluster, 'describe-mirrors', { findsTorn }, { deadline }))
       .mirrors
   }
 
@@ -187,8 +187,9 @@ export class MirrorAdmin {
     const deadline = this.#deadline(options)
     // A retried restart would delete the mirror topics that were recreated after the first attempt.
     const isRepeatable = request.action !== 'restart'
-    return (await askAnyBroker(this.#cluster, 'alter-mirror', request, { deadline, isRepeatable }))
-      .topics
+    return (
+      await requestAnyBroker(this.#cluster, 'alter-mirror', request, { deadline, isRepeatable })
+    ).topics
   }
 
   async #pause(

@@ -5,7 +5,7 @@
  * only after a denial, so authorized callers pay nothing.
  */
 import { type CheckRightsRequest, type CheckRightsResponse } from '../../core/api/security.ts'
-import { askAnyBroker } from './ask-any-broker.ts'
+import { requestAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 
@@ -64,7 +64,7 @@ export async function missingRights(
   const deadline = { atMs, ...(signal && { signal }) }
   let response: CheckRightsResponse
   try {
-    response = await askAnyBroker(
+    response = await requestAnyBroker(
       cluster,
       'check-rights',
       { rights: rightsFor(used) },

@@ -3,21 +3,21 @@
  * records are acknowledged and then deleted within seconds. That is correct behavior, but it surprises users who
  * backfill old data.
  */
-import { askAnyBroker } from './ask-any-broker.ts'
+import { requestAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 
 /**
  * Younger records are not checked. Slightly late records are common, and a shorter retention than this is deliberate.
  */
 const oldMs = 60_000
-const askMsMax = 2000
+const lookupTimeoutMs = 2000
 
 /** Checks the timestamps of one producer's records. */
 export class OldRecords {
   readonly #cluster: ClusterView
   /** `retention.ms` of each topic that received old records. Undefined while the lookup is in flight. */
   readonly #retentionMs = new Map<string, number | undefined>()
-  #asking: Promise<void> = Promise.resolve()
+  #lookups: Promise<void> = Promise.resolve()
 
   constructor(cluster: ClusterView) {
     this.#cluster = cluster
@@ -26,19 +26,19 @@ export class OldRecords {
   /** Called for each record before it is sent. */
   saw(topic: string, timestampMs: number, wallMs: number): void {
     if (wallMs - timestampMs < oldMs) return
-    if (!this.#retentionMs.has(topic)) this.#ask(topic, timestampMs)
+    if (!this.#retentionMs.has(topic)) this.#lookUp(topic, timestampMs)
     else this.#judge(topic, timestampMs, wallMs)
   }
 
   /** Resolves when all pending lookups have finished and their warnings are logged. */
   async told(): Promise<void> {
-    await this.#asking
+    await this.#lookups
   }
 
-  #ask(topic: string, timestampMs: number): void {
+  #lookUp(topic: string, timestampMs: number): void {
     this.#retentionMs.set(topic, undefined)
-    const before = this.#asking
-    this.#asking = this.#retentionOf(topic).then(async (retentionMs) => {
+    const before = this.#lookups
+    this.#lookups = this.#retentionOf(topic).then(async (retentionMs) => {
       this.#retentionMs.set(topic, retentionMs)
       this.#judge(topic, timestampMs, this.#cluster.ports.clock.wallMs())
       await before
@@ -48,9 +48,9 @@ export class OldRecords {
   /** Never rejects, because the send itself reports any real problem. */
   async #retentionOf(topic: string): Promise<number> {
     const request = { resources: [{ type: 'topic', name: topic }] } as const
-    const deadline = { atMs: this.#cluster.ports.clock.nowMs() + askMsMax }
-    const asked = askAnyBroker(this.#cluster, 'describe-configs', request, { deadline })
-    const entries = await asked.then(
+    const deadline = { atMs: this.#cluster.ports.clock.nowMs() + lookupTimeoutMs }
+    const requested = requestAnyBroker(this.#cluster, 'describe-configs', request, { deadline })
+    const entries = await requested.then(
       ({ resources }) => resources[0]?.entries ?? [],
       () => [],
     )

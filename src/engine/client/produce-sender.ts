@@ -29,7 +29,7 @@ import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { type Delivery, resolveRun } from './deliveries.ts'
 import { FramePacker } from './frame-packer.ts'
-import { askProducerId } from './producer-id.ts'
+import { requestProducerId } from './producer-id.ts'
 import {
   closed,
   errorOf,
@@ -98,7 +98,7 @@ export class ProduceSender {
   #isStopped = false
   #pressCount = 0
   #isPumpDue = false
-  #isAskingId = false
+  #isRequestingId = false
   readonly #packer: FramePacker
   #timer: { readonly atMs: number; readonly timer: Timer } | undefined
   #sweptAtMs = 0
@@ -154,7 +154,7 @@ export class ProduceSender {
     const { accumulator } = this
     const nowMs = this.#cluster.ports.clock.nowMs()
     accumulator.beginLook()
-    if (accumulator.wantsProducerId && accumulator.unsettledCount > 0) this.#askProducerId()
+    if (accumulator.wantsProducerId && accumulator.unsettledCount > 0) this.#requestProducerId()
     for (const broker of accumulator.brokers()) this.#pumpBroker(broker, nowMs)
     this.#arm(nowMs)
   }
@@ -215,16 +215,16 @@ export class ProduceSender {
     for (const { abort } of this.#requests) abort.abort()
   }
 
-  #askProducerId(): void {
+  #requestProducerId(): void {
     if (this.#writing !== undefined) {
       this.#failTransaction()
       return
     }
-    if (this.#isAskingId) return
-    this.#isAskingId = true
+    if (this.#isRequestingId) return
+    this.#isRequestingId = true
     this.#lifecycle.spawn('producer-id', async (signal) => {
-      const producerId = await askProducerId(this.#cluster, this.#topicNames, signal)
-      this.#isAskingId = false
+      const producerId = await requestProducerId(this.#cluster, this.#topicNames, signal)
+      this.#isRequestingId = false
       if (typeof producerId === 'number') {
         this.accumulator.setProducerId(producerId)
         this.pump()

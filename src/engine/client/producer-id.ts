@@ -15,7 +15,7 @@ const requestTimeoutMs = 3000
  * Returns a unique producer ID, a non-retriable error, or undefined if `signal` aborted first. Write permission on any
  * topic also allows getting an ID, so an authorization error lists the missing permissions on the producer's `topics`.
  */
-export async function askProducerId(
+export async function requestProducerId(
   cluster: ClusterView,
   topics: ReadonlySet<string>,
   signal: AbortSignal,
@@ -27,7 +27,7 @@ export async function askProducerId(
     let mayPass = false
     let last: SluiceError | undefined
     for (const address of cluster.candidates()) {
-      const result = await askOne(cluster, address, signal)
+      const result = await sendOne(cluster, address, signal)
       if (typeof result === 'number') return result
       last = result
       mayPass ||= result.isRetriable || result.outcome === 'unknown' || result.code === 'CANCELLED'
@@ -44,7 +44,7 @@ export async function askProducerId(
   return undefined
 }
 
-async function askOne(
+async function sendOne(
   cluster: ClusterView,
   address: Address,
   signal: AbortSignal,

@@ -1,7 +1,7 @@
 /** Implements `admin.quotas`: lists and sets the client quotas that each broker enforces. */
 import { type ConfigEntry, type ConfigResource } from '../../core/api/cluster-admin.ts'
 import { type QuotaEntity, type QuotaKey } from '../../core/config/client-quotas.ts'
-import { askAnyBroker } from './ask-any-broker.ts'
+import { requestAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { throwItem } from './lost-answer.ts'
@@ -73,7 +73,7 @@ export class QuotaAdmin {
       ...(value !== undefined && { value: String(value) }),
     }))
     const request = { resources: [{ resource: entityOf(owner), changes }], validateOnly: false }
-    const response = await askAnyBroker(this.#cluster, 'alter-configs', request, { deadline })
+    const response = await requestAnyBroker(this.#cluster, 'alter-configs', request, { deadline })
     throwItem(response.resources[0]?.error)
   }
 
@@ -93,7 +93,8 @@ export class QuotaAdmin {
   > {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     const request = { resources: [], allClients: true, allQuotas: true } as const
-    return (await askAnyBroker(this.#cluster, 'describe-configs', request, { deadline })).resources
+    return (await requestAnyBroker(this.#cluster, 'describe-configs', request, { deadline }))
+      .resources
   }
 }
 

@@ -5,7 +5,7 @@
 import { nodeId, type NodeId, type PartitionIndex } from '../../base/id.ts'
 import { type ItemError } from '../../core/api/error-code.ts'
 import { type AlterReassignmentsRequest } from '../../core/api/reassignments.ts'
-import { askAnyBroker } from './ask-any-broker.ts'
+import { requestAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { checkSelector } from './option-names.ts'
@@ -92,7 +92,7 @@ export class ReassignmentAdmin {
   /** Lists the reassignments in progress. */
   async list(options: CallOptions = {}): Promise<readonly Reassignment[]> {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
-    const response = await askAnyBroker(this.#cluster, 'list-reassignments', {}, { deadline })
+    const response = await requestAnyBroker(this.#cluster, 'list-reassignments', {}, { deadline })
     return response.partitions
   }
 
@@ -102,7 +102,9 @@ export class ReassignmentAdmin {
   ): Promise<readonly MovedPartition[]> {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     const request = { partitions }
-    const response = await askAnyBroker(this.#cluster, 'alter-reassignments', request, { deadline })
+    const response = await requestAnyBroker(this.#cluster, 'alter-reassignments', request, {
+      deadline,
+    })
     return response.partitions
   }
 }

@@ -16,7 +16,7 @@ import {
   type ScheduledTopicCounts,
 } from '../../core/api/scheduled.ts'
 import { existingTopic } from './ask-any-broker.ts'
-import { askLeaders, retryUntilDone } from './ask-leaders.ts'
+import { requestLeaders, retryUntilDone } from './ask-leaders.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { errorOfRejection, SluiceError, sluiceErrorOf } from './errors.ts'
 import { checkSelector } from './option-names.ts'
@@ -178,7 +178,7 @@ export class ScheduledCalls {
   ): Promise<readonly Apis['list-scheduled']['response'][]> {
     const deadline = this.#deadline(options)
     const lists = Array.from({ length: await this.partitionCount(options) }, async (_, keptIn) =>
-      this.#ask('list-scheduled', { keptIn, request, deadline }),
+      this.#request('list-scheduled', { keptIn, request, deadline }),
     )
     return (await Promise.all(lists)).map(({ response }) => response)
   }
@@ -205,7 +205,7 @@ export class ScheduledCalls {
     for (let after: ListScheduledRequest['after']; ;) {
       const request = { topic, isDead: true, countMax: scheduledCountMax, ...(after && { after }) }
       const deadline = this.#deadline(options)
-      const { entries } = (await this.#ask('list-scheduled', { keptIn, request, deadline }))
+      const { entries } = (await this.#request('list-scheduled', { keptIn, request, deadline }))
         .response
       const last = entries.at(-1)
       if (last === undefined) return
@@ -229,21 +229,21 @@ export class ScheduledCalls {
       while (ids.length > 0) {
         const request = { ...what, ids: ids.slice(0, scheduledCountMax), ...only }
         const deadline = this.#deadline(options)
-        const asked = await this.#ask('change-scheduled', { keptIn, request, deadline })
-        const { changes } = asked.response
+        const result = await this.#request('change-scheduled', { keptIn, request, deadline })
+        const { changes } = result.response
         const error = changes.find((change) => change.error !== undefined)?.error
         if (error?.code === 'UNKNOWN_OUTCOME')
           throw new SluiceError(error.code, error.message, { isRetriable: false })
         if (error !== undefined) throw errorOfRejection({ ok: false, ...error })
         doneCount += changes.filter(({ isDone }) => isDone).length
-        isSure &&= asked.isSure
+        isSure &&= result.isSure
         ids.splice(0, Math.max(1, changes.length))
       }
     }
     return { doneCount, isSure }
   }
 
-  async #ask<A extends ScheduledApi>(
+  async #request<A extends ScheduledApi>(
     api: A,
     call: {
       readonly keptIn: number
@@ -255,10 +255,10 @@ export class ScheduledCalls {
     const { keptIn, deadline } = call
     const inquiry = { topic: scheduledTopic, partition: keptIn }
     const tries = { isSure: true }
-    const askOnce = async (): Promise<readonly Outcome<Apis[A]['response']>[]> => {
-      const outcomes = await askLeaders(cluster, [inquiry], {
+    const attempt = async (): Promise<readonly Outcome<Apis[A]['response']>[]> => {
+      const outcomes = await requestLeaders(cluster, [inquiry], {
         onFault: 'UNKNOWN_OUTCOME',
-        ask: async (leader) => {
+        send: async (leader) => {
           const request = { ...call.request, partition: keptIn } as Apis[A]['request'] // restores the one omitted field
           const timeoutMs = Math.min(attemptMs, leftMs(cluster.ports.clock, deadline))
           const how = { timeoutMs, ...(deadline.signal && { signal: deadline.signal }) }
@@ -274,7 +274,7 @@ export class ScheduledCalls {
       const { partitions } =
         known?.id === undefined ? await awaitTopic(cluster, scheduledTopic, deadline) : known
       if (keptIn >= partitions.length) throw notAnId(`${keptIn}-…`)
-      const [response] = (await retryUntilDone(cluster, [inquiry], deadline, askOnce)).values()
+      const [response] = (await retryUntilDone(cluster, [inquiry], deadline, attempt)).values()
       return { response: present(response, 'a response from the leader'), isSure: tries.isSure }
     } catch (cause) {
       const error = sluiceErrorOf(cause, 'querying scheduled records')

@@ -9,7 +9,7 @@ import {
   scramMechanisms,
 } from '../../core/security/scram.ts'
 import { type Passwords } from '../ports/passwords.ts'
-import { askAnyBroker } from './ask-any-broker.ts'
+import { requestAnyBroker } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError } from './errors.ts'
 import { throwItem, unlessDoneBefore } from './lost-answer.ts'
@@ -37,7 +37,7 @@ export class AclAdmin {
   async list(filter: AclFilter = {}, options: CallOptions = {}): Promise<readonly Acl[]> {
     checkFilter('acls.list', filter)
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
-    return (await askAnyBroker(this.#cluster, 'describe-acls', { filter }, { deadline })).acls
+    return (await requestAnyBroker(this.#cluster, 'describe-acls', { filter }, { deadline })).acls
   }
 
   /**
@@ -57,7 +57,7 @@ export class AclAdmin {
       permission: 'allow' as const,
       ...acl,
     }))
-    const { results } = await askAnyBroker(
+    const { results } = await requestAnyBroker(
       this.#cluster,
       'create-acls',
       { acls: full },
@@ -77,7 +77,7 @@ export class AclAdmin {
     }
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     const request = { filters: [filter] }
-    const { results } = await askAnyBroker(this.#cluster, 'delete-acls', request, { deadline })
+    const { results } = await requestAnyBroker(this.#cluster, 'delete-acls', request, { deadline })
     return results.flatMap(({ deleted }) => deleted)
   }
 }
@@ -118,7 +118,7 @@ export class UserAdmin {
   /** Lists all users with their SCRAM mechanisms. */
   async list(options: CallOptions = {}): Promise<readonly UserDescription[]> {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
-    return (await askAnyBroker(this.#cluster, 'describe-users', {}, { deadline })).users
+    return (await requestAnyBroker(this.#cluster, 'describe-users', {}, { deadline })).users
   }
 
   /**
@@ -142,7 +142,9 @@ export class UserAdmin {
         credential: await newCredential(passwords, mechanism, { password, iterations }),
       })),
     )
-    throwFirst((await askAnyBroker(this.#cluster, 'alter-users', { changes }, { deadline })).users)
+    throwFirst(
+      (await requestAnyBroker(this.#cluster, 'alter-users', { changes }, { deadline })).users,
+    )
   }
 
   /** Deletes a user, which can then no longer authenticate. `RESOURCE_NOT_FOUND` if it does not exist. */
@@ -150,12 +152,17 @@ export class UserAdmin {
     checkSelector('users.remove', options)
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
     const names = [name]
-    const { users } = await askAnyBroker(this.#cluster, 'describe-users', { names }, { deadline })
+    const { users } = await requestAnyBroker(
+      this.#cluster,
+      'describe-users',
+      { names },
+      { deadline },
+    )
     throwFirst(users)
     const changes = users.flatMap(({ mechanisms }) =>
       mechanisms.map(({ mechanism }) => ({ name, mechanism })),
     )
-    await askAnyBroker(this.#cluster, 'alter-users', { changes }, { deadline })
+    await requestAnyBroker(this.#cluster, 'alter-users', { changes }, { deadline })
       .then((response) => {
         throwFirst(response.users)
       })

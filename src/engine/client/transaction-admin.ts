@@ -7,7 +7,7 @@ import {
   type DescribedTransaction,
   type ListTransactionsRequest,
 } from '../../core/api/transactions.ts'
-import { askEveryBroker, type ListOptions } from './ask-every-broker.ts'
+import { requestAllBrokers, type ListOptions } from './ask-every-broker.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { errorOfRejection } from './errors.ts'
@@ -39,8 +39,8 @@ export class TransactionAdmin {
     filters: ListTransactionsRequest = {},
     options: ListOptions = {},
   ): Promise<readonly ListedTransaction[]> {
-    const asking = { deadline: this.#deadline(options), options }
-    const lists = await askEveryBroker(this.#cluster, 'list-transactions', filters, asking)
+    const call = { deadline: this.#deadline(options), options }
+    const lists = await requestAllBrokers(this.#cluster, 'list-transactions', filters, call)
     const all = lists.flatMap(({ transactions }) => transactions)
     return all.toSorted((left, right) => (left.transactionalId < right.transactionalId ? -1 : 1))
   }
@@ -51,7 +51,7 @@ export class TransactionAdmin {
     options: CallOptions = {},
   ): Promise<DescribedTransaction> {
     const request = { transactionalIds: [transactionalId] }
-    const { transactions } = await this.#ask(
+    const { transactions } = await this.#request(
       transactionalId,
       'describe-transactions',
       request,
@@ -66,7 +66,7 @@ export class TransactionAdmin {
   /** Aborts an open transaction; false when none was open. Its producer gets an error and can start a new one. */
   async abort(transactionalId: string, options: CallOptions = {}): Promise<boolean> {
     checkSelector('transactions.abort', options)
-    const { wasOpen } = await this.#ask(
+    const { wasOpen } = await this.#request(
       transactionalId,
       'abort-transaction',
       { transactionalId },
@@ -75,14 +75,14 @@ export class TransactionAdmin {
     return wasOpen
   }
 
-  async #ask<A extends 'describe-transactions' | 'abort-transaction'>(
+  async #request<A extends 'describe-transactions' | 'abort-transaction'>(
     key: string,
     api: A,
     request: Apis[A]['request'],
     options: CallOptions,
   ): Promise<Apis[A]['response']> {
     const calls = new CoordinatorCalls(this.#cluster, { type: 'transaction', key })
-    const outcome = await calls.ask(api, request, this.#deadline(options))
+    const outcome = await calls.request(api, request, this.#deadline(options))
     if (!outcome.ok) throw errorOfRejection(outcome)
     return outcome.value
   }

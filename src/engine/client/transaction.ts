@@ -244,7 +244,7 @@ export class Transactions {
     begin(writing)
     const transaction = new Transaction(writer)
     let offsets: readonly TransactionalOffsets[] | undefined
-    let isCommitAsked = false
+    let isCommitRequested = false
     const what = `the transaction of “${writing.transactionalId}”`
     try {
       const result = await work(transaction)
@@ -254,12 +254,12 @@ export class Transactions {
       offsets = transaction.consumers().map((consumer) => consumer.forTransaction())
       for (const each of offsets) await each.commitIn(writing, deadline)
       // The coordinator rejects the commit of a transaction that has no partitions.
-      isCommitAsked = hasSent() || offsets.some((each) => !each.isEmpty())
-      if (isCommitAsked) await this.#identity.end(writing, true, deadline)
+      isCommitRequested = hasSent() || offsets.some((each) => !each.isEmpty())
+      if (isCommitRequested) await this.#identity.end(writing, true, deadline)
       for (const each of offsets) each.committed()
       return result
     } catch (cause) {
-      const mayBeCommitted = isCommitAsked && this.#identity.mayHaveHappened()
+      const mayBeCommitted = isCommitRequested && this.#identity.mayHaveHappened()
       this.#writing = undefined
       await writer.close({ timeoutMs: 0 }).catch(() => undefined) // nothing more may be written
       const notAborted = transaction.isUsed ? await this.#abort(writing) : undefined

@@ -53,7 +53,7 @@ export class TransactionalIdentity {
   async end(writing: WritingProducer, isCommit: boolean, deadline: Deadline): Promise<void> {
     this.#isStale = true
     const request = { ...writing, isCommit, raisesEpoch: true }
-    this.#adopt(await this.#calls.ask('end-transaction', request, deadline))
+    this.#adopt(await this.#calls.request('end-transaction', request, deadline))
   }
 
   /** Whether an attempt of the last request got no response, and so may have been applied. */
@@ -74,12 +74,12 @@ export class TransactionalIdentity {
   async #init(deadline: Deadline): Promise<Outcome<ProducerIdentity>> {
     this.#incarnationId ??= this.#cluster.ports.entropy.uuid()
     const request = { ...this.#options, incarnationId: this.#incarnationId }
-    const ask = async (current?: ProducerIdentity): Promise<Outcome<ProducerIdentity>> =>
-      this.#calls.ask('init-producer-id', { ...request, ...(current && { current }) }, deadline)
+    const init = async (current?: ProducerIdentity): Promise<Outcome<ProducerIdentity>> =>
+      this.#calls.request('init-producer-id', { ...request, ...(current && { current }) }, deadline)
     const current = this.#current
-    const outcome = await ask(current)
+    const outcome = await init(current)
     if (current === undefined || outcome.ok || !isAbortOfOldCoordinator(outcome)) return outcome
-    return ask({ ...current, producerEpoch: current.producerEpoch + 1 })
+    return init({ ...current, producerEpoch: current.producerEpoch + 1 })
   }
 
   #adopt(outcome: Outcome<ProducerIdentity>): ProducerIdentity {

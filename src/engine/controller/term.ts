@@ -86,7 +86,7 @@ export class ControllerTerm {
   /** Runs a decision, appends its records, and resolves once they are committed. */
   async perform<T>(decide: () => Decision<T>): Promise<Outcome<T>> {
     let records: readonly MetadataRecord[] = []
-    const outcome = await this.#term.ask(() => {
+    const outcome = await this.#term.execute(() => {
       const decision = decide()
       if (decision.ok) records = decision.records
       return decision

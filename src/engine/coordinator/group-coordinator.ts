@@ -197,7 +197,7 @@ export class GroupCoordinator {
       const service = await this.#serviceOfShard(shard)
       if (!service.ok) continue
       const leftCount = countMax - foundCount
-      const some = await service.value.askUnconfirmed(
+      const some = await service.value.executeUnconfirmed(
         (view) => decided([], committedPositions(view, leftCount)),
         deadlineAtMs,
       )
@@ -371,7 +371,7 @@ export class GroupCoordinator {
     { deadlineAtMs }: RequestContext,
     decide: (view: GroupsView) => GroupDecision<T>,
   ): Promise<Outcome<T>> {
-    return this.#at(request, async (service) => service.ask(decide, deadlineAtMs))
+    return this.#at(request, async (service) => service.execute(decide, deadlineAtMs))
   }
 
   /**
@@ -395,7 +395,7 @@ export class GroupCoordinator {
         const about = { groupIds: ids }
         if (service.ok) service.value.catchUp(ids)
         const outcome = service.ok
-          ? await service.value.ask((view) => decide(view, about), deadlineAtMs)
+          ? await service.value.execute((view) => decide(view, about), deadlineAtMs)
           : service
         if (outcome.ok) for (const group of outcome.value.groups) found.set(group.groupId, group)
         else {
@@ -430,7 +430,7 @@ export class GroupCoordinator {
     for (const shard of [...this.#options.coordinator.seats()]) {
       const service = await this.#serviceOfShard(shard)
       if (!service.ok) return service
-      const listed = await service.value.askUnconfirmed(
+      const listed = await service.value.executeUnconfirmed(
         (view) => decideListGroups(view, request),
         deadlineAtMs,
       )

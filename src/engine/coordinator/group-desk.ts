@@ -136,7 +136,7 @@ export class GroupShardService {
     deps: GroupServiceDeps,
   ): Promise<Outcome<GroupShardService>> {
     const deadlineAtMs = deps.ports.clock.nowMs() + storeTimeoutMs
-    const loaded = await shard.ask((groups) => decided([], groups), {
+    const loaded = await shard.execute((groups) => decided([], groups), {
       deadlineAtMs,
       mayBeOld: true,
     })
@@ -157,22 +157,25 @@ export class GroupShardService {
   }
 
   /** Runs a decision and resolves once its records are committed. */
-  async ask<T>(
+  async execute<T>(
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
   ): Promise<Outcome<T>> {
-    return this.#shard.ask((groups) => decide(this.#view(groups)), { deadlineAtMs })
+    return this.#shard.execute((groups) => decide(this.#view(groups)), { deadlineAtMs })
   }
 
   /**
    * Like `execute`, but a decision without records does not wait for the followers to confirm the leadership. Used for
    * membership requests, listings and metrics.
    */
-  async askUnconfirmed<T>(
+  async executeUnconfirmed<T>(
     decide: (view: GroupsView) => GroupDecision<T>,
     deadlineAtMs: number,
   ): Promise<Outcome<T>> {
-    return this.#shard.ask((groups) => decide(this.#view(groups)), { deadlineAtMs, mayBeOld: true })
+    return this.#shard.execute((groups) => decide(this.#view(groups)), {
+      deadlineAtMs,
+      mayBeOld: true,
+    })
   }
 
   /** Commits offsets. Transactional offsets stay pending until the transaction ends. */
@@ -182,7 +185,7 @@ export class GroupShardService {
     coordinatorEpoch: number | undefined,
   ): Promise<Outcome<CommitOffsetsResponse>> {
     const { transaction, mirror } = request
-    return this.ask((view) => {
+    return this.execute((view) => {
       if (mirror !== undefined && mirror.fence !== this.#mirrorFences.get(mirror.sourceId))
         return decided([], fencedMirrorCommit(request))
       if (transaction === undefined) return decideCommitOffsets(view, request)
@@ -198,7 +201,7 @@ export class GroupShardService {
     sourceId: string,
     deadlineAtMs: number,
   ): Promise<Outcome<Omit<OffsetShard, 'partition'>>> {
-    return this.ask((view) => {
+    return this.execute((view) => {
       const fence = this.#deps.ports.entropy.uuid()
       this.#mirrorFences.set(sourceId, fence)
       return decided([], { fence, offsets: offsetsOnMirrorTopics(view, sourceId) })
@@ -210,7 +213,7 @@ export class GroupShardService {
     end: TransactionEnd & CoordinatorMarker,
     deadlineAtMs: number,
   ): Promise<Outcome<{ readonly hasNext: boolean }>> {
-    return this.ask((view) => {
+    return this.execute((view) => {
       this.#ended.decided(end)
       return rejectStaleEnd(view, end) ?? decideEndOffsets(view, end)
     }, deadlineAtMs)
@@ -255,7 +258,7 @@ export class GroupShardService {
       return this.#classic.join(this.#classic.serve(groupId, stored), request, context)
     }
     const caller = this.#callerOf(context)
-    const outcome = await this.#askConsumers(groupId, context, (view, group) =>
+    const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
       decideJoinConsumerGroup(view, group, { ...caller, request }),
     )
     if (outcome.ok) this.#follow(groupId, outcome.value.memberId)
@@ -269,7 +272,7 @@ export class GroupShardService {
     const { groupId, memberId } = request
     const inMemory = this.#inMemory(groupId)
     if (inMemory !== undefined) return this.#classic.sync(inMemory, request, context)
-    const outcome = await this.#askConsumers(groupId, context, (view, group) =>
+    const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
       decideSyncConsumerGroup(view, group, request),
     )
     this.#follow(groupId, memberId)
@@ -283,7 +286,7 @@ export class GroupShardService {
     const { groupId, memberId } = request
     const inMemory = this.#inMemory(groupId)
     if (inMemory !== undefined) return this.#classic.heartbeat(inMemory, request)
-    const outcome = await this.#askConsumers(groupId, context, (_view, group) => {
+    const outcome = await this.#changeConsumerGroup(groupId, context, (_view, group) => {
       this.#sessions.heard(groupId, memberId)
       return decideHeartbeatConsumerGroup(group, request)
     })
@@ -300,7 +303,7 @@ export class GroupShardService {
       this.#deps.history.leaves(groupId, memberId, 'it left')
     const inMemory = this.#inMemory(groupId)
     if (inMemory !== undefined) return this.#classic.leave(inMemory, request)
-    const outcome = await this.#askConsumers(groupId, context, (view, group) =>
+    const outcome = await this.#changeConsumerGroup(groupId, context, (view, group) =>
       decideLeaveConsumerGroup(view, group, request),
     )
     if (outcome.ok) for (const { memberId } of request.members) this.#follow(groupId, memberId)
@@ -323,7 +326,7 @@ export class GroupShardService {
     const ageOf = this.#ages.at(this.#deps.time.now())
     for (const groupId of this.#groups.ids()) {
       const deadlineAtMs = this.#deps.ports.clock.nowMs() + storeTimeoutMs
-      const outcome = await this.askUnconfirmed(
+      const outcome = await this.executeUnconfirmed(
         (view) => decideExpireOffsets(view, groupId, ageOf),
         deadlineAtMs,
       )
@@ -365,7 +368,7 @@ export class GroupShardService {
     return group?.type === 'consumer' && group.members.size > 0 ? group : undefined
   }
 
-  async #askConsumers<T>(
+  async #changeConsumerGroup<T>(
     groupId: string,
     { deadlineAtMs }: RequestContext,
     decide: (view: GroupsView, group: ConsumerGroup) => GroupDecision<T>,
@@ -391,7 +394,7 @@ export class GroupShardService {
     deadlineAtMs: number,
   ): Promise<Outcome<T>> {
     let before: Group | undefined
-    const outcome = await this.askUnconfirmed((view) => {
+    const outcome = await this.executeUnconfirmed((view) => {
       before = view.groups.group(groupId)
       return decide(view)
     }, deadlineAtMs)

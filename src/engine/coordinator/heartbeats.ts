@@ -181,7 +181,7 @@ export class Heartbeats {
     const { groupId, memberEpoch, reportNumber, waitMsMax = 0 } = report
     const { sessions } = this.#deps
     if (memberEpoch === leavingEpoch) this.#deps.history.leaves(groupId, report.memberId, 'it left')
-    const ask = async (again?: Bare): Promise<Outcome<A>> => {
+    const run = async (again?: Bare): Promise<Outcome<A>> => {
       const decideHeard = (view: GroupsView): GroupDecision<A> => {
         const memberId = again?.memberId ?? report.memberId
         if (sessions.count(groupId, memberId, reportNumber) === 'overtaken')
@@ -194,7 +194,7 @@ export class Heartbeats {
       sessions.finishHeartbeat(groupId, again?.memberId ?? report.memberId)
       return outcome
     }
-    const outcome = await ask()
+    const outcome = await run()
     if (!outcome.ok || waitMsMax <= 0 || memberEpoch < 0) return outcome
     const { memberId, memberEpoch: epoch, assignment, statuses = [] } = outcome.value
     const { connection = context.signal } = context
@@ -208,7 +208,7 @@ export class Heartbeats {
     const waitMs = statuses.length > 0 ? Math.min(silentMs, topicsPauseMs) : silentMs
     const isToldNow = assignment !== undefined && statuses.length === 0
     if (isToldNow || !(await this.#hasNews(again, waitMs, context))) return { ok: true, value: response } // prettier-ignore
-    const news = await ask(again)
+    const news = await run(again)
     return news.ok ? { ok: true, value: { ...news.value, heartbeatIntervalMs: 0 } } : news
   }
 

@@ -107,16 +107,16 @@ export class ShareOffsets {
   }
 
   async alter(
-    { groupId, partitions: asked, token }: AlterShareOffsetsRequest,
+    { groupId, partitions: requested, token }: AlterShareOffsetsRequest,
     context: RequestContext,
   ): Promise<Outcome<AlterShareOffsetsResponse>> {
     const { storage, history } = this.#deps
-    const partitions = asked.map(({ topicId, partition }) => {
+    const partitions = requested.map(({ topicId, partition }) => {
       const error = this.#validatePartition({ topicId, partition })
       return { topicId, partition, ...(error && { error }) }
     })
-    const changes = asked.filter((_, index) => partitions[index]?.error === undefined)
-    const makesIt = asked.some(({ startOffset }) => startOffset !== undefined)
+    const changes = requested.filter((_, index) => partitions[index]?.error === undefined)
+    const makesIt = requested.some(({ startOffset }) => startOffset !== undefined)
     const rejection = (await storage.prepare(context)) ?? this.refuseBusy(groupId)
     if (rejection !== undefined) return rejection
     return this.#whileBusy([groupId], async () => {

@@ -96,7 +96,7 @@ interface Unnoted {
 }
 
 const lookMs = 1000
-const askTimeoutMs = 10_000
+const decisionTimeoutMs = 10_000
 /**
  * How long the `complete-…` record may be deferred, so that it can share an append with the next request for the same
  * ID.
@@ -149,9 +149,9 @@ export class TransactionCoordinator {
       const isLastEpoch = request.producerEpoch + 1 >= producerEpochMax
       const taken = isLastEpoch ? await this.#options.newProducerId(context) : noProducerId
       if (!taken.ok) return taken
-      const asked = { ...request, newProducerId: taken.value }
-      const outcome = await this.#ask(request.transactionalId, context, (machine, nowMs) =>
-        machine.decideEnd(asked, nowMs),
+      const requested = { ...request, newProducerId: taken.value }
+      const outcome = await this.#execute(request.transactionalId, context, (machine, nowMs) =>
+        machine.decideEnd(requested, nowMs),
       )
       if (outcome.ok && !request.isCommit)
         this.#aborted(request.transactionalId, `its producer (${context.clientId}) aborted it`)
@@ -160,7 +160,7 @@ export class TransactionCoordinator {
     'describe-transactions': async ({ transactionalIds }, context) => {
       const transactions = await Promise.all(
         transactionalIds.map(async (transactionalId) => {
-          const outcome = await this.#ask(transactionalId, context, (machine) =>
+          const outcome = await this.#execute(transactionalId, context, (machine) =>
             decided([], machine.describe(transactionalId)),
           )
           if (!outcome.ok) return { transactionalId, error: outcome }
@@ -171,7 +171,7 @@ export class TransactionCoordinator {
       return { ok: true, value: { transactions } }
     },
     'abort-transaction': async ({ transactionalId }, context) => {
-      const outcome = await this.#ask(transactionalId, context, (machine, nowMs) =>
+      const outcome = await this.#execute(transactionalId, context, (machine, nowMs) =>
         machine.decideAbort(transactionalId, nowMs),
       )
       if (outcome.ok && outcome.value)
@@ -198,7 +198,7 @@ export class TransactionCoordinator {
       const last = this.#unnoted.get(request.transactionalId)
       if ((await last?.begin(request, context)) === true) return { ok: true, value: {} }
       let ended: Promise<void> | undefined
-      const outcome = await this.#ask(request.transactionalId, context, (machine, nowMs) => {
+      const outcome = await this.#execute(request.transactionalId, context, (machine, nowMs) => {
         const decision = machine.decideAdd(request, nowMs)
         const leftMs = Math.min(lookMs, context.deadlineAtMs - clock.nowMs())
         if (!decision.ok && decision.code === 'CONCURRENT_TRANSACTIONS' && leftMs > 0)
@@ -244,9 +244,9 @@ export class TransactionCoordinator {
       return reject('INVALID_REQUEST', 'An incarnation ID may have at most 64 characters.')
     const newProducerId = await this.#options.newProducerId(context)
     if (!newProducerId.ok) return newProducerId
-    const asked = { ...request, newProducerId: newProducerId.value }
-    const outcome = await this.#ask(transactionalId, context, (machine, nowMs) =>
-      machine.decideInit(asked, nowMs),
+    const requested = { ...request, newProducerId: newProducerId.value }
+    const outcome = await this.#execute(transactionalId, context, (machine, nowMs) =>
+      machine.decideInit(requested, nowMs),
     )
     if (!outcome.ok) return outcome
     if (outcome.value !== 'aborting') return { ok: true, value: outcome.value }
@@ -264,7 +264,7 @@ export class TransactionCoordinator {
     transactionalId: string,
     context: RequestContext,
   ): Promise<Outcome<ExplainResponse>> {
-    const known = await this.#ask(transactionalId, context, (machine) =>
+    const known = await this.#execute(transactionalId, context, (machine) =>
       decided([], machine.last(transactionalId)),
     )
     if (!known.ok) return known
@@ -298,7 +298,7 @@ export class TransactionCoordinator {
     const ages = this.#ages.get(shard) ?? newAges()
     this.#ages.set(shard, ages)
     const openFor = ages.open.at(time.now())
-    const late = await shard.ask((machine) => machine.decideTimeouts(openFor, nowMs), deadline)
+    const late = await shard.execute((machine) => machine.decideTimeouts(openFor, nowMs), deadline)
     for (const transactionalId of late.ok ? late.value : []) {
       ports.telemetry.log('warn', 'transaction-timed-out', { transactionalId })
       this.#aborted(
@@ -308,10 +308,13 @@ export class TransactionCoordinator {
     }
     const idleMsMax = settings['transactional.id.expiration.ms']
     const idleFor = ages.idle.at(time.now())
-    const expired = await shard.ask((machine) => machine.decideExpire(idleMsMax, idleFor), deadline)
+    const expired = await shard.execute(
+      (machine) => machine.decideExpire(idleMsMax, idleFor),
+      deadline,
+    )
     if (late.ok) ages.open.sweep()
     if (expired.ok) ages.idle.sweep()
-    const ending = await shard.ask((machine) => decided([], machine.ending()), deadline)
+    const ending = await shard.execute((machine) => decided([], machine.ending()), deadline)
     for (const each of ending.ok ? ending.value : []) this.#end(shard, each)
   }
 
@@ -354,7 +357,7 @@ export class TransactionCoordinator {
       return
     }
     const nowMs = ports.clock.wallMs()
-    const noted = await shard.ask(
+    const noted = await shard.execute(
       (machine) => machine.decideComplete(ending, nowMs, 'unknown'),
       this.#soon(),
     )
@@ -364,7 +367,7 @@ export class TransactionCoordinator {
     if (ending.hasNewEpoch !== true) return
     await sleep(ports.clock, leaseMs, shard.signal)
     if (noted.ok && (await markers.write(ending, by)) === 'written')
-      await shard.ask((machine) => machine.decideNotBegun(ending), this.#soon())
+      await shard.execute((machine) => machine.decideNotBegun(ending), this.#soon())
   }
 
   /**
@@ -372,7 +375,7 @@ export class TransactionCoordinator {
    * replaced coordinator.
    */
   #soon(): { readonly deadlineAtMs: number; readonly mayBeOld: true } {
-    return { deadlineAtMs: this.#options.ports.clock.nowMs() + askTimeoutMs, mayBeOld: true }
+    return { deadlineAtMs: this.#options.ports.clock.nowMs() + decisionTimeoutMs, mayBeOld: true }
   }
 
   /** Defers the `complete-…` record until the next request for the ID, or for at most `completionDelayMs`. */
@@ -390,7 +393,7 @@ export class TransactionCoordinator {
         timer.cancel()
         if (isUnnoted()) this.#unnoted.delete(transactionalId)
         const nowMs = ports.clock.wallMs()
-        const noted = shard.ask(
+        const noted = shard.execute(
           (machine) => machine.decideComplete(ending, nowMs, begun),
           this.#soon(),
         )
@@ -398,7 +401,7 @@ export class TransactionCoordinator {
       }
       const begin: Unnoted['begin'] = async (request, { deadlineAtMs }) => {
         if (!mayFollow(ending, request)) return false
-        const outcome = await shard.ask(
+        const outcome = await shard.execute(
           () => {
             if (!isUnnoted()) return decided([], false)
             const { topics, startedAtMs } = begun ?? {
@@ -420,7 +423,7 @@ export class TransactionCoordinator {
   }
 
   /** Runs a decision on the ID's shard. If it ends a transaction, marker writing starts before the response is sent. */
-  async #ask<T>(
+  async #execute<T>(
     transactionalId: string,
     { deadlineAtMs }: RequestContext,
     decide: (machine: Transactions, nowMs: number) => Decision<TransactionRecord, T>,
@@ -446,7 +449,7 @@ export class TransactionCoordinator {
       }
       return { ...decision, reply }
     }
-    return shard.value.ask(decideAndEnd, { deadlineAtMs })
+    return shard.value.execute(decideAndEnd, { deadlineAtMs })
   }
 
   #seatOf(transactionalId: string): Outcome<TransactionShard> {
@@ -475,7 +478,7 @@ export class TransactionCoordinator {
     const transactions: ListTransactionsResponse['transactions'][number][] = []
     for (const { note } of [...this.#unnoted.values()]) note()
     for (const shard of this.#options.coordinator.seats()) {
-      const all = await shard.ask((machine) => decided([], machine.all()), {
+      const all = await shard.execute((machine) => decided([], machine.all()), {
         deadlineAtMs,
         mayBeOld: true,
       })

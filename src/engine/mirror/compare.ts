@@ -25,16 +25,16 @@ export async function compareCopies(
   over: { readonly link: SourceLink; readonly connection: string },
   copies: readonly PlacedCopy[],
 ): Promise<boolean> {
-  const asked = copies.map((copy) => {
+  const requested = copies.map((copy) => {
     const end = copy.led.end()
     // An empty log has no epoch to query, so use the current epoch, which ends at the source's log end.
     return { ...copy, end, epoch: lastSourceEpoch(copy.led.noted(), end) ?? copy.leaderEpoch }
   })
-  const ends = await askEpochEnds(over.link, asked)
-  const starts = await listEnds(over.link, asked, 'earliest')
+  const ends = await fetchEpochEndOffsets(over.link, requested)
+  const starts = await listEnds(over.link, requested, 'earliest')
   const notes: Note[] = []
   let isCurrent = true
-  for (const { led, end, epoch, ...place } of asked) {
+  for (const { led, end, epoch, ...place } of requested) {
     if (!led.isCopying() || led.end().endOffset !== end.endOffset) continue
     const [epochEnd, start] = [ends.get(nameOf(place)), starts.get(nameOf(place))]
     const errorCode = [epochEnd, start].find((one) => one?.errorCode !== 0)?.errorCode ?? 0
@@ -71,11 +71,11 @@ function unknownEpoch(epoch: number, { leaderEpoch }: SourcePartition): string {
   return `the source, at leader epoch ${leaderEpoch}, does not know epoch ${epoch}: if it was restored or recreated, mirror the topic again from the start`
 }
 
-async function askEpochEnds(
+async function fetchEpochEndOffsets(
   link: SourceLink,
-  asked: readonly (SourcePartition & { readonly epoch: number })[],
+  requested: readonly (SourcePartition & { readonly epoch: number })[],
 ): Promise<ReadonlyMap<string, { errorCode: number; leaderEpoch: number; endOffset: number }>> {
-  const topics = byTopic(asked).map(([topic, places]) => ({
+  const topics = byTopic(requested).map(([topic, places]) => ({
     topic,
     partitions: places.map(({ partition, leaderEpoch, epoch }) => ({
       partition,
@@ -84,7 +84,7 @@ async function askEpochEnds(
     })),
   }))
   const request = { replicaId: -1, topics }
-  const response = await link.ask(offsetForLeaderEpochApi, request, { min: 2, max: 4 })
+  const response = await link.request(offsetForLeaderEpochApi, request, { min: 2, max: 4 })
   return new Map(
     response.topics.flatMap(({ topic, partitions }) =>
       partitions.map((one) => [nameOf({ topic, partition: one.partition }), one] as const),

@@ -39,21 +39,21 @@ export interface FetcherDeps extends MirrorDeps {
 
 type Fetched = Read<typeof fetchApi.response>['responses'][number]['partitions'][number]
 
-interface AskedCopy extends PlacedCopy {
+interface RequestedPartition extends PlacedCopy {
   /** The log end offset that the partition must have for the response to be appended. */
   readonly endOffset: Offset
-  readonly askedAt: Moment
+  readonly requestedAt: Moment
 }
 
 interface FetchResult {
-  readonly asked: readonly AskedCopy[]
+  readonly requested: readonly RequestedPartition[]
   readonly partitions: ReadonlyMap<string, Fetched>
   readonly bytes: number
   readonly throttleMs: number
 }
 
 interface Arrived {
-  readonly asked: AskedCopy
+  readonly requested: RequestedPartition
   readonly checked: CopiedBatches
 }
 
@@ -130,14 +130,16 @@ export class Fetcher {
       this.#deps.doubt()
     const ready = due.filter((copy) => isCompared(copy) && hasRoom(copy) && copy.led.isCopying())
     if (ready.length === 0) return
-    const mayAppend = (copy: AskedCopy): boolean =>
+    const mayAppend = (copy: RequestedPartition): boolean =>
       !signal.aborted &&
       isCompared(copy) &&
       copy.led.isCopying() &&
       copy.led.hindrance() === undefined &&
       copy.led.hosted.log.endOffset() === copy.endOffset
-    const asked = this.#inTurn(ready, this.#roundCount++, ({ led }) => led.hosted.log.endOffset())
-    const result = await this.#fetch(asked, due.every(hasRoom) ? waitMsMax : shortWaitMs)
+    const requested = this.#inTurn(ready, this.#roundCount++, ({ led }) =>
+      led.hosted.log.endOffset(),
+    )
+    const result = await this.#fetch(requested, due.every(hasRoom) ? waitMsMax : shortWaitMs)
     const { throttleMs } = await this.#takeRow(result, mayAppend)
     const { clock } = this.#deps.ports
     if (throttleMs > 0) await sleep(clock, Math.min(throttleMs, silenceMsMax), signal)
@@ -150,10 +152,10 @@ export class Fetcher {
    */
   async #takeRow(
     first: FetchResult,
-    mayAppend: (copy: AskedCopy) => boolean,
+    mayAppend: (copy: RequestedPartition) => boolean,
   ): Promise<FetchResult> {
     for (let result = first; ;) {
-      const following = result.asked.every(mayAppend) ? this.#planAhead(result) : undefined
+      const following = result.requested.every(mayAppend) ? this.#planAhead(result) : undefined
       const coming = following && orFault(this.#fetch(following, shortWaitMs))
       if (coming !== undefined) await sleep(this.#deps.ports.clock, 0) // lets the request go out first
       const [next] = await Promise.all([coming, this.#take(result, mayAppend)])
@@ -168,18 +170,19 @@ export class Fetcher {
    * next fetch.
    */
   #planAhead({
-    asked,
+    requested,
     partitions,
     bytes,
     throttleMs,
-  }: FetchResult): readonly AskedCopy[] | undefined {
+  }: FetchResult): readonly RequestedPartition[] | undefined {
     const isLimited = throttleMs > 0 || this.#deps.bytesPerSecond() < Infinity
-    const isFull = this.#waitingBytes + bytes >= waitingBytesMax || !asked.every(hasRoom)
+    const isFull = this.#waitingBytes + bytes >= waitingBytesMax || !requested.every(hasRoom)
     if (isLimited || isFull || bytes === 0) return undefined
     const due = new Set(this.#due().map(({ led }) => led))
-    if (due.size !== asked.length || !asked.every(({ led }) => due.has(led))) return undefined
+    if (due.size !== requested.length || !requested.every(({ led }) => due.has(led)))
+      return undefined
     const fetchedOf = (copy: PlacedCopy): Fetched | undefined => partitions.get(nameOf(copy))
-    const following = this.#inTurn(asked, 1, (copy) =>
+    const following = this.#inTurn(requested, 1, (copy) =>
       claimedEnd(fetchedOf(copy)?.records ?? nothing, copy.endOffset),
     )
     const isBehind = following.some(
@@ -196,21 +199,21 @@ export class Fetcher {
     copies: readonly C[],
     turnCount: number,
     endOf: (copy: C) => Offset,
-  ): AskedCopy[] {
-    const askedAt = progressTime(this.#deps)
+  ): RequestedPartition[] {
+    const requestedAt = progressTime(this.#deps)
     const first = turnCount % copies.length
     const turned = [...copies.slice(first), ...copies.slice(0, first)]
-    return turned.map((copy) => ({ ...copy, endOffset: endOf(copy), askedAt }))
+    return turned.map((copy) => ({ ...copy, endOffset: endOf(copy), requestedAt }))
   }
 
   #connection(): string {
     return `${addressText(this.#link.address)}/${this.#link.connectCount}`
   }
 
-  async #fetch(asked: readonly AskedCopy[], maxWaitMs: number): Promise<FetchResult> {
+  async #fetch(requested: readonly RequestedPartition[], maxWaitMs: number): Promise<FetchResult> {
     const { budget, bytesPerSecond, ports } = this.#deps
     const maxBytes = Math.ceil(Math.min(responseBytesMax, bytesPerSecond() / 4))
-    const topics = byTopic(asked).map(([topic, copies]) => ({
+    const topics = byTopic(requested).map(([topic, copies]) => ({
       topic,
       topicId: copies[0]?.topicId ?? noTopicId,
       partitions: copies.map(({ partition, leaderEpoch, led, endOffset }) => ({
@@ -221,7 +224,7 @@ export class Fetcher {
       })),
     }))
     const hasIds = topics.every(({ topicId }) => topicId !== noTopicId)
-    const result = await this.#link.ask(
+    const result = await this.#link.request(
       fetchApi,
       { maxWaitMs, minBytes: 1, maxBytes, topics, forgottenTopicsData: [] },
       { min: 10, max: hasIds ? idsVersion : idsVersion - 1, silenceMsMax },
@@ -239,32 +242,32 @@ export class Fetcher {
       }
     }
     budget.spend(bytes, ports.clock.nowMs())
-    return { asked, partitions, bytes, throttleMs: result.throttleTimeMs }
+    return { requested, partitions, bytes, throttleMs: result.throttleTimeMs }
   }
 
   /** Appends the batches that need no metadata update immediately, and the rest once their updates are stored. */
   async #take(
-    { asked: all, partitions: responses }: FetchResult,
-    mayAppend: (copy: AskedCopy) => boolean,
+    { requested: all, partitions: responses }: FetchResult,
+    mayAppend: (copy: RequestedPartition) => boolean,
   ): Promise<void> {
     const notes: Note[] = []
     const later: Arrived[] = []
-    for (const asked of all.filter(mayAppend)) {
-      const { led } = asked
+    for (const requested of all.filter(mayAppend)) {
+      const { led } = requested
       // A source that throttles the client responds without any partitions.
-      const fetched = responses.get(nameOf(asked))
-      const checked = fetched && this.#check(asked, fetched)
+      const fetched = responses.get(nameOf(requested))
+      const checked = fetched && this.#check(requested, fetched)
       if (fetched === undefined || checked === undefined) continue
       if ('led' in checked) notes.push(checked)
-      else if (this.#append({ asked, checked })) this.#followStart(led, fetched.logStartOffset)
+      else if (this.#append({ requested, checked })) this.#followStart(led, fetched.logStartOffset)
       else {
         notes.push({ led, copy: withStretches(led.noted(), checked.stretches, led.leaderEpoch) })
-        later.push({ asked, checked })
+        later.push({ requested, checked })
       }
     }
     this.#deps.announcer.flush()
     await storeNotes(this.#deps, notes)
-    for (const arrived of later) if (mayAppend(arrived.asked)) this.#append(arrived)
+    for (const arrived of later) if (mayAppend(arrived.requested)) this.#append(arrived)
     this.#deps.announcer.flush()
   }
 
@@ -272,8 +275,8 @@ export class Fetcher {
    * Returns the batches to append, or the metadata update that stops the partition. Returns undefined if the partition
    * backs off.
    */
-  #check(asked: AskedCopy, fetched: Fetched): CopiedBatches | Note | undefined {
-    const { led, endOffset, askedAt } = asked
+  #check(requested: RequestedPartition, fetched: Fetched): CopiedBatches | Note | undefined {
+    const { led, endOffset, requestedAt } = requested
     const { hosted, progress } = led
     if (fetched.errorCode !== 0) {
       led.rest(sourceErrorMessage(fetched.errorCode))
@@ -283,7 +286,7 @@ export class Fetcher {
     const checked = checkCopied(fetched.records ?? nothing, endOffset)
     if (checked.ok) {
       led.goOn()
-      const source = { endOffset: fetched.highWatermark, at: askedAt }
+      const source = { endOffset: fetched.highWatermark, at: requestedAt }
       progress.heard(source, { highWatermark: hosted.state.highWatermark(), endOffset })
       const arrived = { ...checked, endOffset, now: progressTime(this.#deps) }
       const halt = progress.judge(led.noted(), hosted.config(), arrived)
@@ -303,8 +306,8 @@ export class Fetcher {
   }
 
   /** Returns false if the source epochs of the batches are not stored yet. */
-  #append({ asked, checked: { batches, stretches } }: Arrived): boolean {
-    const { led } = asked
+  #append({ requested, checked: { batches, stretches } }: Arrived): boolean {
+    const { led } = requested
     const { appender, announcer, background, ports } = this.#deps
     const bytes = batches.length
     if (bytes === 0) return true
@@ -313,11 +316,11 @@ export class Fetcher {
     assert(led.isCopying(), 'batches are appended only to a partition that is being mirrored')
     assert(
       led.compared?.connection === this.#connection() &&
-        led.compared.sourceEpoch === asked.leaderEpoch,
+        led.compared.sourceEpoch === requested.leaderEpoch,
       'batches come from the connection and leader epoch under which the histories were compared',
     )
     assert(
-      led.hosted.log.endOffset() === asked.endOffset,
+      led.hosted.log.endOffset() === requested.endOffset,
       'batches are appended where they were requested',
     )
     const landed = appender.appendCopy(led.hosted, led.leader, batches)

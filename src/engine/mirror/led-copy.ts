@@ -156,7 +156,7 @@ export async function storeNotes(deps: MirrorDeps, notes: readonly Note[]): Prom
     copy: { ...copy, version: copy.version + 1 },
   }))
   const deadlineAtMs = clock.nowMs() + noteTimeoutMs
-  const outcome = await deps.askController(
+  const outcome = await deps.callController(
     'note-copies',
     { partitions, promoted: [] },
     deadlineAtMs,

@@ -82,7 +82,7 @@ export class LocalOffsets {
     if (coordinator.fence !== undefined) return this.#byGroup.get(groupId) ?? []
     const request = { groupId, partitions: 'all', isStableRequired: false } as const
     const call = { api: 'fetch-offsets', request } as const
-    const fetched = await this.#deps.askBroker(coordinator.nodeId, call, timeoutMs)
+    const fetched = await this.#deps.callBroker(coordinator.nodeId, call, timeoutMs)
     if (fetched?.ok !== true) return undefined
     return fetched.value.partitions.flatMap(({ topicId, partition, committed }) =>
       committed === undefined ? [] : [{ groupId, topicId, partition, ...committed }],
@@ -93,7 +93,7 @@ export class LocalOffsets {
     groupId: string,
     partitions: CommitOffsetsRequest['partitions'],
   ): Promise<ItemError | undefined> {
-    const { askBroker, standing, ports } = this.#deps
+    const { callBroker, standing, ports } = this.#deps
     const coordinator = this.#coordinatorOf(groupId)
     // A broker that was paused may not know that a topic is promoted, and that its groups have resumed.
     if (coordinator === undefined || !standing.isCertain(ports.clock.nowMs())) return noCoordinator
@@ -104,7 +104,7 @@ export class LocalOffsets {
         ? { onlyForward: true as const }
         : { mirror: { sourceId: this.#sourceId, fence } }
     const request = { groupId, partitions, ...guard }
-    const done = await askBroker(nodeId, { api: 'commit-offsets', request }, timeoutMs)
+    const done = await callBroker(nodeId, { api: 'commit-offsets', request }, timeoutMs)
     if (done?.ok !== true) return done ?? noCoordinator
     return done.value.partitions.find(({ error }) => error !== undefined)?.error
   }
@@ -117,9 +117,9 @@ export class LocalOffsets {
 
 /** Looking up any group's coordinator creates `__consumer_offsets`. */
 export async function createOffsetsTopic(deps: MirrorDeps): Promise<void> {
-  const { askBroker, identity, applied, ports, background } = deps
+  const { callBroker, identity, applied, ports, background } = deps
   const request = { type: 'group', keys: ['sluice-mirror'] } as const
-  await askBroker(identity.nodeId, { api: 'find-coordinator', request }, timeoutMs)
+  await callBroker(identity.nodeId, { api: 'find-coordinator', request }, timeoutMs)
   const wait = { signal: background.signal, timeout: { clock: ports.clock, ms: timeoutMs } }
   await applied.until(() => offsetsTopicOf(deps) !== undefined, wait)
 }

@@ -31,13 +31,13 @@ export interface MirrorDeps {
    * commits.
    */
   readonly fenceOffsets: (sourceId: string, deadlineAtMs: number) => Promise<readonly OffsetShard[]>
-  readonly askController: <A extends ApiName>(
+  readonly callController: <A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     deadlineAtMs: number,
   ) => Promise<Outcome<Apis[A]['response']>>
   /** Sends a request to a broker, which may be this one. Resolves to undefined if there is no response. */
-  readonly askBroker: <A extends ApiName>(
+  readonly callBroker: <A extends ApiName>(
     to: NodeId,
     call: { readonly api: A; readonly request: Apis[A]['request'] },
     timeoutMs: number,

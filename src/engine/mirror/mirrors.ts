@@ -36,12 +36,12 @@ import { gatherReports } from './reports.ts'
 import { findCommits } from './seal.ts'
 import { nameOf, SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault, unreachedSentence } from './source-link.ts'
-import { askGroups, askQuotas, type Survey, survey, syncRequestOf } from './survey.ts'
+import { listGroups, describeQuotas, type Survey, survey, syncRequestOf } from './survey.ts'
 
 /** How long a describe request waits for the source and for other brokers. */
 const lookMsMax = 4000
 /** The fraction of a request's remaining time that may be spent waiting for other brokers or the source. */
-const askingShare = 0.7
+const deadlineFraction = 0.7
 const rolesMs = 250
 const syncMsMin = 100
 const syncMsMax = 3_600_000
@@ -50,7 +50,7 @@ export class Mirrors {
   readonly #deps: MirrorDeps
   readonly #runs = new Map<string, MirrorRun>()
   /** The source clients opened on behalf of requests in flight. */
-  readonly #asking = new Set<SourceCluster>()
+  readonly #requestClients = new Set<SourceCluster>()
 
   constructor(deps: MirrorDeps) {
     this.#deps = deps
@@ -67,7 +67,7 @@ export class Mirrors {
       const timeout = isBusy && { timeout: { clock: ports.clock, ms: rolesMs } }
       await applied.wait({ signal, ...timeout })
     }
-    for (const each of [...this.#runs.values(), ...this.#asking]) each.close()
+    for (const each of [...this.#runs.values(), ...this.#requestClients]) each.close()
   }
 
   /**
@@ -77,7 +77,7 @@ export class Mirrors {
     settings: MirrorSettings,
     { deadlineAtMs }: RequestContext,
   ): Promise<Outcome<StartMirrorResponse>> {
-    const { metadata, ports, askController } = this.#deps
+    const { metadata, ports, callController } = this.#deps
     const chosen =
       requireExtensions(metadata.current(), 'A mirror') ??
       rejectOutOfRange(settings) ??
@@ -86,14 +86,14 @@ export class Mirrors {
       parseChoice(settings)
     if (!chosen.ok) return chosen
     const source = new SourceCluster(ports, settings)
-    const surveyed = await this.#ask(source, this.#shareOf(deadlineAtMs), async () =>
+    const surveyed = await this.#withClient(source, this.#shareOf(deadlineAtMs), async () =>
       this.#survey(source, settings, chosen),
     )
     if (surveyed instanceof TransportFault)
       return reject('INVALID_CONFIG', unreachedSentence(surveyed))
     if ('ok' in surveyed) return surveyed
     const [{ problems }, request] = [surveyed, syncRequestOf(surveyed)]
-    const outcome = await askController('sync-mirror', { ...request, settings }, deadlineAtMs)
+    const outcome = await callController('sync-mirror', { ...request, settings }, deadlineAtMs)
     if (!outcome.ok) return outcome
     const { sourceId } = request
     const names = request.topics.map(({ name }) => name)
@@ -199,7 +199,7 @@ export class Mirrors {
       ...idlePatterns(settings, names),
       ...(await idleOfGroups(source, layout, settings)),
     ]
-    const quotas = await askQuotas(layout.link)
+    const quotas = await describeQuotas(layout.link)
     return { ...surveyed, problems: [...away, ...idle, ...surveyed.problems, ...quotas.problems] }
   }
 
@@ -218,7 +218,7 @@ export class Mirrors {
       client.ends(await client.layout(), takes, lookMs / 2)
     const [{ reports, problems }, source] = await Promise.all([
       gatherReports(this.#deps, { sourceId, aborted }, aborted.length > 0 ? msMax : lookMs),
-      phase === 'stopped' ? undefined : this.#ask(client, lookMs, ends),
+      phase === 'stopped' ? undefined : this.#withClient(client, lookMs, ends),
     ])
     const facts = { image, viewer, mirror, reports }
     if (!(source instanceof TransportFault)) return mirrorStatus({ ...facts, source, problems })
@@ -230,7 +230,7 @@ export class Mirrors {
   }
 
   /** Runs `work` with a client that is dedicated to the request. The client is closed afterwards, or after `msMax`. */
-  async #ask<T>(
+  async #withClient<T>(
     source: SourceCluster,
     msMax: number,
     work: () => Promise<T>,
@@ -240,19 +240,22 @@ export class Mirrors {
       late = new TransportFault('timeout', `it did not respond within ${Math.round(msMax)} ms`)
       source.close()
     })
-    this.#asking.add(source)
+    this.#requestClients.add(source)
     try {
       const result = await orFault(work())
       return result instanceof TransportFault ? (late ?? result) : result
     } finally {
       timer.cancel()
       source.close()
-      this.#asking.delete(source)
+      this.#requestClients.delete(source)
     }
   }
 
   #shareOf(deadlineAtMs: number): number {
-    return Math.max(1, Math.floor(askingShare * (deadlineAtMs - this.#deps.ports.clock.nowMs())))
+    return Math.max(
+      1,
+      Math.floor(deadlineFraction * (deadlineAtMs - this.#deps.ports.clock.nowMs())),
+    )
   }
 }
 
@@ -295,7 +298,7 @@ async function idleOfGroups(
 ): Promise<readonly string[]> {
   if (patterns === '.*' || patterns === '') return []
   const responses = await Promise.all(
-    [...brokers.values()].map(async (address) => orFault(askGroups(source.link(address)))),
+    [...brokers.values()].map(async (address) => orFault(listGroups(source.link(address)))),
   )
   const names: string[] = []
   for (const groups of responses) {

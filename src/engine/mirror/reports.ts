@@ -27,13 +27,13 @@ export function liveBrokers({ brokers }: MetadataImage): readonly NodeId[] {
 }
 
 export async function gatherReports(
-  { metadata, askBroker }: MirrorDeps,
+  { metadata, callBroker }: MirrorDeps,
   request: ReportMirrorRequest,
   timeoutMs: number,
 ): Promise<Reports> {
   const ids = liveBrokers(metadata.current())
   const call = { api: 'report-mirror', request } as const
-  const outcomes = await Promise.all(ids.map(async (id) => askBroker(id, call, timeoutMs)))
+  const outcomes = await Promise.all(ids.map(async (id) => callBroker(id, call, timeoutMs)))
   const { topics } = metadata.current()
   const copies = outcomes
     .flatMap((outcome) => (outcome?.ok === true ? outcome.value.copies : []))

@@ -144,7 +144,7 @@ export class SourceCluster {
       includeTopicAuthorizedOperations: false,
     }
     await link.open()
-    const response = await orFault(link.ask(metadataApi, request, { min: 7, max: 12 }))
+    const response = await orFault(link.request(metadataApi, request, { min: 7, max: 12 }))
     if (response instanceof TransportFault) {
       const mayNeedLogin = response.code === 'disconnected' && this.#access.login === undefined
       const hint = mayNeedLogin ? ': if it requires authentication, set security.protocol' : ''
@@ -211,8 +211,8 @@ export async function listEnds(
     })),
   }))
   const request = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 }
-  const asking = { min: 4, max: 7, ...(silenceMsMax !== undefined && { silenceMsMax }) }
-  const response = await link.ask(listOffsetsApi, request, asking)
+  const options = { min: 4, max: 7, ...(silenceMsMax !== undefined && { silenceMsMax }) }
+  const response = await link.request(listOffsetsApi, request, options)
   return new Map(
     response.topics.flatMap(({ name: topic, partitions }) =>
       partitions.map((one) => [nameOf({ topic, partition: one.partitionIndex }), one] as const),

@@ -25,7 +25,7 @@ import { resolveLogin, resolveTls } from './source-credentials.ts'
 export type SourcePorts = Pick<Ports, 'clock' | 'kafka' | 'passwords' | 'secrets'>
 
 /** The range of API versions that the caller can use, and the request's timeout. */
-export interface Asking {
+export interface RequestOptions {
   readonly min: number
   readonly max: number
   /** Defaults to 5 s. */
@@ -76,12 +76,12 @@ export class SourceLink {
   }
 
   /** Sends a request in the highest version that both sides support. Rejects with `TransportFault`. */
-  async ask<A extends Api>(
+  async request<A extends Api>(
     api: A,
     request: Written<A['request']>,
-    asking: Asking,
+    options: RequestOptions,
   ): Promise<Read<A['response']>> {
-    return this.#turns.run(async () => this.#exchange(await this.#ready(), api, request, asking))
+    return this.#turns.run(async () => this.#exchange(await this.#ready(), api, request, options))
   }
 
   /** Fails the request in flight and all later ones. */
@@ -172,18 +172,18 @@ export class SourceLink {
     line: KafkaLine,
     api: A,
     request: Written<A['request']>,
-    asking: Asking,
+    options: RequestOptions,
   ): Promise<Read<A['response']>> {
-    const version = Math.min(asking.max, this.newestVersion(api))
+    const version = Math.min(options.max, this.newestVersion(api))
     const oldest = this.#served.find(({ apiKey }) => apiKey === api.key)?.minVersion ?? 0
-    if (version < Math.max(asking.min, oldest)) {
-      const what = `does not support ${api.name} versions ${asking.min} to ${asking.max}`
+    if (version < Math.max(options.min, oldest)) {
+      const what = `does not support ${api.name} versions ${options.min} to ${options.max}`
       throw this.#fault('rejected', `${what}: the source must be Kafka 2.1 or newer`)
     }
     this.#requestCount = (this.#requestCount + 1) % 0x7fffffff
     const call = { api, version, correlationId: this.#requestCount }
     const frame = writeRequest({ ...call, clientId }, request)
-    const response = await line.exchange(frame, asking.silenceMsMax ?? silenceMsMax)
+    const response = await line.exchange(frame, options.silenceMsMax ?? silenceMsMax)
     try {
       return readResponse(call, response)
     } catch (cause) {

@@ -3,7 +3,7 @@ import { type Matches } from '../../core/mirror/names.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault, type SourceLink } from './source-link.ts'
-import { askOffsets, askOffsetsOf, type SourceOffsets } from './survey.ts'
+import { fetchListedOffsets, fetchOffsets, type SourceOffsets } from './survey.ts'
 
 export interface SourceGroups {
   /** A group that was deleted at the source has an empty list. */
@@ -23,19 +23,19 @@ export async function readSourceGroups(
   { takes, known }: { readonly takes: Matches; readonly known: readonly string[] },
 ): Promise<SourceGroups> {
   const faults: TransportFault[] = []
-  const askAll = async <T>(ask: (link: SourceLink) => Promise<T>): Promise<readonly T[]> => {
+  const queryAll = async <T>(query: (link: SourceLink) => Promise<T>): Promise<readonly T[]> => {
     const links = [...layout.brokers.values()].map((address) => source.link(address))
     const results: T[] = []
-    for (const result of await Promise.all(links.map(async (link) => orFault(ask(link)))))
+    for (const result of await Promise.all(links.map(async (link) => orFault(query(link)))))
       if (result instanceof TransportFault) faults.push(result)
       else results.push(result)
     return results
   }
-  const listed = await askAll(async (link) => askOffsets(link, takes))
+  const listed = await queryAll(async (link) => fetchListedOffsets(link, takes))
   const offsets = new Map(listed.flatMap((one) => [...one.offsets]))
   const unlisted = known.filter((group) => takes(group) && !offsets.has(group))
   if (faults.length === 0 && unlisted.length > 0) {
-    const responses = await askAll(async (link) => askOffsetsOf(link, unlisted))
+    const responses = await queryAll(async (link) => fetchOffsets(link, unlisted))
     for (const group of unlisted) {
       const found = responses.map((one) => one.get(group) ?? 'NOT_COORDINATOR')
       const result = found.find((one) => one !== 'NOT_COORDINATOR') ?? 'NOT_COORDINATOR'

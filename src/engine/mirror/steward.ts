@@ -20,8 +20,8 @@ import { liveBrokers } from './reports.ts'
 import { SourceCluster, type SourceLayout } from './source-cluster.ts'
 import { orFault, unreachedSentence } from './source-link.ts'
 import {
-  askHiddenGroups,
-  askQuotas,
+  checkHiddenGroups,
+  describeQuotas,
   type SourceQuotas,
   type Survey,
   survey,
@@ -133,9 +133,9 @@ export class Steward {
     const surveyed = await survey(layout, { ...chosen, topics }, settings.copiesAcls)
     // Stop after the first denial. The permission to describe quotas is optional, and each denial would add an entry to
     // the source's audit log.
-    if (this.#quotas?.isTold !== false) this.#quotas = await askQuotas(layout.link)
+    if (this.#quotas?.isTold !== false) this.#quotas = await describeQuotas(layout.link)
     const checksGroups = isFinal && !settings.copiesAcls && settings.groups !== ''
-    const hidden = checksGroups ? await askHiddenGroups(layout.link) : []
+    const hidden = checksGroups ? await checkHiddenGroups(layout.link) : []
     const { problems, leftOut } = surveyed
     return {
       ...surveyed,
@@ -151,14 +151,14 @@ export class Steward {
    * Sends the scan to the controller if it would change anything. Returns a message for each item that is not copied.
    */
   async #syncTopics(surveyed: Survey): Promise<readonly string[]> {
-    const { metadata, viewer, ports, askController } = this.#deps
+    const { metadata, viewer, ports, callController } = this.#deps
     const [{ problems }, request] = [surveyed, syncRequestOf(surveyed)]
     const image = metadata.current()
     const facts = { newTopicId: () => topicId(ports.entropy.uuid()) }
     const tried = decideSyncMirror({ image, viewer }, request, facts)
     if (tried.ok && tried.records.length === 0)
       return [...problems, ...tried.reply(image.offset).problems]
-    const outcome = await askController('sync-mirror', request, ports.clock.nowMs() + timeoutMs)
+    const outcome = await callController('sync-mirror', request, ports.clock.nowMs() + timeoutMs)
     return [...problems, ...(outcome.ok ? outcome.value.problems : [outcome.message])]
   }
 
@@ -180,14 +180,14 @@ export class Steward {
     { promoted: all, ...rest }: Omit<NoteCopiesRequest, 'partitions'>,
     signal: AbortSignal,
   ): Promise<void> {
-    const { askController, ports } = this.#deps
+    const { callController, ports } = this.#deps
     for (let from = 0; from < all.length && !signal.aborted; from += promotedAtOnceMax) {
       const request = {
         ...rest,
         partitions: [],
         promoted: all.slice(from, from + promotedAtOnceMax),
       }
-      const outcome = await askController('note-copies', request, ports.clock.nowMs() + timeoutMs)
+      const outcome = await callController('note-copies', request, ports.clock.nowMs() + timeoutMs)
       if (!outcome.ok) return
     }
   }

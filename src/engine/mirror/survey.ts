@@ -34,7 +34,7 @@ export interface Survey extends Omit<SyncMirrorRequest, 'settings'> {
 }
 
 /** The maximum number of topics or groups in one request. */
-const askedCountMax = 200
+const chunkSizeMax = 200
 /** Kafka's resource type codes in DescribeConfigs. */
 const resourceTypes = { topic: 2, broker: 4 }
 /** Kafka's `ANY` code in an ACL filter. */
@@ -75,8 +75,8 @@ async function surveyAcls(
   topics: readonly string[],
   groups: Matches,
 ): Promise<Surveyed<'rights' | 'logins'>> {
-  const acls = await askRights(link)
-  const users = await askUsers(link)
+  const acls = await describeAcls(link)
+  const users = await listUsers(link)
   const problems = [acls, users].filter((one) => typeof one === 'string')
   const rights = typeof acls === 'string' ? undefined : planRights(acls, { topics, groups })
   if (rights?.firstLeftOut !== undefined)
@@ -105,8 +105,8 @@ const hiddenGroups: MirrorDifference = {
  * For a mirror that does not copy ACLs, and so has not yet learned whether it can see all groups. Rejects with
  * `TransportFault`.
  */
-export async function askHiddenGroups(link: SourceLink): Promise<readonly MirrorDifference[]> {
-  return typeof (await askRights(link)) === 'string' ? [hiddenGroups] : []
+export async function checkHiddenGroups(link: SourceLink): Promise<readonly MirrorDifference[]> {
+  return typeof (await describeAcls(link)) === 'string' ? [hiddenGroups] : []
 }
 
 /**
@@ -121,7 +121,11 @@ async function surveyTopics(
   const skipped: { readonly name: string; readonly reason: string }[] = []
   const differences: MirrorDifference[] = []
   const sourceOnly: { readonly topic: string; readonly key: string }[] = []
-  for (const { resourceName: name, errorCode, configs } of await askConfigs(link, 'topic', names)) {
+  for (const { resourceName: name, errorCode, configs } of await describeConfigs(
+    link,
+    'topic',
+    names,
+  )) {
     const { id, partitions = [] } = topics.get(name) ?? {}
     if (errorCode !== 0) {
       const why = errorCode === errorNumbers.TOPIC_AUTHORIZATION_FAILED ? needsRight : ''
@@ -156,7 +160,7 @@ async function surveyTopics(
 type DescribedConfigs = Read<typeof describeConfigsApi.response>['results']
 
 /** Describes the configs of topics, or of the broker that receives the request. */
-export async function askConfigs(
+export async function describeConfigs(
   link: SourceLink,
   of: keyof typeof resourceTypes,
   names: readonly string[],
@@ -170,14 +174,14 @@ export async function askConfigs(
       configurationKeys: null,
     }))
     const request = { resources, includeSynonyms: false, includeDocumentation: false }
-    const { results } = await link.ask(describeConfigsApi, request, { min: 1, max: 4 })
+    const { results } = await link.request(describeConfigsApi, request, { min: 1, max: 4 })
     all.push(...results.filter(({ resourceName }) => some.includes(resourceName)))
   }
   return all
 }
 
 /** Returns all ACLs, or a message that explains why the source did not return them. */
-export async function askRights(
+export async function describeAcls(
   link: SourceLink,
 ): Promise<Read<typeof describeAclsApi.response>['resources'] | string> {
   if (link.newestVersion(describeAclsApi) < 1) return []
@@ -190,15 +194,15 @@ export async function askRights(
     operation: any,
     permissionType: any,
   }
-  const { errorCode, resources } = await link.ask(describeAclsApi, filter, { min: 1, max: 3 })
+  const { errorCode, resources } = await link.request(describeAclsApi, filter, { min: 1, max: 3 })
   if (errorCode === 0 || errorCode === errorNumbers.SECURITY_DISABLED) return resources
   return `ACLs are not copied: the source returned ${errorName(errorCode)}. The mirror needs the Describe permission on the cluster; --no-acls skips ACLs.`
 }
 
-async function askUsers(link: SourceLink): Promise<readonly string[] | string> {
+async function listUsers(link: SourceLink): Promise<readonly string[] | string> {
   const api = describeUserScramCredentialsApi
   if (link.newestVersion(api) < 0) return []
-  const { errorCode, results } = await link.ask(api, { users: null }, { min: 0, max: 0 })
+  const { errorCode, results } = await link.request(api, { users: null }, { min: 0, max: 0 })
   if (errorCode === 0) return results.map(({ user }) => user).toSorted()
   return `Cannot list the users of the source: ${errorName(errorCode)}.`
 }
@@ -211,11 +215,11 @@ export interface SourceQuotas {
 }
 
 /** Rejects with `TransportFault`. */
-export async function askQuotas(link: SourceLink): Promise<SourceQuotas> {
+export async function describeQuotas(link: SourceLink): Promise<SourceQuotas> {
   const api = describeClientQuotasApi
   if (link.newestVersion(api) < 0) return { isTold: true, problems: [] }
   const all = { components: [], strict: false }
-  const { errorCode, entries } = await link.ask(api, all, { min: 0, max: 1 })
+  const { errorCode, entries } = await link.request(api, all, { min: 0, max: 1 })
   if (errorCode !== 0) {
     const problem = `Quotas are not copied, and those of the source cannot be listed: ${errorName(errorCode)}. To list them, the mirror needs the DescribeConfigs permission on the cluster.`
     return { isTold: false, problems: [problem] }
@@ -242,11 +246,11 @@ export interface SourceOffset {
  * Lists the groups that one broker coordinates. Rejects with `TransportFault`, also while the broker is still loading
  * groups.
  */
-export async function askGroups(
+export async function listGroups(
   link: SourceLink,
 ): Promise<Read<typeof listGroupsApi.response>['groups']> {
   const request = { statesFilter: [], typesFilter: [] }
-  const { errorCode, groups } = await link.ask(listGroupsApi, request, { min: 0, max: 5 })
+  const { errorCode, groups } = await link.request(listGroupsApi, request, { min: 0, max: 5 })
   if (errorCode === 0) return groups
   throw new TransportFault(
     'rejected',
@@ -265,29 +269,29 @@ interface SourceGroups {
 }
 
 /** Rejects with `TransportFault`. */
-export async function askOffsets(link: SourceLink, takes: Matches): Promise<SourceGroups> {
+export async function fetchListedOffsets(link: SourceLink, takes: Matches): Promise<SourceGroups> {
   const names: string[] = []
   const shareGroups: string[] = []
-  for (const { groupId, protocolType } of await askGroups(link)) {
+  for (const { groupId, protocolType } of await listGroups(link)) {
     const sort = protocolType === 'share' ? shareGroups : names
     if (takes(groupId)) sort.push(groupId)
   }
-  return { offsets: await askOffsetsOf(link, names), shareGroups }
+  return { offsets: await fetchOffsets(link, names), shareGroups }
 }
 
 /** Fetches the offsets of the named groups, whether or not the broker lists them. Rejects with `TransportFault`. */
-export async function askOffsetsOf(
+export async function fetchOffsets(
   link: SourceLink,
   names: readonly string[],
 ): Promise<SourceOffsets> {
   await link.open()
   const isBatched = link.newestVersion(offsetFetchApi) >= 8
   const found = new Map<string, readonly SourceOffset[] | string>()
-  for (const some of inChunks(names, isBatched ? askedCountMax : 1)) {
+  for (const some of inChunks(names, isBatched ? chunkSizeMax : 1)) {
     const [groupId = ''] = some
     const groups = some.map((name) => ({ groupId: name, topics: null }))
     const request = { groupId, topics: null, groups, requireStable: true }
-    const response = await link.ask(offsetFetchApi, request, { min: 2, max: 9 })
+    const response = await link.request(offsetFetchApi, request, { min: 2, max: 9 })
     for (const group of isBatched ? response.groups : [{ ...response, groupId }]) {
       const offsets = group.topics.flatMap(({ name: topic, partitions }) =>
         partitions
@@ -303,7 +307,7 @@ export async function askOffsetsOf(
   return found
 }
 
-function inChunks(names: readonly string[], size = askedCountMax): readonly (readonly string[])[] {
+function inChunks(names: readonly string[], size = chunkSizeMax): readonly (readonly string[])[] {
   return Array.from({ length: Math.ceil(names.length / size) }, (_, index) =>
     names.slice(index * size, (index + 1) * size),
   )

@@ -193,8 +193,8 @@ export class NodeAudit {
     { principal, peer, clientId }: RequestContext,
   ): void {
     const nameOf = (id: TopicId): string | undefined => this.#topics?.nameOf(id)
-    const asked = { ...completed, principal, peer, nameOf }
-    const events = auditEvents(asked, this.#authority?.authorizer)
+    const requested = { ...completed, principal, peer, nameOf }
+    const events = auditEvents(requested, this.#authority?.authorizer)
     for (const event of events)
       this.#write({ principal, host: peer, client: clientId, request: completed.api, ...event })
   }

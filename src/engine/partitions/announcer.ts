@@ -43,7 +43,7 @@ export class Announcer {
   }
 
   /** Prompts the followers to confirm the leader epoch, because a read is waiting for that. */
-  askFollowers(hosted: HostedPartition): void {
+  requestConfirmations(hosted: HostedPartition): void {
     for (const followers of this.#followers) followers.mark(hosted)
     this.flush()
   }

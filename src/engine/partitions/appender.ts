@@ -205,7 +205,7 @@ export class Appender {
           },
           late: resolve,
         })
-        announcer.askFollowers(hosted)
+        announcer.requestConfirmations(hosted)
       })
     if (confirmations.isConfirmed(round)) return undefined
     if (!isLed()) return notLed(hosted)

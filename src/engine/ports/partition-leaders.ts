@@ -33,7 +33,7 @@ export interface PartitionLeaders {
    * Sends a request to the partition's leader, and retries until it succeeds or fails with a non-retriable error. The
    * request must name only that partition.
    */
-  readonly ask: <A extends LeaderApi>(
+  readonly send: <A extends LeaderApi>(
     place: TopicPlace,
     call: { readonly api: A; readonly request: Apis[A]['request'] },
     context: RequestContext,

@@ -3,7 +3,7 @@
  * runs it inline.
  */
 import { type Outcome } from '../../core/api/error-code.ts'
-import { type Question, type Verdict } from '../../core/schema/question.ts'
+import { type CheckRequest, type Verdict } from '../../core/schema/question.ts'
 
 /** Runs the checks of `core/schema/judge.ts`, one query at a time. A query that takes too long is rejected. */
-export type SchemaJudge = (question: Question) => Promise<Outcome<Verdict>>
+export type SchemaJudge = (query: CheckRequest) => Promise<Outcome<Verdict>>

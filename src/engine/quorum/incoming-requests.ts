@@ -60,26 +60,30 @@ export class IncomingRequests {
       'add-voter': async (request) => this.#change({ api: 'add-voter', ...request }),
       'remove-voter': async (request) => this.#change({ api: 'remove-voter', ...request }),
       vote: async (request) =>
-        this.#ask('vote', { api: 'vote', ...request }, ({ error, leader, isGranted }) => ({
+        this.#handle('vote', { api: 'vote', ...request }, ({ error, leader, isGranted }) => ({
           ...(error !== undefined && { error }),
           leader,
           isGranted,
         })),
       'begin-quorum-epoch': async (request) => {
-        const asked = { api: 'begin-quorum-epoch', ...request } as const
-        return this.#ask('begin-quorum-epoch', asked, acknowledgement)
+        const requested = { api: 'begin-quorum-epoch', ...request } as const
+        return this.#handle('begin-quorum-epoch', requested, acknowledgement)
       },
       'end-quorum-epoch': async (request) => {
-        const asked = { api: 'end-quorum-epoch', ...request } as const
-        return this.#ask('end-quorum-epoch', asked, acknowledgement)
+        const requested = { api: 'end-quorum-epoch', ...request } as const
+        return this.#handle('end-quorum-epoch', requested, acknowledgement)
       },
       'quorum-fetch': async (request) => {
-        const asked = { api: 'quorum-fetch', ...request } as const
-        return this.#ask('quorum-fetch', asked, async (response) => this.#withRecords(response))
+        const requested = { api: 'quorum-fetch', ...request } as const
+        return this.#handle('quorum-fetch', requested, async (response) =>
+          this.#withRecords(response),
+        )
       },
       'fetch-snapshot': async (request) => {
-        const asked = { api: 'fetch-snapshot', ...request } as const
-        return this.#ask('fetch-snapshot', asked, async (response) => this.#withPiece(response))
+        const requested = { api: 'fetch-snapshot', ...request } as const
+        return this.#handle('fetch-snapshot', requested, async (response) =>
+          this.#withPiece(response),
+        )
       },
     }
   }
@@ -111,7 +115,7 @@ export class IncomingRequests {
     this.abandon()
   }
 
-  async #ask<A extends PeerApi, R>(
+  async #handle<A extends PeerApi, R>(
     api: A,
     request: RaftRequest,
     finish: (response: ResponseTo<A>) => R | Promise<R>,

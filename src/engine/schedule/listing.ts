@@ -33,10 +33,10 @@ export function countsOf(lanes: Iterable<Lane>): readonly ScheduledTopicCounts[]
 /** Returns the earliest entries of the requested topic. */
 export async function listEntries(
   index: ScheduleIndex,
-  { topic, isDead, after, countMax: asked }: ListScheduledRequest,
+  { topic, isDead, after, countMax: requestedCount }: ListScheduledRequest,
   now: Stamp,
 ): Promise<readonly ScheduledEntry[]> {
-  const countMax = Math.min(asked, scheduledCountMax)
+  const countMax = Math.min(requestedCount, scheduledCountMax)
   const lanes = [...index.schedule.lanes.values()].filter(
     (lane) => lane.topic === topic && (lane.kind === 'dead') === isDead,
   )

@@ -52,7 +52,7 @@ export interface RegistryServiceDeps {
 
 type Request<A extends RegistryApi> = Apis[A]['request']
 type RegistryResult<A extends RegistryApi> = Promise<Outcome<Apis[A]['response']>>
-type AskDeadline = Pick<RequestContext, 'deadlineAtMs'>
+type RequestDeadline = Pick<RequestContext, 'deadlineAtMs'>
 type Sent = Pick<
   Request<'register-schema'>,
   'subject' | 'schema' | 'normalize' | 'id' | 'version'
@@ -68,7 +68,7 @@ export class RegistryShardService {
   readonly #forms = new WeakMap<SchemaText, SchemaForms>()
 
   readonly handlers: {
-    readonly [A in RegistryApi]: (request: Request<A>, caller: AskDeadline) => RegistryResult<A>
+    readonly [A in RegistryApi]: (request: Request<A>, caller: RequestDeadline) => RegistryResult<A>
   } = {
     'register-schema': async (request, caller) =>
       mapped(await this.#register(request, caller), (registered) => ({ registered })),
@@ -80,11 +80,14 @@ export class RegistryShardService {
       this.#read((registry) => done(describeRegistry(registry, subject)), caller),
     'delete-schemas': async (request, caller) =>
       this.#change(caller, async () =>
-        this.#deps.shard.ask((registry) => decideDelete(registry, request, this.#now()), caller),
+        this.#deps.shard.execute(
+          (registry) => decideDelete(registry, request, this.#now()),
+          caller,
+        ),
       ),
     'configure-schemas': async (request, caller) =>
       this.#change(caller, async () =>
-        this.#deps.shard.ask((registry) => decideConfigure(registry, request), caller),
+        this.#deps.shard.execute((registry) => decideConfigure(registry, request), caller),
       ),
   }
 
@@ -92,7 +95,7 @@ export class RegistryShardService {
     this.#deps = deps
   }
 
-  async #register(request: Sent, caller: AskDeadline): Promise<Outcome<SubjectVersion>> {
+  async #register(request: Sent, caller: RequestDeadline): Promise<Outcome<SubjectVersion>> {
     const sought = validateSubject(request.subject) ?? (await this.#seek(request, caller))
     if (!sought.ok) return sought
     const { candidate, found } = sought.value
@@ -103,7 +106,7 @@ export class RegistryShardService {
   async #add(
     candidate: Candidate,
     request: Sent,
-    caller: AskDeadline,
+    caller: RequestDeadline,
   ): Promise<Outcome<SubjectVersion>> {
     const { shard, judge } = this.#deps
     // If any subject already has this schema, its ID is reused, so the forms of all versions are needed.
@@ -121,7 +124,7 @@ export class RegistryShardService {
       caller,
     )
     if (!plan.ok) return plan
-    const verdict = await judge(plan.value.question)
+    const verdict = await judge(plan.value.checkRequest)
     if (!verdict.ok) return verdict
     const { problems } = verdict.value
     if (problems.length > 0) {
@@ -131,7 +134,7 @@ export class RegistryShardService {
         `The schema is incompatible with ${rule}. ${problems.join(' ')}`,
       )
     }
-    return shard.ask(
+    return shard.execute(
       (registry) => decideRegister(registry, candidate, { ...request, ...this.#now() }),
       caller,
     )
@@ -139,7 +142,7 @@ export class RegistryShardService {
 
   async #lookUp(
     request: Request<'look-up-schema'>,
-    caller: AskDeadline,
+    caller: RequestDeadline,
   ): RegistryResult<'look-up-schema'> {
     const versions = await this.#read((registry) => versionsIn(registry, request), caller)
     const sought = versions.ok ? await this.#seek(request, caller) : versions
@@ -154,7 +157,7 @@ export class RegistryShardService {
 
   async #check(
     request: Request<'check-schema'>,
-    caller: AskDeadline,
+    caller: RequestDeadline,
   ): RegistryResult<'check-schema'> {
     const { subject, version } = request
     const sought = await this.#seek({ subject, schema: request.schema, normalize: false }, caller)
@@ -165,10 +168,10 @@ export class RegistryShardService {
       caller,
     )
     if (!plan.ok) return plan
-    const { compatibility, question } = plan.value
+    const { compatibility, checkRequest } = plan.value
     // Registering a schema that the subject already has returns its existing version, regardless of later versions.
     if (found !== undefined && version === undefined) return done({ compatibility, problems: [] })
-    return mapped(await this.#deps.judge(question), ({ problems }) => ({
+    return mapped(await this.#deps.judge(checkRequest), ({ problems }) => ({
       compatibility,
       problems,
     }))
@@ -180,7 +183,7 @@ export class RegistryShardService {
    */
   async #seek(
     request: Sent,
-    caller: AskDeadline,
+    caller: RequestDeadline,
   ): Promise<
     Outcome<{ readonly candidate: Candidate; readonly found: StoredVersion | undefined }>
   > {
@@ -208,7 +211,7 @@ export class RegistryShardService {
   /** Fills the cache of canonical forms for these versions, in batches of about the maximum schema size. */
   async #learnForms(
     versionsOf: (registry: Registry) => readonly StoredVersion[],
-    caller: AskDeadline,
+    caller: RequestDeadline,
   ): Promise<Outcome<unknown>> {
     const versions = await this.#read((registry) => done(versionsOf(registry)), caller)
     if (!versions.ok) return versions
@@ -229,7 +232,10 @@ export class RegistryShardService {
     return versions
   }
 
-  async #get(request: Request<'get-schema'>, caller: AskDeadline): RegistryResult<'get-schema'> {
+  async #get(
+    request: Request<'get-schema'>,
+    caller: RequestDeadline,
+  ): RegistryResult<'get-schema'> {
     const schema = await this.#read((registry) => schemaWithId(registry, request), caller)
     return schema.ok
       ? this.#withImports(schema.value, { ...request, name: `${request.id}.proto` }, caller)
@@ -238,7 +244,7 @@ export class RegistryShardService {
 
   async #list(
     request: Request<'list-schemas'>,
-    caller: AskDeadline,
+    caller: RequestDeadline,
   ): RegistryResult<'list-schemas'> {
     const listed = await this.#read((registry) => listVersions(registry, request), caller)
     if (!listed.ok || request.asDescriptors !== true || request.withTexts !== true)
@@ -259,7 +265,7 @@ export class RegistryShardService {
   async #withImports(
     schema: SchemaText,
     { asDescriptors, name }: { readonly asDescriptors: boolean; readonly name: string },
-    caller: AskDeadline,
+    caller: RequestDeadline,
   ): RegistryResult<'get-schema'> {
     const source = await this.#read((registry) => sourceOf(registry, schema), caller)
     if (!source.ok) return source
@@ -276,15 +282,15 @@ export class RegistryShardService {
 
   async #read<T>(
     look: (registry: Registry) => Outcome<T>,
-    caller: AskDeadline,
+    caller: RequestDeadline,
   ): Promise<Outcome<T>> {
-    return this.#deps.shard.ask((registry) => {
+    return this.#deps.shard.execute((registry) => {
       const outcome = look(registry)
       return outcome.ok ? decided([], outcome.value) : outcome
     }, caller)
   }
 
-  async #change<T>(caller: AskDeadline, work: () => Promise<Outcome<T>>): Promise<Outcome<T>> {
+  async #change<T>(caller: RequestDeadline, work: () => Promise<Outcome<T>>): Promise<Outcome<T>> {
     const { clock, whyReadOnly } = this.#deps
     const busy = reject('THROTTLED', 'Too many schema changes are pending: try again shortly.')
     try {

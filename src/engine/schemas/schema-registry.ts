@@ -32,7 +32,7 @@ import { SchemaValidation } from './schema-validation.ts'
 import { rejectMirrorWrite } from '../../core/metadata/image/read-only.ts'
 
 type RegistryOutcome<A extends RegistryApi> = Outcome<Apis[A]['response']>
-type AskBounds = Pick<RequestContext, 'deadlineAtMs' | 'signal'>
+type RequestLimits = Pick<RequestContext, 'deadlineAtMs' | 'signal'>
 
 export interface SchemaRegistryDeps {
   readonly ports: Pick<Ports, 'clock' | 'telemetry' | 'schemaJudge'>
@@ -80,7 +80,7 @@ export class SchemaRegistry {
     const coordinator = this.#machines()
     await coordinator.changed.until(() => coordinator.seats().length > 0, { signal })
     const [shard] = coordinator.seats()
-    const found = await shard?.ask((registry) => decided([], findingsOf(registry)), {
+    const found = await shard?.execute((registry) => decided([], findingsOf(registry)), {
       deadlineAtMs: Infinity,
       mayBeOld: true,
     })
@@ -91,7 +91,7 @@ export class SchemaRegistry {
   async handle<A extends RegistryApi>(
     api: A,
     request: Apis[A]['request'],
-    caller: AskBounds,
+    caller: RequestLimits,
   ): Promise<RegistryOutcome<A>> {
     const { metadata, ports } = this.#deps
     const { clock } = ports
@@ -127,14 +127,16 @@ export class SchemaRegistry {
       return { topicId, revision, leaderEpoch: shard.epoch, records: recordsOf(registry) }
     }
     const deadlineAtMs = ports.clock.nowMs() + timeoutMs
-    const outcome = await shard.ask((registry) => decided([], copyOf(registry)), { deadlineAtMs })
+    const outcome = await shard.execute((registry) => decided([], copyOf(registry)), {
+      deadlineAtMs,
+    })
     return outcome.ok ? outcome.value : undefined
   }
 
   async #tryOnce<A extends RegistryApi>(
     api: A,
     request: Apis[A]['request'],
-    caller: AskBounds,
+    caller: RequestLimits,
   ): Promise<RegistryOutcome<A>> {
     const leader = this.#leader()
     if (leader === this.#deps.localId) {

@@ -49,7 +49,7 @@ const knownMs = 10_000
  * How long a batch waits for the registry. After that it is accepted if its IDs are all cached, and otherwise gets a
  * retriable error.
  */
-const askMsMax = 1000
+const lookupTimeoutMs = 1000
 const subjectCountMax = 10_000
 const recordsPerTurn = 10_000
 const toldCountMax = 1000
@@ -82,18 +82,21 @@ export class SchemaValidation {
     const nowMs = this.#clock.nowMs()
     if (strangers.size === 0 && (before === undefined || nowMs - before.atMs < knownMs))
       return undefined
-    const asked = await this.#versionsOf(subject, Math.min(batch.deadlineAtMs, nowMs + askMsMax))
+    const lookup = await this.#versionsOf(
+      subject,
+      Math.min(batch.deadlineAtMs, nowMs + lookupTimeoutMs),
+    )
     const setting = validationKeys[side]
-    if (!asked.ok && isRetriable(asked.code)) {
+    if (!lookup.ok && isRetriable(lookup.code)) {
       if (before === undefined || strangers.size > 0)
         return reject(
           'NOT_READY',
-          `cannot be validated until the schemas of ${subject} are available (${setting}): ${asked.message}`,
+          `cannot be validated until the schemas of ${subject} are available (${setting}): ${lookup.message}`,
         )
       this.#known.set(subject, { ...before, atMs: nowMs })
       return undefined
     }
-    const ids = new Set(asked.ok ? asked.value.versions.map(({ id }) => id) : [])
+    const ids = new Set(lookup.ok ? lookup.value.versions.map(({ id }) => id) : [])
     this.#known.set(subject, { ids, atMs: nowMs })
     const wrong = await this.#strangers(batch, side, ids)
     const [first] = wrong
@@ -101,7 +104,7 @@ export class SchemaValidation {
     const [index, id] = first
     const what = id === undefined ? 'without a schema ID' : `with schema ID ${id}`
     const rule = `the topic accepts only schemas of the subject ${subject} (${setting})`
-    const message = `has a ${side} ${what} in record ${index}, but ${rule}${asked.ok ? '' : `. ${asked.message}`}`
+    const message = `has a ${side} ${what} in record ${index}, but ${rule}${lookup.ok ? '' : `. ${lookup.message}`}`
     return { ...rejectBatch('INVALID_RECORD', message), wrongRecords: [...wrong.keys()] }
   }
 

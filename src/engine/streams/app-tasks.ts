@@ -89,7 +89,7 @@ export class AppTasks implements AppRunner {
       planned: () => this.#plan?.tasks ?? [],
       here: (task) => worker().task(task),
       globals: () => worker().globals,
-      ask: async (task, query) => worker().ask(task, query),
+      queryRemote: async (task, query) => worker().query(task, query),
     })
   }
 

@@ -31,7 +31,7 @@ async function describe(client: StreamsClient, id: string): Promise<KnownApplica
   const cluster = client.connection()
   const calls = new CoordinatorCalls(cluster, { type: 'group', key: id })
   const atMs = cluster.ports.clock.nowMs() + describeTimeoutMs
-  const outcome = await calls.ask('describe-groups', { groupIds: [id] }, { atMs })
+  const outcome = await calls.request('describe-groups', { groupIds: [id] }, { atMs })
   if (!outcome.ok) throw errorOfRejection(outcome)
   return { id, topology: outcome.value.groups[0]?.topology }
 }

@@ -95,7 +95,7 @@ async function legacyStores(
 ): Promise<(changelogName: string) => boolean> {
   if ((await existingTopic(cluster, `${applicationId}-tasks`, deadline)) === undefined)
     return () => true
-  const outcome = await calls.ask('describe-groups', { groupIds: [applicationId] }, deadline)
+  const outcome = await calls.request('describe-groups', { groupIds: [applicationId] }, deadline)
   const { subtopologies = [] } = (outcome.ok ? outcome.value.groups[0]?.topology : undefined) ?? {}
   const changelogs = subtopologies.flatMap(({ changelogTopics }) => changelogTopics)
   return (changelogName) => changelogs.some(({ name }) => name === changelogName)

@@ -166,8 +166,8 @@ export class RunningTask {
       partition.phase = 'reading'
       // An offset with outdated metadata is committed again, even if no record arrives.
       partition.committed = committed?.metadata === partition.commitMetadata() ? start : undefined
-      const question = start === undefined ? earliest : ({ type: 'offset', offset: start } as const)
-      this.#host.reading.fetcher.add(input.reader, question)
+      const startAt = start === undefined ? earliest : ({ type: 'offset', offset: start } as const)
+      this.#host.reading.fetcher.add(input.reader, startAt)
     }
   }
 

@@ -41,12 +41,12 @@ export interface StorePlaces {
   readonly here: (task: number) => StoreHolder | undefined
   /** Returns the global tables, which every process has. */
   readonly globals: () => StoreHolder | undefined
-  readonly ask: (task: number, query: string) => Promise<string>
+  readonly queryRemote: (task: number, query: string) => Promise<string>
 }
 
 const anyTime = { fromMs: 0, toMs: Number.MAX_SAFE_INTEGER }
 /** The maximum number of tasks that are queried concurrently. */
-const askedCountMax = 16
+const concurrentQueryMax = 16
 
 export function viewOf(store: StoreSpec, places: StorePlaces): StoreView<unknown, unknown> {
   if (!isReadable(store)) {
@@ -91,10 +91,10 @@ async function findEverywhere(
     changelogs.has(store),
   )
   const findIn = async (tasks: typeof having): Promise<readonly StoreRow[]> => {
-    const found = await mapBounded(askedCountMax, tasks, async ([task]) => {
+    const found = await mapBounded(concurrentQueryMax, tasks, async ([task]) => {
       const holder = places.here(task)
       const rows = holder && (await findRows(holder, store, query))
-      return rows ?? readRows(store, await places.ask(task, writeQuery(store.name, query)))
+      return rows ?? readRows(store, await places.queryRemote(task, writeQuery(store.name, query)))
     })
     return found.flat()
   }

@@ -11,7 +11,7 @@ import {
   type TopologySpec,
 } from '../../core/api/streams-groups.ts'
 import { changelogTopic, type Topology } from '../../core/topology/topology.ts'
-import { type Asking, type CoordinatorCalls } from '../client/coordinator-calls.ts'
+import { type CoordinatorCallOptions, type CoordinatorCalls } from '../client/coordinator-calls.ts'
 import {
   type HeartbeatResult,
   type MemberReport,
@@ -74,7 +74,7 @@ export class StreamsTalk implements MemberTalk {
   async report(
     report: MemberReport,
     { isFull, isOwnedNew }: { readonly isFull: boolean; readonly isOwnedNew: boolean },
-    until: Asking,
+    until: CoordinatorCallOptions,
   ): Promise<Outcome<HeartbeatResult>> {
     const { topology, processId, standbyCount, rebalanceTimeoutMs } = this.#options
     const offsets = this.#options.offsets()
@@ -85,7 +85,7 @@ export class StreamsTalk implements MemberTalk {
       ...(isOwnedNew && { owned: this.#owned() }),
       ...((isFull || offsetsText !== this.#toldOffsets) && offsets),
     }
-    const outcome = await this.#calls.ask('streams-group-heartbeat', request, until)
+    const outcome = await this.#calls.request('streams-group-heartbeat', request, until)
     if (!outcome.ok) return outcome
     this.#toldOffsets = offsetsText
     const { assignment, statuses, recoveryLagMax, ...response } = outcome.value

@@ -181,7 +181,7 @@ export class StreamsWorker {
   }
 
   /** Queries the stores of a task, in whichever process it runs. */
-  async ask(task: number, query: string): Promise<string> {
+  async query(task: number, query: string): Promise<string> {
     return this.#mail.ask(task, query)
   }
 

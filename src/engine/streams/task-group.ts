@@ -193,7 +193,10 @@ export class TaskGroup implements TaskHolder {
   async #members(signal: AbortSignal): Promise<readonly DescribedMember[] | undefined> {
     const request = { groupIds: [this.#calls.key] }
     try {
-      const outcome = await this.#calls.ask('describe-groups', request, { atMs: Infinity, signal })
+      const outcome = await this.#calls.request('describe-groups', request, {
+        atMs: Infinity,
+        signal,
+      })
       if (!outcome.ok) throw new SluiceError(outcome.code, outcome.message)
       return outcome.value.groups[0]?.members ?? []
     } catch (cause) {

@@ -23,7 +23,7 @@ const patienceMs = 10_000
 /** The maximum number of response characters per record. */
 const pieceLengthMax = 200_000
 
-interface AskedQuery {
+interface QueryRequest {
   readonly ask: string
   readonly task: number
   readonly answerTo: number
@@ -94,8 +94,8 @@ export class TaskMail {
       const id = entropy.uuid()
       const waiting: PendingResponse = { text: '', isWhole: false }
       this.#waiting.set(id, waiting)
-      const question: AskedQuery = { ask: id, task, answerTo: this.#own, query }
-      await this.#send(task, question)
+      const request: QueryRequest = { ask: id, task, answerTo: this.#own, query }
+      await this.#send(task, request)
       const timeout = { clock, ms: attemptMs }
       await this.#responded.until(() => waiting.isWhole, { signal, timeout })
       this.#waiting.delete(id)
@@ -114,7 +114,7 @@ export class TaskMail {
     return input
   }
 
-  async #send(partition: number, message: AskedQuery | ResponseChunk): Promise<void> {
+  async #send(partition: number, message: QueryRequest | ResponseChunk): Promise<void> {
     const { producer, tasksTopic } = this.#deps
     const value = utf8(JSON.stringify(message))
     await producer.send(topic(tasksTopic.fullName), { value, partition: partitionIndex(partition) })
@@ -137,7 +137,7 @@ export class TaskMail {
 
   #take(bytes: Uint8Array | undefined): void {
     if (bytes === undefined) return
-    const message = JSON.parse(textOf(bytes)) as AskedQuery | ResponseChunk // only `#send` writes to this topic
+    const message = JSON.parse(textOf(bytes)) as QueryRequest | ResponseChunk // only `#send` writes to this topic
     if ('ask' in message) {
       this.#deps.lifecycle.spawn('answer-question', async () => this.#respond(message))
       return
@@ -149,7 +149,7 @@ export class TaskMail {
     if (message.isLast) this.#responded.notify()
   }
 
-  async #respond({ ask, task, answerTo, query }: AskedQuery): Promise<void> {
+  async #respond({ ask, task, answerTo, query }: QueryRequest): Promise<void> {
     const text = await this.#deps.answer(task, query)
     if (text === undefined) return
     for (let at = 0; at === 0 || at < text.length; at += pieceLengthMax) {

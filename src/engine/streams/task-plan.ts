@@ -19,7 +19,7 @@ export const betweenTasksConfig = { 'cleanup.policy': 'delete', 'retention.ms': 
 /** Changelogs retain windows for a day longer than stores do, because an application may be stopped for a while. */
 const extraRetentionMs = 86_400_000
 /** The maximum number of topic configurations that are described concurrently. */
-const askedCountMax = 8
+const concurrentDescribeMax = 8
 
 /**
  * Validates the topics, creates the missing internal topics and lists the tasks. The client keeps the metadata of these
@@ -78,7 +78,7 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
     ...changelogs.map(({ fullName }) => fullName),
   ])
   const limits = new Map(
-    await mapBounded(askedCountMax, [...written], async (name) => {
+    await mapBounded(concurrentDescribeMax, [...written], async (name) => {
       return [name, await limitsOf(name, deps.admin)] as const
     }),
   )

@@ -152,8 +152,8 @@ export class MachineReplica<M extends Machine<R>, R> {
       partition: log.partition,
       epoch: term.epoch,
       signal: term.signal,
-      ask: async (decide, { deadlineAtMs, mayBeOld }) =>
-        term.ask(() => decide(this.#machine), deadlineAtMs, mayBeOld),
+      execute: async (decide, { deadlineAtMs, mayBeOld }) =>
+        term.execute(() => decide(this.#machine), deadlineAtMs, mayBeOld),
     }
     this.#taken = { term, shard }
     this.#told('coordinator-active', term)

@@ -32,7 +32,7 @@ export interface CoordinatorShard<M extends Machine<R>, R> {
    * `allowsStale` skips that where a deposed leader's result is harmless: maintenance, metrics, listings and
    * heartbeats.
    */
-  readonly ask: <T>(
+  readonly execute: <T>(
     decide: (machine: M) => Decision<R, T>,
     context: { readonly deadlineAtMs: number; readonly mayBeOld?: boolean },
   ) => Promise<Outcome<T>>

@@ -111,7 +111,7 @@ export class Term<R> {
    * result is REQUEST_TIMED_OUT, and the records may or may not be committed. A decision without records also waits for
    * the followers to confirm leadership, unless `allowsStale` is set.
    */
-  async ask<T>(
+  async execute<T>(
     decide: () => Decision<R, T>,
     deadlineAtMs = Infinity,
     mayBeOld = false,

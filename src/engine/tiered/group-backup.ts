@@ -7,7 +7,7 @@ import { equalBytes } from '../../base/bytes.ts'
 import { type PartitionIndex, type TopicId } from '../../base/id.ts'
 import { encodePositions, type StoredPosition } from '../../core/tiered/documents.ts'
 import { groupsFolder, topicPrefix } from '../../core/tiered/keys.ts'
-import { asksForStore } from '../../core/tiered/policy.ts'
+import { isRemoteStorageEnabled } from '../../core/tiered/policy.ts'
 import { type TierDeps } from './tier-parts.ts'
 
 /** Keyed by `__consumer_offsets` partition. Includes the partitions that this broker coordinates and that responded. */
@@ -66,6 +66,6 @@ export class GroupBackup {
   #isBackedUp(topicId: TopicId): boolean {
     const image = this.#deps.image()
     const name = image.topics.get(topicId)?.name
-    return name !== undefined && asksForStore(image, name)
+    return name !== undefined && isRemoteStorageEnabled(image, name)
   }
 }

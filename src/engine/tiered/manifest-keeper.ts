@@ -23,7 +23,7 @@ import {
   type TopicFacts,
   withGeneration,
 } from '../../core/tiered/manifest.ts'
-import { asksForStore } from '../../core/tiered/policy.ts'
+import { isRemoteStorageEnabled } from '../../core/tiered/policy.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
 import { ObjectStoreFault } from '../ports/object-store.ts'
 import { Gate } from '../runtime/gate.ts'
@@ -212,7 +212,7 @@ export class ManifestKeeper {
     const { log, topicName, partition } = this.#hosted
     const localStart = log.startOffset()
     if (localStart <= (found === undefined ? 0 : endOf(found))) return
-    const isExpected = this.#isNewToStore(leader) || !asksForStore(image(), topicName)
+    const isExpected = this.#isNewToStore(leader) || !isRemoteStorageEnabled(image(), topicName)
     if (found !== undefined && (isExpected || explainsGap(found))) return
     const names = await errands.run(async () => bucket.list(prefix))
     if (names.includes(beginAnewName)) {

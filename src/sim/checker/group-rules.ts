@@ -19,7 +19,7 @@ export type GroupEvent =
   | {
       readonly type: 'told'
       readonly member: string
-      readonly askedAtMs: number
+      readonly sentAtMs: number
       readonly atMs: number
       readonly owns?: readonly PartitionName[]
     }
@@ -38,7 +38,7 @@ export type GroupEvent =
       readonly member: string
       readonly partition: PartitionName
       readonly offset: number
-      readonly askedAtMs: number
+      readonly sentAtMs: number
       readonly atMs: number
     }
   /** The coordinator returned the committed offset. `offset` is absent if there is none. */
@@ -46,7 +46,7 @@ export type GroupEvent =
       readonly type: 'offset-read'
       readonly partition: PartitionName
       readonly offset?: number
-      readonly askedAtMs: number
+      readonly sentAtMs: number
       readonly atMs: number
     }
   /** A member received its first record from a newly assigned partition. */
@@ -85,7 +85,7 @@ interface Hold {
 
 interface Commit {
   readonly member: string
-  readonly askedAtMs: number
+  readonly sentAtMs: number
   readonly atMs: number
 }
 
@@ -173,14 +173,14 @@ export class GroupRules {
             `${hold.member} was assigned ${partition} at ${hold.fromMs} ms, but ${other.member} owned it until ${endOf(other)} ms`,
           )
       }
-      for (const { member, askedAtMs, atMs } of commits) {
+      for (const { member, sentAtMs, atMs } of commits) {
         const owner = holds.find(
-          (hold) => hold.member !== member && hold.fromMs < askedAtMs && endOf(hold) > atMs,
+          (hold) => hold.member !== member && hold.fromMs < sentAtMs && endOf(hold) > atMs,
         )
         if (owner !== undefined)
           this.#violated(
             'G2',
-            `${member} committed for ${partition} at ${askedAtMs} ms, while ${owner.member} owned it`,
+            `${member} committed for ${partition} at ${sentAtMs} ms, while ${owner.member} owned it`,
           )
       }
     }
@@ -193,22 +193,22 @@ export class GroupRules {
     hold.untilMs = Math.min(hold.untilMs, brokeAtMs + this.#terms.comeBackMs)
   }
 
-  #told({ member, askedAtMs, atMs, owns }: EventOf<'told'>): void {
+  #told({ member, sentAtMs, atMs, owns }: EventOf<'told'>): void {
     const { sessionTimeoutMs, rebalanceTimeoutMs } = this.#terms
     this.#lookForPeople(atMs)
-    const untilMs = askedAtMs + sessionTimeoutMs
+    const untilMs = sentAtMs + sessionTimeoutMs
     this.#sessions.set(member, untilMs)
     if (untilMs > atMs) this.#peopledSinceMs = Math.min(this.#peopledSinceMs, atMs)
     for (const [partition, hold] of this.#holdsOf(member)) {
       hold.untilMs = Math.max(hold.untilMs, untilMs)
-      hold.reportedAtMs = Math.max(hold.reportedAtMs, askedAtMs)
+      hold.reportedAtMs = Math.max(hold.reportedAtMs, sentAtMs)
       if (owns?.includes(partition) === false)
-        hold.dueMs = Math.min(hold.dueMs, askedAtMs + rebalanceTimeoutMs)
+        hold.dueMs = Math.min(hold.dueMs, sentAtMs + rebalanceTimeoutMs)
     }
     for (const partition of owns ?? []) {
       const { holds } = this.#facts(partition)
       if (holds.some((hold) => hold.member === member && !hold.isOver)) continue
-      const when = { fromMs: atMs, reportedAtMs: askedAtMs, untilMs, dueMs: Infinity }
+      const when = { fromMs: atMs, reportedAtMs: sentAtMs, untilMs, dueMs: Infinity }
       holds.push({ member, ...when, isOver: false })
     }
   }
@@ -223,9 +223,9 @@ export class GroupRules {
     }
   }
 
-  #committed({ member, partition, offset, askedAtMs, atMs }: EventOf<'committed'>): void {
+  #committed({ member, partition, offset, sentAtMs, atMs }: EventOf<'committed'>): void {
     const facts = this.#facts(partition)
-    const floor = floorBefore(facts, askedAtMs)
+    const floor = floorBefore(facts, sentAtMs)
     const isLower = offset < this.committedTo(partition)
     if (isLower && mayFollowLateCommit(facts, member)) facts.floors.push({ atMs, offset })
     else if (offset < floor)
@@ -233,20 +233,20 @@ export class GroupRules {
         'G1',
         `${member} committed @${offset} for ${partition} after @${floor} was committed`,
       )
-    facts.commits.push({ member, askedAtMs, atMs })
+    facts.commits.push({ member, sentAtMs, atMs })
     this.#raise(facts, atMs, offset)
   }
 
-  #offsetRead({ partition, offset = 0, askedAtMs, atMs }: EventOf<'offset-read'>): void {
+  #offsetRead({ partition, offset = 0, sentAtMs, atMs }: EventOf<'offset-read'>): void {
     this.#lookForPeople(atMs)
     const facts = this.#facts(partition)
-    const floor = floorBefore(facts, askedAtMs)
+    const floor = floorBefore(facts, sentAtMs)
     if (offset >= floor) {
       this.#raise(facts, atMs, offset)
       return
     }
     const { offsetsExpire } = this.#terms
-    const floorAtMs = facts.floors.findLast((known) => known.atMs < askedAtMs)?.atMs ?? 0
+    const floorAtMs = facts.floors.findLast((known) => known.atMs < sentAtMs)?.atMs ?? 0
     if (offsetsExpire && floorAtMs < this.#peopledSinceMs) {
       facts.floors.push({ atMs, offset })
       facts.expiredAfter = facts.commits.length

@@ -17,7 +17,7 @@ type RecordName = string
 interface SeenRequest {
   readonly member: string
   readonly place: RecordName
-  readonly askedAtMs: number
+  readonly sentAtMs: number
 }
 
 interface CompletedRequest extends SeenRequest {
@@ -43,7 +43,7 @@ export type QueueEvent =
   | (SeenRequest & SeenAcknowledgement & { readonly type: 'said' })
   /** The broker confirmed an acknowledgement. */
   | (CompletedRequest & SeenAcknowledgement & { readonly type: 'taken' })
-  | { readonly type: 'leaves'; readonly member: string; readonly askedAtMs: number }
+  | { readonly type: 'leaves'; readonly member: string; readonly sentAtMs: number }
   /** A handler completed successfully. */
   | { readonly type: 'handled'; readonly place: RecordName }
   | { readonly type: 'begun-after-stop'; readonly member: string; readonly place: RecordName }
@@ -63,7 +63,7 @@ export class QueueRules {
 
   observe(event: QueueEvent): void {
     if (event.type === 'leaves') {
-      if (!this.#leftAtMs.has(event.member)) this.#leftAtMs.set(event.member, event.askedAtMs)
+      if (!this.#leftAtMs.has(event.member)) this.#leftAtMs.set(event.member, event.sentAtMs)
       return
     }
     const past = this.#pastOf(event.place)
@@ -104,10 +104,10 @@ export class QueueRules {
 
   #judge(past: RecordPast, now: Delivered): void {
     const what = `${now.member} received ${now.place} as delivery ${now.deliveryCount} at ${now.atMs}`
-    if (now.askedAtMs > past.closedAtMs)
+    if (now.sentAtMs > past.closedAtMs)
       this.#violate('Q1', `${what}, although it was finished at ${past.closedAtMs}`)
     for (const before of past.deliveries) {
-      if (before.atMs >= now.askedAtMs) continue
+      if (before.atMs >= now.sentAtMs) continue
       if (now.atMs < this.#heldUntilMs(past, before, now.broker))
         this.#violate('Q3', `${what}, while ${before.member} held it`)
       const isHandedBack = this.#saidAtMs(past, before, ['return']) < Infinity
@@ -123,7 +123,7 @@ export class QueueRules {
   #heldUntilMs(past: RecordPast, held: Delivered, broker: string): number {
     if (held.lockMs === undefined) return -Infinity
     const renewals = past.renewals.filter((one) => isAbout(one, held) && one.broker === broker)
-    const lockedAtMs = Math.max(held.askedAtMs, ...renewals.map(({ askedAtMs }) => askedAtMs))
+    const lockedAtMs = Math.max(held.sentAtMs, ...renewals.map(({ sentAtMs }) => sentAtMs))
     return Math.min(lockedAtMs + held.lockMs, this.#saidAtMs(past, held, ['release', 'return']))
   }
 
@@ -135,7 +135,7 @@ export class QueueRules {
   ): number {
     const said = past.said.filter((one) => isAbout(one, held) && words.includes(one.word))
     const leftAtMs = held.lockMs === undefined ? undefined : this.#leftAtMs.get(held.member)
-    return Math.min(leftAtMs ?? Infinity, ...said.map(({ askedAtMs }) => askedAtMs))
+    return Math.min(leftAtMs ?? Infinity, ...said.map(({ sentAtMs }) => sentAtMs))
   }
 
   #pastOf(place: RecordName): RecordPast {

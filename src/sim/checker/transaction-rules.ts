@@ -46,7 +46,7 @@ export type TransactionEvent =
   /** A broker accepted a producer's request: a write, an offset commit, or the end of a transaction. */
   | ({
       readonly type: 'acted'
-      readonly askedAtMs: number
+      readonly sentAtMs: number
       readonly what: string
       /** For a write: the end offset according to the response. `partition` is a key of `highWatermarks`. */
       readonly written?: { readonly partition: string; readonly endOffset: number }
@@ -172,14 +172,14 @@ export class TransactionRules {
   }
 
   #acted(acted: EventOf<'acted'>): void {
-    const { transactionalId, producerId, producerEpoch, askedAtMs, what } = acted
+    const { transactionalId, producerId, producerEpoch, sentAtMs, what } = acted
     const next = this.#began
       .get(transactionalId)
       ?.find(
         (began) =>
           began.producerId === producerId &&
           began.producerEpoch > producerEpoch &&
-          began.atMs < askedAtMs &&
+          began.atMs < sentAtMs &&
           !wasWrittenBefore(acted, began),
       )
     if (next !== undefined)

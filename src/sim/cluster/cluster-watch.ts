@@ -108,11 +108,11 @@ export class ClusterWatch {
       this.#quorum.epochSaid(host, life, said)
     }
     if (api === 'vote') {
-      const asked = request as VoteRequest
+      const requested = request as VoteRequest
       const { isGranted } = value as VoteResponse
-      const voter = `${host}/${asked.voter.directoryId}`
-      if (isGranted && !asked.isPreVote)
-        this.#quorum.voteGranted(voter, asked.epoch, String(asked.candidate.nodeId))
+      const voter = `${host}/${requested.voter.directoryId}`
+      if (isGranted && !requested.isPreVote)
+        this.#quorum.voteGranted(voter, requested.epoch, String(requested.candidate.nodeId))
     }
     if (api === 'register-broker') {
       const { brokerId, directories } = request as RegisterBrokerRequest
@@ -256,6 +256,6 @@ function minIsrOf(
   { replicas, addingReplicas }: PartitionRegistration,
 ): number {
   const count = replicas.length - addingReplicas.length
-  const asked = image.configs.get('cluster/')?.['min.insync.replicas']
-  return asked === undefined ? (count >= 3 ? 2 : 1) : Math.min(Number(asked), count)
+  const requested = image.configs.get('cluster/')?.['min.insync.replicas']
+  return requested === undefined ? (count >= 3 ? 2 : 1) : Math.min(Number(requested), count)
 }

@@ -10,7 +10,7 @@ import { type CounterResult, type CounterWish } from './counter-machine.ts'
 /** A request to a counter, and its outcome. */
 interface CounterRequest {
   readonly wish: CounterWish
-  readonly askedAt: number
+  readonly sentAt: number
   /** ID of the preceding change. Set once the state machine has decided on the request. */
   after?: string
   response?: CounterResult
@@ -28,7 +28,7 @@ interface PlacedRequest extends CounterRequest {
 /** All requests to the counters of one partition. */
 export class CounterHistory {
   readonly #partition: string
-  readonly #asked = new Map<string, CounterRequest>()
+  readonly #requests = new Map<string, CounterRequest>()
   #now = 0
 
   constructor(partition: string) {
@@ -36,12 +36,12 @@ export class CounterHistory {
   }
 
   responseCount(): number {
-    return [...this.#asked.values()].filter(({ response }) => response !== undefined).length
+    return [...this.#requests.values()].filter(({ response }) => response !== undefined).length
   }
 
   /** Records a new request. `id` is unique. */
-  asked(id: string, wish: CounterWish): void {
-    this.#asked.set(id, { wish, askedAt: this.#tick() })
+  sent(id: string, wish: CounterWish): void {
+    this.#requests.set(id, { wish, sentAt: this.#tick() })
   }
 
   /** Records the state machine's decision on a request. The resulting records may still be lost. */
@@ -65,13 +65,13 @@ export class CounterHistory {
     places.set('', 0)
     const found: string[] = []
     const placed: PlacedRequest[] = []
-    for (const [id, asked] of this.#asked) {
-      const { response, isRejected, wish } = asked
+    for (const [id, request] of this.#requests) {
+      const { response, isRejected, wish } = request
       if (isRejected === true && places.has(id)) found.push(`${id} was rejected, but took effect`)
       if (response === undefined) continue
       const place = places.get(wish.type === 'read' ? response.after : id)
       if (place === undefined) found.push(`${id} (${wish.type}) is not in the true history`)
-      else placed.push({ ...asked, id, place })
+      else placed.push({ ...request, id, place })
     }
     found.push(...this.#miscounted(chain, placed), ...misplaced(placed))
     return found.map((message) => ({ rule: 'COUNTERS', message: `${this.#partition}: ${message}` }))
@@ -80,7 +80,7 @@ export class CounterHistory {
   #chainTo(newest: string): readonly string[] {
     const chain: string[] = []
     const seen = new Set<string>()
-    for (let id = newest; id !== '' && !seen.has(id); id = this.#asked.get(id)?.after ?? '') {
+    for (let id = newest; id !== '' && !seen.has(id); id = this.#requests.get(id)?.after ?? '') {
       seen.add(id)
       chain.push(id)
     }
@@ -95,7 +95,7 @@ export class CounterHistory {
     const counts = new Map<string, number>()
     const wrong: string[] = []
     for (let place = 0; place <= chain.length; place++) {
-      const change = this.#asked.get(chain[place - 1] ?? '')?.wish
+      const change = this.#requests.get(chain[place - 1] ?? '')?.wish
       if (change !== undefined)
         counts.set(change.name, change.type === 'add' ? (counts.get(change.name) ?? 0) + 1 : 0)
       for (const { id, wish, response } of responsesAt.get(place) ?? []) {
@@ -115,9 +115,9 @@ export class CounterHistory {
   }
 
   #of(id: string): CounterRequest {
-    const asked = this.#asked.get(id)
-    if (asked === undefined) throw new Error(`${id} was never requested`)
-    return asked
+    const request = this.#requests.get(id)
+    if (request === undefined) throw new Error(`${id} was never requested`)
+    return request
   }
 }
 
@@ -127,10 +127,10 @@ function misplaced(placed: readonly PlacedRequest[]): readonly string[] {
   const wrong: string[] = []
   let newest = 0
   let next = 0
-  for (const { id, wish, askedAt, place } of placed.toSorted((a, b) => a.askedAt - b.askedAt)) {
+  for (const { id, wish, sentAt, place } of placed.toSorted((a, b) => a.sentAt - b.sentAt)) {
     for (
       let one = told[next];
-      one !== undefined && (one.respondedAt ?? 0) < askedAt;
+      one !== undefined && (one.respondedAt ?? 0) < sentAt;
       one = told[++next]
     )
       newest = Math.max(newest, one.place)

@@ -74,13 +74,13 @@ export class CounterWork {
   }
 
   /** Sends a request. Resolves with its ID on success, and otherwise with undefined. */
-  async ask(shard: CounterShard, wish: CounterWish): Promise<string | undefined> {
+  async request(shard: CounterShard, wish: CounterWish): Promise<string | undefined> {
     const { name, clock, random, histories } = this.#deps
     const history = histories[shard.partition]
     const id = `${name}.${this.#count++}`
-    history?.asked(id, wish)
+    history?.sent(id, wish)
     const deadlineAtMs = clock.nowMs() + 50 + random.below(timeoutMsMax)
-    const outcome = await shard.ask(
+    const outcome = await shard.execute(
       (counters) => {
         const decision = counters.decide(wish, id)
         if (decision.ok) history?.decided(id, decision.reply(offset(0)).after)
@@ -95,7 +95,7 @@ export class CounterWork {
 
   /** Sends a request without waiting for it. It stays unanswered only if the process ends. */
   #start(shard: CounterShard, wish: CounterWish): void {
-    this.ask(shard, wish).catch(this.#deps.failed)
+    this.request(shard, wish).catch(this.#deps.failed)
   }
 
   #anyWish(): CounterWish {

@@ -203,7 +203,7 @@ async function lastChange(
   while (cluster.scheduler.nowMs() < endAtMs) {
     for (const work of works.values()) {
       const shard = work.seat(partition)
-      const id = shard && (await work.ask(shard, { type: 'add', name: 'end' }))
+      const id = shard && (await work.request(shard, { type: 'add', name: 'end' }))
       if (id !== undefined) return id
     }
     await sleep(cluster.clock, lookAgainMs)

@@ -121,7 +121,7 @@ export class GroupMember {
    * Fetches the group's offsets, so that the checker sees the response. It retries, because a broken connection may
    * stay silent for longer than one call's timeout.
    */
-  async askProgress(): Promise<void> {
+  async fetchOffsets(): Promise<void> {
     for (let tries = 1; ; tries++) {
       try {
         await this.#client.admin.groups.describe(this.#place.group)

@@ -22,15 +22,15 @@ export interface TapOptions {
 /** Wraps a transport, so that heartbeats, commits and offset fetches are recorded. */
 export function tapped(transport: Transport, options: TapOptions): Transport {
   return wrapRequests(transport, (channel) => async (api, request, how) => {
-    const askedAtMs = options.clock.nowMs()
-    asked(options, api, request)
+    const sentAtMs = options.clock.nowMs()
+    recordRequest(options, api, request)
     const outcome = await channel.request(api, request, how)
-    if (outcome.ok) recordResponse(options, { api, request, outcome, askedAtMs })
+    if (outcome.ok) recordResponse(options, { api, request, outcome, sentAtMs })
     return outcome
   })
 }
 
-function asked(
+function recordRequest(
   { member, clock, record, nameOf }: TapOptions,
   api: ApiName,
   request: Apis[ApiName]['request'],
@@ -49,20 +49,20 @@ function recordResponse(
     readonly api: ApiName
     readonly request: Apis[ApiName]['request']
     readonly outcome: Outcome<unknown> & { readonly ok: true }
-    readonly askedAtMs: number
+    readonly sentAtMs: number
   },
 ): void {
-  const { api, request, outcome, askedAtMs } = what
-  const when = { askedAtMs, atMs: clock.nowMs() }
+  const { api, request, outcome, sentAtMs } = what
+  const when = { sentAtMs, atMs: clock.nowMs() }
   if (api === 'consumer-group-heartbeat') {
     const { memberEpoch, assignment, repeatFor } = outcome.value as Apis[typeof api]['response']
     if (memberEpoch < joiningEpoch || repeatFor !== undefined) return
     const owns = assignment && { owns: namesIn(assignment, nameOf) }
     record({ type: 'told', member, ...when, ...owns })
   } else if (api === 'commit-offsets') {
-    const { partitions: asked } = request as Apis[typeof api]['request']
+    const { partitions: recordRequest } = request as Apis[typeof api]['request']
     const { partitions: taken } = outcome.value as Apis[typeof api]['response']
-    for (const [index, { topicId, partition, offset }] of asked.entries())
+    for (const [index, { topicId, partition, offset }] of recordRequest.entries())
       if (offset !== undefined && taken[index]?.error === undefined)
         record({
           type: 'committed',

@@ -171,7 +171,7 @@ class WorkingGroup {
   async close(): Promise<readonly Violation[]> {
     // Waits for delayed commits, which must not change the group's offsets.
     await sleep(this.#clock, lateMsMax)
-    await this.#last[0]?.askProgress()
+    await this.#last[0]?.fetchOffsets()
     await Promise.all(this.#last.map(async (member) => member.leave()))
     const { brokenAtMs } = this.#place.cluster.network
     return this.#rules.finish((member) => brokenAtMs.get(this.#hosts.get(member) ?? '') ?? [])

@@ -73,13 +73,13 @@ interface Served {
   readonly api: Api
   /** The highest version that Kafka 2.4 and Kafka 4.3 support, in that order. */
   readonly newest: readonly [number, number]
-  readonly handle: (request: never, asked: SourceRequest) => unknown
+  readonly handle: (request: never, context: SourceRequest) => unknown
 }
 
 /** Returns the response to a request frame or, for a fetch that has to wait, the maximum wait in ms. */
 export function handleFrame(
   kafka: KafkaState,
-  { frame, ...asked }: Omit<SourceRequest, 'kafka'> & { readonly frame: Uint8Array },
+  { frame, ...context }: Omit<SourceRequest, 'kafka'> & { readonly frame: Uint8Array },
 ): Uint8Array | number {
   const rowOf = (key: number): Served =>
     present(
@@ -90,7 +90,7 @@ export function handleFrame(
   const header = readRequestHeader(from, (key, version) => isFlexible(rowOf(key).api, version))
   const { api, handle } = rowOf(header.apiKey)
   const request = codecOf(api, api.request, header.version).read(from)
-  const response = handle(request as never, { ...asked, kafka })
+  const response = handle(request as never, { ...context, kafka })
   if (typeof response === 'number') return response
   const to = new WireWriter()
   writeResponseHeader(to, header.correlationId, isFlexible(api, header.version))
@@ -101,7 +101,7 @@ export function handleFrame(
 function serve<A extends Api>(
   api: A,
   newest: Served['newest'],
-  handle: (request: Read<A['request']>, asked: SourceRequest) => Written<A['response']> | number,
+  handle: (request: Read<A['request']>, context: SourceRequest) => Written<A['response']> | number,
 ): Served {
   return { api, newest, handle }
 }
@@ -142,11 +142,16 @@ const served: readonly Served[] = [
     }),
   })),
   serve(fetchApi, [11, 18], fetch),
-  serve(listOffsetsApi, [5, 11], ({ topics }, asked) => ({
+  serve(listOffsetsApi, [5, 11], ({ topics }, context) => ({
     topics: topics.map(({ name, partitions }) => ({
       name,
       partitions: partitions.map(({ partitionIndex, currentLeaderEpoch, timestamp }) => {
-        const log = ledLog(asked, asked.kafka.topics.get(name), partitionIndex, currentLeaderEpoch)
+        const log = ledLog(
+          context,
+          context.kafka.topics.get(name),
+          partitionIndex,
+          currentLeaderEpoch,
+        )
         if (typeof log === 'number') return { partitionIndex, errorCode: log }
         return {
           partitionIndex,
@@ -156,11 +161,11 @@ const served: readonly Served[] = [
       }),
     })),
   })),
-  serve(offsetForLeaderEpochApi, [3, 4], ({ topics }, asked) => ({
+  serve(offsetForLeaderEpochApi, [3, 4], ({ topics }, context) => ({
     topics: topics.map(({ topic, partitions }) => ({
       topic,
       partitions: partitions.map(({ partition, currentLeaderEpoch, leaderEpoch }) => {
-        const log = ledLog(asked, asked.kafka.topics.get(topic), partition, currentLeaderEpoch)
+        const log = ledLog(context, context.kafka.topics.get(topic), partition, currentLeaderEpoch)
         if (typeof log === 'number') return { partition, errorCode: log }
         return { partition, errorCode: 0, ...log.epochEnd(leaderEpoch) }
       }),
@@ -197,9 +202,9 @@ const served: readonly Served[] = [
         groupType: 'classic',
       })),
   })),
-  serve(offsetFetchApi, [6, 10], ({ groupId, groups }, asked) => ({
-    ...fetchOffsets(asked, groupId),
-    groups: groups.map((one) => ({ groupId: one.groupId, ...fetchOffsets(asked, one.groupId) })),
+  serve(offsetFetchApi, [6, 10], ({ groupId, groups }, context) => ({
+    ...fetchOffsets(context, groupId),
+    groups: groups.map((one) => ({ groupId: one.groupId, ...fetchOffsets(context, one.groupId) })),
   })),
   serve(describeAclsApi, [1, 3], (_, { kafka }) => ({
     errorCode: kafka.isClusterDenied === true ? errorNumbers.CLUSTER_AUTHORIZATION_FAILED : 0,
@@ -232,15 +237,15 @@ const served: readonly Served[] = [
 
 function fetch(
   request: Read<typeof fetchApi.request>,
-  asked: SourceRequest,
+  context: SourceRequest,
 ): Written<typeof fetchApi.response> | number {
-  const { kafka } = asked
+  const { kafka } = context
   let leftBytes = request.maxBytes
   const responses = request.topics.map(({ topic, topicId, partitions }) => {
     const found =
       kafka.topics.get(topic) ?? [...kafka.topics.values()].find(({ id }) => id === topicId)
     const results = partitions.map(({ partition: partitionIndex, fetchOffset, ...wanted }) => {
-      const log = ledLog(asked, found, partitionIndex, wanted.currentLeaderEpoch)
+      const log = ledLog(context, found, partitionIndex, wanted.currentLeaderEpoch)
       const none = {
         partitionIndex,
         highWatermark: -1,
@@ -262,7 +267,7 @@ function fetch(
     partitions.some(({ errorCode }) => errorCode !== 0),
   )
   const hasNews = hasErrors || leftBytes < request.maxBytes
-  return asked.mayWait && !hasNews ? request.maxWaitMs : { errorCode: 0, responses }
+  return context.mayWait && !hasNews ? request.maxWaitMs : { errorCode: 0, responses }
 }
 
 /** Returns the partition's log if this broker leads it in the given epoch, and otherwise a Kafka error code. */

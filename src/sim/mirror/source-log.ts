@@ -137,10 +137,13 @@ export class SourceLog {
   }
 
   /** Implements Kafka's OffsetForLeaderEpoch. */
-  epochEnd(asked: number): { readonly leaderEpoch: number; readonly endOffset: number } {
-    if (asked > this.leaderEpoch) return { leaderEpoch: -1, endOffset: -1 }
-    const higher = this.#epochs.find((one) => one.epoch > asked)
-    const floor = this.#epochs.findLast((one) => one.epoch <= asked)
-    return { leaderEpoch: floor?.epoch ?? asked, endOffset: higher?.startOffset ?? this.endOffset }
+  epochEnd(requested: number): { readonly leaderEpoch: number; readonly endOffset: number } {
+    if (requested > this.leaderEpoch) return { leaderEpoch: -1, endOffset: -1 }
+    const higher = this.#epochs.find((one) => one.epoch > requested)
+    const floor = this.#epochs.findLast((one) => one.epoch <= requested)
+    return {
+      leaderEpoch: floor?.epoch ?? requested,
+      endOffset: higher?.startOffset ?? this.endOffset,
+    }
   }
 }

@@ -119,7 +119,7 @@ export class QueueMember {
     while (!signal.aborted) {
       const { id: topicId, partitions = [] } = cluster.cache.topic(topic) ?? {}
       const { leader } = partitions[this.#random.below(Math.max(1, partitions.length))] ?? {}
-      const asked = partitions.flatMap(({ partition, leader: its }): PartitionShare | [] => {
+      const requested = partitions.flatMap(({ partition, leader: its }): PartitionShare | [] => {
         if (its !== leader || topicId === undefined) return []
         return {
           topicId,
@@ -128,8 +128,8 @@ export class QueueMember {
           acknowledgements: words.get(partition) ?? [],
         }
       })
-      for (const { partition } of asked) words.delete(partition)
-      if (leader !== undefined && (await this.#fetchOnce(leader, { member, asked, words })))
+      for (const { partition } of requested) words.delete(partition)
+      if (leader !== undefined && (await this.#fetchOnce(leader, { member, requested, words })))
         continue
       cluster.refreshSoon()
       await sleep(this.#clock, 100)
@@ -141,7 +141,7 @@ export class QueueMember {
     leader: NodeId,
     call: {
       readonly member: ShareMember
-      readonly asked: readonly PartitionShare[]
+      readonly requested: readonly PartitionShare[]
       readonly words: Map<number, readonly Acknowledgement[]>
     },
   ): Promise<boolean> {
@@ -154,7 +154,7 @@ export class QueueMember {
       bytesMax: 65_536,
       recordCountMax: 1 + random.below(30),
       ...(random.chance(0.5) && { takesWholeBatches: true as const }),
-      partitions: call.asked,
+      partitions: call.requested,
     }
     try {
       const cluster = this.#client.connection()

@@ -33,8 +33,8 @@ export function tappedShares(transport: Transport, tap: QueueTap): Transport {
   const { clock, random, faultChance } = tap
   return wrapRequests(transport, (channel) => async (api, request, how) => {
     if (api !== 'share-fetch') return channel.request(api, request, how)
-    const asked = { request: request as ShareFetchRequest, askedAtMs: clock.nowMs() }
-    const hasWords = noteWords(tap, asked)
+    const sent = { request: request as ShareFetchRequest, sentAtMs: clock.nowMs() }
+    const hasWords = noteWords(tap, sent)
     if (hasWords && random.chance(faultChance / 2)) {
       clock.after(random.next() * lateMsMax, () => {
         const ignore = (): void => undefined
@@ -45,41 +45,41 @@ export function tappedShares(transport: Transport, tap: QueueTap): Transport {
     const outcome = await channel.request(api, request, how)
     const response = outcome as Outcome<ShareFetchResponse>
     if (!response.ok || response.value.partitions.length === 0) return outcome
-    recordResponse(tap, { ...asked, broker: String(channel.peer()?.nodeId) }, response.value)
+    recordResponse(tap, { ...sent, broker: String(channel.peer()?.nodeId) }, response.value)
     if (random.chance(faultChance / 2))
       throw new TransportFault('disconnected', 'the response is lost')
     return outcome
   })
 }
 
-interface AskedShare {
+interface SentFetch {
   readonly request: ShareFetchRequest
-  readonly askedAtMs: number
+  readonly sentAtMs: number
 }
 
 function noteWords(
   { member, record, nameOf }: QueueTap,
-  { request, askedAtMs }: AskedShare,
+  { request, sentAtMs }: SentFetch,
 ): boolean {
-  if (request.isLeaving === true) record({ type: 'leaves', member, askedAtMs })
+  if (request.isLeaving === true) record({ type: 'leaves', member, sentAtMs })
   for (const { topicId, partition, acknowledgements } of request.partitions)
     for (const { type: word, deliveryCount, ...range } of acknowledgements)
       for (const at of offsetsIn(range)) {
         const place = `${nameOf(topicId, partition)}@${at}`
-        record({ type: 'said', member, place, askedAtMs, word, deliveryCount })
+        record({ type: 'said', member, place, sentAtMs, word, deliveryCount })
       }
   return request.partitions.some(({ acknowledgements }) => acknowledgements.length > 0)
 }
 
 function recordResponse(
   { member, clock, record, nameOf }: QueueTap,
-  { request, ...asked }: AskedShare & { readonly broker: string },
+  { request, ...sent }: SentFetch & { readonly broker: string },
   response: ShareFetchResponse,
 ): void {
   const lock = request.worker && { lockMs: response.lockMs }
   for (const { topicId, partition, acknowledgeError, lost, acquired } of response.partitions) {
     const about = (at: number) => {
-      return { member, ...asked, atMs: clock.nowMs(), place: `${nameOf(topicId, partition)}@${at}` }
+      return { member, ...sent, atMs: clock.nowMs(), place: `${nameOf(topicId, partition)}@${at}` }
     }
     const entry = request.partitions.find(
       (one) => one.topicId === topicId && one.partition === partition,

@@ -110,7 +110,7 @@ export class RestoreCheck {
       'an end',
     )
     const partitions = [{ topicId, partition: partitionIndex(0), offset, metadata }]
-    await this.#coordinator().ask(
+    await this.#coordinator().request(
       'commit-offsets',
       { groupId: group, partitions },
       this.#deadline(),
@@ -197,7 +197,7 @@ export class RestoreCheck {
   ): Promise<readonly Violation[]> {
     const { id } = await this.#client.admin.describeTopic(name)
     const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
-    const fetched = await this.#coordinator().ask('fetch-offsets', request, this.#deadline())
+    const fetched = await this.#coordinator().request('fetch-offsets', request, this.#deadline())
     const found = fetched.ok
       ? fetched.value.partitions.find(({ topicId }) => topicId === id)?.committed
       : undefined

@@ -5,7 +5,7 @@
  */
 import { type Random } from '../../base/random.ts'
 import { type FetchResponse } from '../../core/api/fetch.ts'
-import { asksForStore } from '../../core/tiered/policy.ts'
+import { isRemoteStorageEnabled } from '../../core/tiered/policy.ts'
 import { ClusterClient } from '../../engine/client/client.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
@@ -144,7 +144,7 @@ export class TieredWork implements Guests {
     if (image === undefined) return
     for (const node of cluster.nodes)
       for (const hosted of cluster.partsOf(node)?.hosted() ?? [])
-        if (asksForStore(image, hosted.topicName)) this.#rules.lookAt(node.host, hosted)
+        if (isRemoteStorageEnabled(image, hosted.topicName)) this.#rules.lookAt(node.host, hosted)
   }
 
   async #readAgainAndAgain(): Promise<void> {
@@ -179,7 +179,7 @@ export class TieredWork implements Guests {
     if (image === undefined || cluster.objectStore.pendingCount > 0)
       return 'the object store has requests in flight'
     for (const { topic, topicId, partition } of partitionsOf(image)) {
-      if (!asksForStore(image, topic)) continue
+      if (!isRemoteStorageEnabled(image, topic)) continue
       const name = `${topic}-${partition}`
       const end = watch.highWatermarkOf(topic, partition)
       const stored = this.#rules.endOf(`${topicId}/${partition}`)

@@ -15,7 +15,7 @@ export interface TransactionTap {
   readonly watch: ClusterWatch
 }
 
-type Grant = Omit<Extract<TransactionEvent, { type: 'acted' }>, 'type' | 'askedAtMs' | 'what'>
+type Grant = Omit<Extract<TransactionEvent, { type: 'acted' }>, 'type' | 'sentAtMs' | 'what'>
 
 /** Wraps a transport, so that each accepted request of a transactional producer is recorded. */
 export function tapped(
@@ -24,13 +24,13 @@ export function tapped(
   { record, watch }: TransactionTap,
 ): Transport {
   return wrapRequests(transport, (channel) => async (api, request, how) => {
-    const askedAtMs = clock.nowMs()
+    const sentAtMs = clock.nowMs()
     // Parses the request before it is sent, because its buffers are reused.
     const grantsIn = grantReaderOf(api, request)
     const outcome = await channel.request(api, request, how)
     if (!outcome.ok) return outcome
     for (const grant of grantsIn(outcome.value))
-      record({ type: 'acted', askedAtMs, what: api, ...grant })
+      record({ type: 'acted', sentAtMs, what: api, ...grant })
     if (api === 'init-producer-id') {
       const { transactionalId, incarnationId = '' } = request as Apis['init-producer-id']['request']
       const identity = outcome.value as Apis['init-producer-id']['response']

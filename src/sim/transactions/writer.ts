@@ -131,17 +131,17 @@ export class Writer {
   async #transact(): Promise<void> {
     const transaction = `${this.#name}.${this.#count++}`
     const { record } = this.#place
-    let hasAsked = false as boolean
+    let isCommitRequested = false as boolean
     try {
       await this.#client.producer.transaction(async (tx) => {
         await this.#write(transaction, tx)
-        hasAsked = true
+        isCommitRequested = true
         record({ type: 'ending', transaction })
       })
       record({ type: 'ended', transaction, outcome: 'committed' })
     } catch (cause) {
       if (!(cause instanceof PlannedAbort) && !this.#client.survives(cause)) this.stop()
-      if (!hasAsked) record({ type: 'ended', transaction, outcome: 'aborted' })
+      if (!isCommitRequested) record({ type: 'ended', transaction, outcome: 'aborted' })
     }
   }
 

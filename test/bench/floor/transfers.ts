@@ -88,9 +88,9 @@ async function throughput(
   const frame = Buffer.alloc(frameBytes, 65)
   for (let done = 0; done < readBytes; done += frameBytes) await puts[0]?.call(frame)
   const gets = connections.map((connection) => new FrameCaller(connection.get()))
-  const ask = Buffer.alloc(1)
-  await repeat(gets, ask, (seconds * 1000) / 4)
-  return repeat(gets, ask, seconds * 1000)
+  const request = Buffer.alloc(1)
+  await repeat(gets, request, (seconds * 1000) / 4)
+  return repeat(gets, request, seconds * 1000)
 }
 
 async function repeat(

@@ -58,7 +58,7 @@ export class Probe {
     for (const some of chunks(names, topicsAtOnce))
       await untilNoneLeft(some, async (left) => {
         const topics = left.map((name) => ({ name, ...shape }))
-        const response = await this.#askAny(async (line) =>
+        const response = await this.#requestAny(async (line) =>
           createTopicsV7.api.async(line, topics, timeoutMs, false),
         )
         const made = response?.topics.filter(({ errorCode }) =>
@@ -89,11 +89,11 @@ export class Probe {
         const keyOf = (record: (typeof left)[number]): string =>
           `${record.topic} ${record.partition}`
         const written = new Set<string>()
-        await this.#askEach(
+        await this.#requestEach(
           left,
           (record) => leaders.get(keyOf(record)),
           async (address, own) => {
-            const response = await this.#ask(address, async (line) =>
+            const response = await this.#request(address, async (line) =>
               produceV11.api.async(line, -1, timeoutMs, [...own]),
             )
             const responses = typeof response === 'object' ? response.responses : []
@@ -129,8 +129,10 @@ export class Probe {
     }))
     await this.#atCoordinators(groups, async (address, own) => {
       const done = await mapBounded(groupsAtOnce, own, async ({ groupId, topic }, index) => {
-        const response = await this.#ask(`${address}:${index % committingCount}`, async (line) =>
-          offsetCommitV9.api.async(line, groupId, -1, '', null, [{ name: topic, partitions }]),
+        const response = await this.#request(
+          `${address}:${index % committingCount}`,
+          async (line) =>
+            offsetCommitV9.api.async(line, groupId, -1, '', null, [{ name: topic, partitions }]),
         )
         const isDone = response?.topics[0]?.partitions.every(({ errorCode }) => errorCode === 0)
         return isDone === true ? [groupId] : []
@@ -142,13 +144,13 @@ export class Probe {
   /** Fetches the committed offsets of each group. Throws if any were lost. */
   async readOffsets(groups: readonly ProbedGroup[]): Promise<void> {
     await this.#atCoordinators(groups, async (address, own) => {
-      const asked = own.map(({ groupId, topic: name }) => ({
+      const requested = own.map(({ groupId, topic: name }) => ({
         groupId,
         memberEpoch: -1,
         topics: [{ name, partitionIndexes: committedIndexes }],
       }))
-      const response = await this.#ask(address, async (line) =>
-        offsetFetchV9.api.async(line, asked, false),
+      const response = await this.#request(address, async (line) =>
+        offsetFetchV9.api.async(line, requested, false),
       )
       return (response?.groups ?? []).flatMap(({ groupId, errorCode, topics }) => {
         const partitions = topics.flatMap((topic) => topic.partitions)
@@ -165,7 +167,9 @@ export class Probe {
     const topics = [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }]
     let leaderId = -1
     await untilNoneLeft(['the controller'], async (left) => {
-      const response = await this.#askAny(async (line) => describeQuorumV2.api.async(line, topics))
+      const response = await this.#requestAny(async (line) =>
+        describeQuorumV2.api.async(line, topics),
+      )
       const quorum = response?.topics[0]?.partitions[0]
       if (quorum?.errorCode === 0) ({ leaderId } = quorum)
       return leaderId < 0 ? left : []
@@ -180,20 +184,22 @@ export class Probe {
   /** Calls the callback for each coordinator, and retries the groups whose IDs it does not return. */
   async #atCoordinators(
     groups: readonly ProbedGroup[],
-    ask: (address: string, own: readonly ProbedGroup[]) => Promise<readonly string[]>,
+    send: (address: string, own: readonly ProbedGroup[]) => Promise<readonly string[]>,
   ): Promise<void> {
     for (const some of chunks(groups, groupsAtOnce))
       await untilNoneLeft(some, async (left) => {
         const ids = left.map(({ groupId }) => groupId)
-        const found = await this.#askAny(async (line) => findCoordinatorV6.api.async(line, 0, ids))
+        const found = await this.#requestAny(async (line) =>
+          findCoordinatorV6.api.async(line, 0, ids),
+        )
         const known = found?.coordinators.filter(({ errorCode }) => errorCode === 0)
         const addresses = new Map(known?.map((each) => [each.key, addressOf(each)]))
         const done = new Set<string>()
-        await this.#askEach(
+        await this.#requestEach(
           left,
           ({ groupId }) => addresses.get(groupId),
           async (address, own) => {
-            for (const groupId of await ask(address, own)) done.add(groupId)
+            for (const groupId of await send(address, own)) done.add(groupId)
           },
         )
         return left.filter(({ groupId }) => !done.has(groupId))
@@ -201,35 +207,38 @@ export class Probe {
   }
 
   /** Calls the callback concurrently for each broker, with that broker's items. Skips items without a broker. */
-  async #askEach<T>(
+  async #requestEach<T>(
     items: readonly T[],
     brokerOf: (item: T) => string | undefined,
-    ask: (address: string, own: readonly T[]) => Promise<void>,
+    send: (address: string, own: readonly T[]) => Promise<void>,
   ): Promise<void> {
     const addresses = [...new Set(items.flatMap((item) => brokerOf(item) ?? []))]
     const ownOf = (address: string): readonly T[] =>
       items.filter((item) => brokerOf(item) === address)
-    await Promise.all(addresses.map(async (address) => ask(address, ownOf(address))))
+    await Promise.all(addresses.map(async (address) => send(address, ownOf(address))))
   }
 
   async #metadata(names: readonly string[]): Promise<metadataV12.MetadataResponse | undefined> {
-    return this.#askAny(async (line) => metadataV12.api.async(line, [...names], false))
+    return this.#requestAny(async (line) => metadataV12.api.async(line, [...names], false))
   }
 
-  async #askAny<T>(ask: (line: Connection) => Promise<T>): Promise<T | undefined> {
+  async #requestAny<T>(send: (line: Connection) => Promise<T>): Promise<T | undefined> {
     for (const address of this.#bootstrap) {
-      const response = await this.#ask(address, ask)
+      const response = await this.#request(address, send)
       if (response !== undefined) return response
     }
     return undefined
   }
 
   /** Returns the response even if it contains errors, or undefined if the broker does not respond. */
-  async #ask<T>(address: string, ask: (line: Connection) => Promise<T>): Promise<T | undefined> {
+  async #request<T>(
+    address: string,
+    send: (line: Connection) => Promise<T>,
+  ): Promise<T | undefined> {
     const opening = this.#lines.get(address) ?? connect(address)
     this.#lines.set(address, opening)
     try {
-      return await ask(await opening)
+      return await send(await opening)
     } catch (cause) {
       if (cause instanceof ResponseError) return cause['response'] as T // decoder: parsed by the library
       if (this.#lines.get(address) === opening) this.#lines.delete(address)

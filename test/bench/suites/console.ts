@@ -24,7 +24,7 @@ export const consoleSuite: Suite = async ({ isQuick }) => {
     client.admin.createTopic(name, { partitions: partitionCount }),
   )
   await client.admin.listOffsets(names.at(-1) ?? '', { type: 'latest' })
-  await api.ask('GET /groups/{group}', { name: `group-of-topic-${groupCount - 1}` })
+  await api.call('GET /groups/{group}', { name: `group-of-topic-${groupCount - 1}` })
   await using browser = await launchBrowser()
   const rows: Row[] = []
   for (const place of ['overview', 'topics', 'groups']) {
@@ -54,15 +54,18 @@ async function searchRow(client: Client, api: WebApi): Promise<Row> {
   const producer = client.producer()
   await producer.sendMany('searched', records)
   await producer.flush()
-  await api.ask('GET /topics/{topic}/records', { name: 'searched' })
+  await api.call('GET /topics/{topic}/records', { name: 'searched' })
   const startMs = performance.now()
   for (let cursor: string | null | undefined; cursor !== null;) {
-    const asked = {
+    const requested = {
       where: 'value.id<0',
       order: 'newest',
       ...(cursor !== undefined && { cursor }),
     } as const
-    ;({ cursor } = await api.ask('POST /topics/{topic}/search', { name: 'searched', asked }))
+    ;({ cursor } = await api.call('POST /topics/{topic}/search', {
+      name: 'searched',
+      input: requested,
+    }))
   }
   const value = rounded(count / ((performance.now() - startMs) / 1000))
   return { name: 'search by a JSON field, records of 200 bytes', value, unit: 'records/s' }

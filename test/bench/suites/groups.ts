@@ -98,11 +98,11 @@ async function untilSettled(members: readonly Member[]): Promise<void> {
 }
 
 /** Retries a request while it fails with a retriable error, as it does while the coordinator is loading. */
-async function patiently<T>(ask: () => Promise<T>): Promise<T> {
+async function patiently<T>(request: () => Promise<T>): Promise<T> {
   const limitAtMs = performance.now() + joinLimitMs
   for (;;) {
     try {
-      return await ask()
+      return await request()
     } catch (cause) {
       const isLater = cause instanceof ResponseError && cause.errors.every(canRetry)
       if (!isLater || performance.now() > limitAtMs) throw cause

@@ -102,7 +102,10 @@ export class Clerk {
   }
 
   /** Decides and replays a request. */
-  ask<A extends ControllerApi>(api: A, request: Apis[A]['request']): Outcome<Apis[A]['response']> {
+  request<A extends ControllerApi>(
+    api: A,
+    request: Apis[A]['request'],
+  ): Outcome<Apis[A]['response']> {
     return this.perform(this.#controller.decide(api, request))
   }
 
@@ -110,7 +113,7 @@ export class Clerk {
   register(id: number, options: Registration = {}): Outcome<{ readonly brokerEpoch: number }> {
     const count = (this.#incarnations.get(id) ?? 0) + 1
     this.#incarnations.set(id, count)
-    return this.ask('register-broker', {
+    return this.request('register-broker', {
       brokerId: nodeId(id),
       clusterId: clusterId(idOf('cluster')),
       incarnationId: incarnationId(idOf(options.incarnation ?? `life${id}x${count}`)),
@@ -139,7 +142,7 @@ export class Clerk {
       readonly moved?: readonly MovedReplica[]
     } = {},
   ): Outcome<Apis['broker-heartbeat']['response']> {
-    return this.ask('broker-heartbeat', {
+    return this.request('broker-heartbeat', {
       brokerId: nodeId(id),
       brokerEpoch: this.image().brokers.get(nodeId(id))?.epoch ?? brokerEpoch(0),
       metadataOffset: wish.applied ?? this.image().offset,
@@ -188,7 +191,7 @@ export class Clerk {
     } = {},
   ): Outcome<Apis['create-topics']['response']> {
     const { partitions, replication, assignments, configs } = options
-    return this.ask('create-topics', {
+    return this.request('create-topics', {
       validateOnly: false,
       topics: [
         {
@@ -213,7 +216,7 @@ export class Clerk {
     const present = this.partition(topic, partition)
     const leader = present.leader ?? nodeId(0)
     const epochOf = (id: NodeId): Offset => offset(this.image().brokers.get(id)?.epoch ?? 0)
-    return this.ask('alter-partition', {
+    return this.request('alter-partition', {
       brokerId: leader,
       brokerEpoch: brokerEpoch(epochOf(leader)),
       partitions: [
@@ -241,7 +244,7 @@ export class Clerk {
   ): Outcome<Apis['alter-reassignments']['response']> {
     const wish = { topic, partition: partitionIndex(partition) }
     const target = replicas === undefined ? {} : { replicas: replicas.map(nodeId) }
-    return this.ask('alter-reassignments', { partitions: [{ ...wish, ...target }] })
+    return this.request('alter-reassignments', { partitions: [{ ...wish, ...target }] })
   }
 
   /** Sets or deletes one config. */
@@ -250,7 +253,7 @@ export class Clerk {
     key: string,
     value?: string,
   ): Outcome<Apis['alter-configs']['response']> {
-    return this.ask('alter-configs', {
+    return this.request('alter-configs', {
       validateOnly: false,
       resources: [{ resource, changes: [{ key, ...(value !== undefined && { value }) }] }],
     })

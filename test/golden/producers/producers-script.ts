@@ -76,7 +76,7 @@ export class ProducersScript {
   #init(id: number): string {
     const broker = present(this.#clerk.image().brokers.get(nodeId(id)), 'a broker')
     const request = { brokerId: broker.id, brokerEpoch: broker.epoch }
-    const outcome = this.#clerk.ask('allocate-producer-ids', request)
+    const outcome = this.#clerk.request('allocate-producer-ids', request)
     if (!outcome.ok) return `broker ${id} gets ${outcome.code}`
     const { firstProducerId, producerIdCount } = outcome.value
     return `broker ${id} gets ids ${firstProducerId} to ${firstProducerId + producerIdCount - 1}`

@@ -19,14 +19,14 @@ test('a timestamp in the future counts as now, and the age grows from there', ()
 
 test('the age restarts when an item is rewritten, or evicted because it was not queried', () => {
   const ages = new Ages()
-  const ask = (nowMs: number, storedAtMs: number): number =>
+  const ageAt = (nowMs: number, storedAtMs: number): number =>
     ages.at({ nowMs, wallMs: 1000 })('a', storedAtMs)
-  expect([ask(0, 1000), ask(500, 1000), ask(500, 1001)]).toEqual([0, 500, 0])
+  expect([ageAt(0, 1000), ageAt(500, 1000), ageAt(500, 1001)]).toEqual([0, 500, 0])
   ages.sweep()
-  expect(ask(600, 1001)).toBe(100)
+  expect(ageAt(600, 1001)).toBe(100)
   ages.sweep()
   ages.sweep()
-  expect(ask(700, 1001)).toBe(0)
+  expect(ageAt(700, 1001)).toBe(0)
 })
 
 test('the age derived from the wall clock is capped at startMsMax', () => {

@@ -72,7 +72,11 @@ class Fixture {
   }
 }
 
-async function ask(channel: Channel, timeoutMs = 1000, signal?: AbortSignal): Promise<unknown> {
+async function sendRequest(
+  channel: Channel,
+  timeoutMs = 1000,
+  signal?: AbortSignal,
+): Promise<unknown> {
   const response = await channel.request(
     'quorum-fetch',
     {
@@ -103,7 +107,7 @@ test('a request gets a response, and the Hello identifies the peer', async () =>
     await fixture.serve()
     const channel = fixture.connect()
     expect(channel.peer()).toBeUndefined()
-    expect(await ask(channel)).toEqual({ ok: true, value: describeQuorum })
+    expect(await sendRequest(channel)).toEqual({ ok: true, value: describeQuorum })
     expect(channel.peer()?.nodeId).toBe(1)
   })
 })
@@ -122,11 +126,11 @@ test('a closed port is refused, another cluster is rejected, and an unknown host
   const fixture = new Fixture()
   await fixture.sim.run(async () => {
     await fixture.serve()
-    expect(await codeOf(ask(fixture.connect({ port: 8 })))).toBe('refused')
-    expect(await codeOf(ask(fixture.connect({ cluster: 'BBBBBBBBBBBBBBBBBBBBBQ' })))).toBe(
+    expect(await codeOf(sendRequest(fixture.connect({ port: 8 })))).toBe('refused')
+    expect(await codeOf(sendRequest(fixture.connect({ cluster: 'BBBBBBBBBBBBBBBBBBBBBQ' })))).toBe(
       'rejected',
     )
-    expect(await codeOf(ask(fixture.connect({ host: 'nowhere' })))).toBe('unresolved')
+    expect(await codeOf(sendRequest(fixture.connect({ host: 'nowhere' })))).toBe('unresolved')
   })
 })
 
@@ -136,16 +140,16 @@ test('a killed server disconnects its clients and refuses new ones; a powered-of
     await fixture.serve()
     fixture.handle = async () => new Promise(() => undefined)
     const channel = fixture.connect()
-    const pending = codeOf(ask(channel, 5000))
+    const pending = codeOf(sendRequest(channel, 5000))
     await new Promise<void>((resolve) => fixture.sim.after(10, resolve))
     fixture.server.kill()
     expect(await pending).toBe('disconnected')
-    expect(await codeOf(ask(channel))).toBe('refused')
+    expect(await codeOf(sendRequest(channel))).toBe('refused')
     fixture.network.powerOff('server')
-    expect(await codeOf(ask(channel))).toBe('timeout')
+    expect(await codeOf(sendRequest(channel))).toBe('timeout')
     fixture.handle = async () => Promise.resolve()
     await fixture.serve()
-    expect(await codeOf(ask(channel))).toBe('answered')
+    expect(await codeOf(sendRequest(channel))).toBe('answered')
   })
 })
 
@@ -158,10 +162,10 @@ test('a partitioned direction times out, and held messages arrive when it heals'
     await fixture.sim.run(async () => {
       await fixture.serve()
       const channel = fixture.connect()
-      await ask(channel)
+      await sendRequest(channel)
       fixture.network.links.cut(from, to)
-      expect(await codeOf(ask(channel, 100))).toBe('timeout')
-      const pending = codeOf(ask(channel, 5000))
+      expect(await codeOf(sendRequest(channel, 100))).toBe('timeout')
+      const pending = codeOf(sendRequest(channel, 5000))
       fixture.sim.after(1000, () => {
         fixture.network.links.heal(from, to)
       })
@@ -184,12 +188,12 @@ test('cancellation and a broken connection both abort the request on the server'
         })
       })
     const controller = new AbortController()
-    const pending = codeOf(ask(fixture.connect(), 5000, controller.signal))
+    const pending = codeOf(sendRequest(fixture.connect(), 5000, controller.signal))
     fixture.sim.after(10, () => {
       controller.abort()
     })
     expect(await pending).toBe('cancelled')
-    const other = codeOf(ask(fixture.connect(), 5000))
+    const other = codeOf(sendRequest(fixture.connect(), 5000))
     fixture.sim.after(10, () => {
       fixture.network.resetBetween('client', 'server')
     })
@@ -207,7 +211,7 @@ test('resets lose requests and responses, and let a retry overtake a request in 
     const channel = fixture.connect()
     const outcomes = new Map<unknown, number>()
     for (let count = 0; count < 200; count++) {
-      const code = await codeOf(ask(channel, 2000))
+      const code = await codeOf(sendRequest(channel, 2000))
       outcomes.set(code, (outcomes.get(code) ?? 0) + 1)
     }
     expect([...outcomes.keys()].sort()).toEqual(['answered', 'disconnected'])
@@ -225,7 +229,7 @@ test('requests of one API arrive in order', async () => {
     const channel = fixture.connect()
     await Promise.all(
       Array.from({ length: 20 }, async (_, index) => {
-        await ask(channel, 60_000)
+        await sendRequest(channel, 60_000)
         order.push(index)
       }),
     )
@@ -255,7 +259,10 @@ test('a handler that throws causes UNKNOWN_SERVER_ERROR, and its defect is repor
   await fixture.sim.run(async () => {
     await fixture.serve()
     fixture.handle = async () => Promise.reject(new Error('a bug'))
-    expect(await ask(fixture.connect())).toMatchObject({ ok: false, code: 'UNKNOWN_SERVER_ERROR' })
+    expect(await sendRequest(fixture.connect())).toMatchObject({
+      ok: false,
+      code: 'UNKNOWN_SERVER_ERROR',
+    })
     expect(fixture.defects).toHaveLength(1)
   })
 })

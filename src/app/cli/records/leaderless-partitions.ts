@@ -16,10 +16,10 @@ const quietMs = 5000
  * Retries `request` after a retriable error. A leader that has just died stays in the metadata until the cluster
  * notices.
  */
-export async function withLeaders<T>(ask: () => Promise<T>): Promise<T> {
+export async function withLeaders<T>(request: () => Promise<T>): Promise<T> {
   for (let left = triesMax; ; left--) {
     try {
-      return await ask()
+      return await request()
     } catch (cause) {
       const { code, isRetriable } = describeFailure(cause)
       if (left === 1 || !isRetriable || isFinal.has(code)) throw cause

@@ -36,11 +36,11 @@ export async function offsetsOf(
   if (position === 'latest') return ends
   if (typeof position === 'object' && 'beforeEnd' in position)
     return new Map(Array.from(ends, ([key, end]) => [key, Math.max(0, end - position.beforeEnd)]))
-  const question =
+  const spec =
     typeof position === 'object'
       ? ({ type: 'at-time', ...position } as const)
       : ({ type: 'earliest' } as const)
-  const found = await admin.listOffsets(topic, question, options)
+  const found = await admin.listOffsets(topic, spec, options)
   return new Map(
     found.map(({ partition, offset }) => [partition, offset ?? ends.get(partition) ?? 0]),
   )

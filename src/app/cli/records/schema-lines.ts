@@ -119,13 +119,13 @@ export class SchemaLines {
       typeof json === 'string' ||
       (isObject(json) && json.size === 1 && json.has('base64'))
     if (isBytes) return undefined
-    const latest = this.#latest.get(side) ?? this.#askLatest(side)
+    const latest = this.#latest.get(side) ?? this.#fetchLatestId(side)
     this.#latest.set(side, latest)
     return latest
   }
 
   /** Returns undefined if the topic has no schema. The line is then rejected like any other invalid line. */
-  async #askLatest(side: Side): Promise<number | undefined> {
+  async #fetchLatestId(side: Side): Promise<number | undefined> {
     const { client, topic } = this.#deps
     try {
       return (await client.admin.schemas.version(subjectOf(topic, side))).id

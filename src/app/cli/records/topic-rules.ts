@@ -11,7 +11,7 @@ export interface TopicRules {
 }
 
 /** After this timeout the command continues anyway, and its next request reports the problem. */
-const askLimitMs = 3000
+const requestTimeoutMs = 3000
 /** How long to wait for an unknown topic to appear in the metadata. */
 const appearMs = 700
 
@@ -21,7 +21,7 @@ const appearMs = 700
  */
 export async function requireTopic({ admin }: Client, name: string): Promise<void> {
   try {
-    await admin.describeConfig({ type: 'topic', name }, { timeoutMs: askLimitMs })
+    await admin.describeConfig({ type: 'topic', name }, { timeoutMs: requestTimeoutMs })
   } catch (cause) {
     if (describeFailure(cause).code !== 'UNKNOWN_TOPIC_OR_PARTITION') return
     const isKnown = await admin.describeTopic(name, { timeoutMs: appearMs }).then(
@@ -35,7 +35,7 @@ export async function requireTopic({ admin }: Client, name: string): Promise<voi
 /** The topic's effective settings. If the request fails, assumes no compaction and unlimited retention. */
 export async function rulesOf({ admin }: Client, name: string): Promise<TopicRules> {
   const entries = await admin
-    .describeConfig({ type: 'topic', name }, { timeoutMs: askLimitMs })
+    .describeConfig({ type: 'topic', name }, { timeoutMs: requestTimeoutMs })
     .catch(() => [])
   const valueOf = (wanted: string): string | undefined =>
     entries.find(({ key }) => key === wanted)?.value

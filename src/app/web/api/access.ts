@@ -11,7 +11,7 @@ import { settingChanges } from './topics.ts'
 export const accessHandlers = {
   'GET /users': async ({ reach }) => reach.client().admin.users.list(),
 
-  'PUT /users/{user}': async ({ reach, name, asked: { password } }) => {
+  'PUT /users/{user}': async ({ reach, name, input: { password } }) => {
     if (password === '')
       throw new SluiceError('INVALID_ARGUMENT', 'The password must not be empty.')
     await requireRight(reach, 'alter', 'cluster')
@@ -35,40 +35,40 @@ export const accessHandlers = {
 
   'GET /acls': async ({ reach }) => reach.client().admin.acls.list(),
 
-  'POST /acls': async ({ reach, asked }) => {
+  'POST /acls': async ({ reach, input: requested }) => {
     await requireRight(reach, 'alter', 'cluster')
     return {
-      summary: `Adds an ACL: ${sentenceOf(asked)}.`,
-      command: aclCommand('add', asked),
-      run: doing(async () => reach.client().admin.acls.add([asked])),
+      summary: `Adds an ACL: ${sentenceOf(requested)}.`,
+      command: aclCommand('add', requested),
+      run: doing(async () => reach.client().admin.acls.add([requested])),
     }
   },
 
-  'POST /acls/remove': async ({ reach, asked }) => {
+  'POST /acls/remove': async ({ reach, input: requested }) => {
     await requireRight(reach, 'alter', 'cluster')
     const { acls } = reach.client().admin
     // The CLI cannot filter for allow-only or literal-only ACLs, so the equivalent command may remove more.
-    const { permission, patternType, ...others } = asked
+    const { permission, patternType, ...others } = requested
     const alike = await acls.list({
       ...others,
       ...(permission === 'deny' && { permission }),
       ...(patternType === 'prefixed' && { patternType }),
     })
-    const moreCount = alike.filter((acl) => aclKey(acl) !== aclKey(asked)).length
+    const moreCount = alike.filter((acl) => aclKey(acl) !== aclKey(requested)).length
     if (moreCount === alike.length)
-      throw new SluiceError('RESOURCE_NOT_FOUND', `No such ACL: ${sentenceOf(asked)}.`)
+      throw new SluiceError('RESOURCE_NOT_FOUND', `No such ACL: ${sentenceOf(requested)}.`)
     const more =
       moreCount === 0 ? '' : ` The command would also remove ${counted(moreCount, 'similar ACL')}.`
     return {
-      summary: `Removes the ACL: ${sentenceOf(asked)}.${more}`,
-      command: aclCommand('remove', asked),
-      run: doing(async () => acls.remove(asked)),
+      summary: `Removes the ACL: ${sentenceOf(requested)}.${more}`,
+      command: aclCommand('remove', requested),
+      run: doing(async () => acls.remove(requested)),
     }
   },
 
   'GET /quotas': async ({ reach }) => reach.client().admin.quotas.list(),
 
-  'PATCH /quotas': async ({ reach, asked: { quotas, ...owner } }) => {
+  'PATCH /quotas': async ({ reach, input: { quotas, ...owner } }) => {
     entityOf(owner) // throws for an invalid quota entity
     if (Object.keys(quotas).length === 0)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify at least one quota.')

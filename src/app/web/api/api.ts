@@ -73,17 +73,17 @@ async function handle(
   const inQuery = isGet ? takes : kind === 'change' ? changeQuery : object({})
   // Validate the query strictly: a misspelt dryRun must not apply the change.
   const query = checked(inQuery, queryObject(inQuery, request.query), 'query')
-  const asked = isGet ? query : checked(takes, request.json() ?? {}, 'body')
+  const requested = isGet ? query : checked(takes, request.json() ?? {}, 'body')
   const [name = ''] = Object.values(request.params)
-  if (asked['follow'] === true && kind === 'records')
-    return followRecords(reach, name, asked, request)
+  if (requested['follow'] === true && kind === 'records')
+    return followRecords(reach, name, requested, request)
   const handler: (call: never) => Promise<unknown> = handlers[endpoint]
   const headers: Record<string, string> = {}
   const setHeader = (header: string, value: string): void => {
     headers[header] = value
   }
   // The casts are safe because the input was validated against the endpoint's schema.
-  const call: Call<EndpointName> = { reach, name, asked: asked as never, request, setHeader }
+  const call: Call<EndpointName> = { reach, name, input: requested as never, request, setHeader }
   const given = await handler(call as never)
   if (kind !== 'change') return { json: given, headers }
   const { run, ...plan } = given as PlannedChange

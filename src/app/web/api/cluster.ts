@@ -76,8 +76,8 @@ export const clusterHandlers = {
 
   'GET /brokers': async ({ reach }) => (await SeenSurvey.of(reach)).brokers(),
 
-  'GET /history': async ({ reach, asked }) => {
-    const { topic, group, range = 'day' } = asked
+  'GET /history': async ({ reach, input: requested }) => {
+    const { topic, group, range = 'day' } = requested
     if (group !== undefined) await requireRight(reach, 'describe', 'group', [group])
     else if (topic !== undefined) await topicOf(reach, topic)
     else await requireRight(reach, 'describe', 'cluster')
@@ -87,7 +87,7 @@ export const clusterHandlers = {
     const totals = topic === undefined && group === undefined ? visibleTotals(reach) : undefined
     const names =
       group === undefined
-        ? (totals?.rate ?? [seriesName('rate', asked)])
+        ? (totals?.rate ?? [seriesName('rate', requested)])
         : surveyor
             .topicsOf(group)
             .filter((name) => reach.maySee('topic', name))
@@ -106,7 +106,7 @@ export const clusterHandlers = {
 
   'GET /quorum': async ({ reach }) => {
     const { clusterId, quorum: own } = reach.shared.started.node.status()
-    const outcome = await reach.ask('describe-quorum', {}, brokerMsMax)
+    const outcome = await reach.request('describe-quorum', {}, brokerMsMax)
     if (!outcome.ok && outcome.code === 'NOT_CONTROLLER') {
       const { leaderId = null, epoch, highWatermark } = own
       return {
@@ -136,7 +136,7 @@ export const clusterHandlers = {
     }
   },
 
-  'GET /metadata': async ({ reach, asked: { path = '/' } }) => {
+  'GET /metadata': async ({ reach, input: { path = '/' } }) => {
     const silent: string[] = []
     const how = {
       hasConfigs: /^\/*configs\b/.test(path),
@@ -155,7 +155,7 @@ export const clusterHandlers = {
     )
   },
 
-  'GET /why': async ({ reach, asked: { type, name = '' } }) => {
+  'GET /why': async ({ reach, input: { type, name = '' } }) => {
     if (type === undefined) return timelineOf(reach)
     if (type === 'broker') wholeNumber(name, { what: 'The broker ID', max: 0x7fffffff })
     return { events: await eventsOf(reach, { type, name }), leftOut: [] }

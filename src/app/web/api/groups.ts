@@ -31,8 +31,8 @@ export const groupHandlers = {
     }
   },
 
-  'POST /groups/{group}/reset': async ({ reach, name, asked }) => {
-    const { to, shift, topic, partition } = asked
+  'POST /groups/{group}/reset': async ({ reach, name, input: requested }) => {
+    const { to, shift, topic, partition } = requested
     if (partition !== undefined && topic === undefined)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify a topic together with the partition.')
     const target = resetTargetOf({ to, shift: shift?.toString() }, '')
@@ -44,7 +44,7 @@ export const groupHandlers = {
       ...(partition !== undefined && { partitions: [partition] }),
     }
     const planned = await groups.resetOffsets(name, target, { ...which, dryRun: true })
-    const resets = asked.snapshot === undefined ? planned : asShown(planned, asked.snapshot)
+    const resets = requested.snapshot === undefined ? planned : asShown(planned, requested.snapshot)
     const offsets = resets.map(({ from = null, ...one }) => ({ ...one, from }))
     if (offsets.length === 0)
       throw new SluiceError(

@@ -17,7 +17,7 @@ export interface Call<E extends EndpointName> {
   /** The path parameter, or an empty string if the path has none. */
   readonly name: string
   /** The query or body, already validated against the endpoint's schema. */
-  readonly asked: Takes<E>
+  readonly input: Takes<E>
   readonly request: WebRequest
   /** Sets a response header of a read-only endpoint, for information that its JSON has no field for. */
   readonly setHeader: (name: string, value: string) => void

@@ -18,7 +18,7 @@ export const queueHandlers = {
   // The guard of `list-scheduled` omits topics that the caller may not describe.
   'GET /queues': async ({ reach }) => reach.client().admin.scheduled.counts(),
 
-  'GET /topics/{topic}/queue': async ({ reach, name, asked: { reason } }) => {
+  'GET /topics/{topic}/queue': async ({ reach, name, input: { reason } }) => {
     const { scheduled } = reach.client().admin
     const [counts, waiting, dead] = await Promise.all([
       scheduled.counts(),
@@ -54,9 +54,9 @@ export const queueHandlers = {
 
 async function planLetters(
   verb: 'retry' | 'delete',
-  { reach, name, asked }: Omit<Call<'POST /topics/{topic}/queue/retry'>, 'request'>,
+  { reach, name, input: requested }: Omit<Call<'POST /topics/{topic}/queue/retry'>, 'request'>,
 ): Promise<PlannedChange> {
-  const { id, reason, exactReason, all = false } = asked
+  const { id, reason, exactReason, all = false } = requested
   const given = [id, reason, exactReason].filter((each) => each !== undefined)
   if (given.length + Number(all) !== 1 || reason === '') {
     const message = 'Select the records in exactly one way: by id, reason, exactReason or all.'
@@ -66,7 +66,7 @@ async function planLetters(
   const selection = { reason, exactReason, ids: id === undefined ? undefined : [id] }
   const { count, letters, snapshot } = await lettersOf(reach, name, {
     ...selection,
-    snapshot: asked.snapshot,
+    snapshot: requested.snapshot,
   })
   const choice = { ...selection, snapshot }
   const flags = { reason, 'exact-reason': exactReason, all }

@@ -22,15 +22,15 @@ const inlineLengthMax = 2000
 const recordsPerTurn = 2000
 
 export const topicHandlers = {
-  'GET /topics': async ({ reach, asked }) => {
+  'GET /topics': async ({ reach, input: requested }) => {
     const seen = await SeenSurvey.of(reach)
     return seen.cluster.topics
       .map((topic) => seen.topicRow(topic))
-      .filter(({ isInternal }) => asked.internal === true || !isInternal)
+      .filter(({ isInternal }) => requested.internal === true || !isInternal)
       .toSorted((one, other) => (one.name < other.name ? -1 : 1))
   },
 
-  'POST /topics': async ({ reach, asked: { name, ...options } }) => {
+  'POST /topics': async ({ reach, input: { name, ...options } }) => {
     const { admin } = reach.client()
     await admin.createTopic(name, { ...options, validateOnly: true })
     const { partitions, replicationFactor, config = {} } = options
@@ -71,10 +71,10 @@ export const topicHandlers = {
     }
   },
 
-  'POST /topics/{topic}/partitions': async ({ reach, name, asked: { partitions } }) => {
+  'POST /topics/{topic}/partitions': async ({ reach, name, input: { partitions } }) => {
     const before = (await topicOf(reach, name)).partitions.length
     const request = { topics: [{ name, partitionCount: partitions }], validateOnly: true }
-    throwItem(valueOf(await reach.ask('create-partitions', request)).topics)
+    throwItem(valueOf(await reach.request('create-partitions', request)).topics)
     return {
       summary: `Increases ${name} from ${before} to ${partitions} partitions. This cannot be undone, and existing keys may map to different partitions.`,
       command: commandLine('topic alter', [name], { partitions }),
@@ -104,7 +104,7 @@ export const topicHandlers = {
   'GET /topics/{topic}/config': async ({ reach, name }) => {
     await topicOf(reach, name)
     const { resources } = valueOf(
-      await reach.ask('describe-configs', { resources: [{ type: 'topic', name }] }),
+      await reach.request('describe-configs', { resources: [{ type: 'topic', name }] }),
     )
     throwItem(resources)
     return (resources[0]?.entries ?? []).map(({ key, value, source, isReadOnly, doc }) => ({
@@ -116,9 +116,9 @@ export const topicHandlers = {
     }))
   },
 
-  'PATCH /topics/{topic}/config': async ({ reach, name, asked }) => {
+  'PATCH /topics/{topic}/config': async ({ reach, name, input: requested }) => {
     await topicOf(reach, name)
-    const changes = Object.entries(asked).map(([key, value]) => ({
+    const changes = Object.entries(requested).map(([key, value]) => ({
       key,
       ...(value !== null && { value }),
     }))
@@ -126,19 +126,23 @@ export const topicHandlers = {
       throw new SluiceError('INVALID_ARGUMENT', 'Specify at least one setting.')
     const alter = async (validateOnly: boolean): Promise<void> => {
       const resources = [{ resource: { type: 'topic', name } as const, changes }]
-      throwItem(valueOf(await reach.ask('alter-configs', { resources, validateOnly })).resources)
+      throwItem(
+        valueOf(await reach.request('alter-configs', { resources, validateOnly })).resources,
+      )
     }
     await alter(true)
     return {
-      ...settingChanges('config', ['topic', name], asked),
+      ...settingChanges('config', ['topic', name], requested),
       run: doing(async () => alter(false)),
     }
   },
 
-  'GET /topics/{topic}/records': async ({ reach, name, asked }) => readRecords(reach, name, asked),
-  'POST /topics/{topic}/search': async ({ reach, name, asked }) => readRecords(reach, name, asked),
+  'GET /topics/{topic}/records': async ({ reach, name, input: requested }) =>
+    readRecords(reach, name, requested),
+  'POST /topics/{topic}/search': async ({ reach, name, input: requested }) =>
+    readRecords(reach, name, requested),
 
-  'POST /topics/{topic}/records': async ({ reach, name, asked: { records } }) => {
+  'POST /topics/{topic}/records': async ({ reach, name, input: { records } }) => {
     const { partitions } = await topicOf(reach, name)
     await requireRight(reach, 'write', 'topic', [name])
     const wrong = records.find(({ partition = 0 }) => partition >= partitions.length)
@@ -237,12 +241,12 @@ function plainRecordOf(line: string, index: number): PlainRecord {
 async function write(
   reach: Reach,
   topic: string,
-  asked: NewRecords,
+  requested: NewRecords,
   plain: readonly PlainRecord[],
 ): Promise<readonly { readonly partition: number; readonly offset: number }[]> {
   const places: { readonly partition: number; readonly offset: number }[] = []
   const byPartition = new Map<number | undefined, number[]>()
-  for (const [index, { partition }] of asked.entries()) {
+  for (const [index, { partition }] of requested.entries()) {
     const indexes = byPartition.get(partition) ?? []
     indexes.push(index)
     byPartition.set(partition, indexes)

@@ -34,18 +34,18 @@ const idLengthMax = 8000
 export async function followRecords(
   reach: Reach,
   name: string,
-  asked: Takes<'GET /topics/{topic}/records'>,
+  requested: Takes<'GET /topics/{topic}/records'>,
   { signal, header }: WebRequest,
 ): Promise<WebResponse> {
-  const stranger = (['until', 'order'] as const).find((key) => asked[key] !== undefined)
+  const stranger = (['until', 'order'] as const).find((key) => requested[key] !== undefined)
   if (stranger !== undefined)
     throw invalid(`follow cannot be combined with ${stranger}: it streams records as they arrive.`)
-  const { search, topic } = await searchOf(reach, name, asked)
-  const cursor = header('last-event-id') === '' ? asked.cursor : header('last-event-id')
-  const from = positionOf(asked.from ?? 'latest', 'from')
-  const partitions = asked.partition === undefined ? undefined : [asked.partition]
+  const { search, topic } = await searchOf(reach, name, requested)
+  const cursor = header('last-event-id') === '' ? requested.cursor : header('last-event-id')
+  const from = positionOf(requested.from ?? 'latest', 'from')
+  const partitions = requested.partition === undefined ? undefined : [requested.partition]
   const { ranges } = await rangesOf(search, chosen(topic, partitions), { from })
-  const isSample = asked.sample ?? asked.from === undefined
+  const isSample = requested.sample ?? requested.from === undefined
   const follower = new Follower(
     { search, topic, partitions, isSample, isFromLatest: from === 'latest' },
     [...ranges, ...(cursor === undefined ? [] : cursorIn(cursor, topic))],

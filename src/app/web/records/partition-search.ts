@@ -129,7 +129,7 @@ export class PartitionSearch {
     const outcome =
       leader === undefined
         ? noLeader
-        : await reach.askBroker(leader, { api: 'fetch', request }, brokerMsMax)
+        : await reach.requestBroker(leader, { api: 'fetch', request }, brokerMsMax)
     const { error, records = [] } = outcome.ok
       ? (outcome.value.partitions[0] ?? {})
       : { error: outcome }

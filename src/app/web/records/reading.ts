@@ -36,15 +36,15 @@ const stepBounds = { msMax: 3000, bytesMax: 64 * 1024 * 1024 }
 export async function readRecords(
   reach: Reach,
   name: string,
-  asked: RecordsQuery,
+  requested: RecordsQuery,
 ): Promise<StepView> {
-  const { search, topic } = await searchOf(reach, name, asked)
-  const from = positionOf(asked.from ?? 'earliest', 'from')
-  const until = positionOf(asked.until ?? 'latest', 'until')
-  const given = asked.cursor === undefined ? undefined : cursorIn(asked.cursor, topic)
+  const { search, topic } = await searchOf(reach, name, requested)
+  const from = positionOf(requested.from ?? 'earliest', 'from')
+  const until = positionOf(requested.until ?? 'latest', 'until')
+  const given = requested.cursor === undefined ? undefined : cursorIn(requested.cursor, topic)
   const wanted =
     given?.map(({ partition }) => partition) ??
-    (asked.partition === undefined ? undefined : [asked.partition])
+    (requested.partition === undefined ? undefined : [requested.partition])
   const known = await rangesOf(
     search,
     chosen(topic, wanted),
@@ -68,12 +68,12 @@ export async function readRecords(
 export async function searchOf(
   reach: Reach,
   name: string,
-  asked: RecordsQuery,
+  requested: RecordsQuery,
 ): Promise<{ readonly search: Search; readonly topic: SeenTopic }> {
-  const terms = valueOf(parseFilter(asked.where ?? ''))
+  const terms = valueOf(parseFilter(requested.where ?? ''))
   const topic = await topicOf(reach, name)
   await requireRight(reach, 'read', 'topic', [name])
-  const { max: countMax = 100, order = 'oldest', isolation = 'committed' } = asked
+  const { max: countMax = 100, order = 'oldest', isolation = 'committed' } = requested
   return { search: { reach, topic: name, terms, countMax, order, isolation }, topic }
 }
 

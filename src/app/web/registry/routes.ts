@@ -37,13 +37,17 @@ import {
 } from './requests.ts'
 
 /** The part of `ClusterAccess` that the registry routes need. */
-export type RegistryReach = Pick<Reach, 'ask' | 'allowsChanges'>
+export type RegistryReach = Pick<Reach, 'request' | 'allowsChanges'>
 
-type Ask = <A extends RegistryApi>(
+type CallRegistry = <A extends RegistryApi>(
   api: A,
   request: Apis[A]['request'],
 ) => Promise<Apis[A]['response']>
-type RouteHandler = (request: WebRequest, ask: Ask, reach: RegistryReach) => Promise<unknown>
+type RouteHandler = (
+  request: WebRequest,
+  call: CallRegistry,
+  reach: RegistryReach,
+) => Promise<unknown>
 type Listed = Apis['list-schemas']['request']
 
 /** A schema is escaped again inside the JSON body, which makes it larger. */
@@ -64,13 +68,13 @@ function route(method: Method, path: string, handler: RouteHandler): Route<Regis
     path,
     bodyBytesMax,
     handle: async (request, reach) => {
-      const ask: Ask = async (api, asked) => {
+      const call: CallRegistry = async (api, requested) => {
         if (!reach.allowsChanges && operationOf(api).isRead !== true) throw changeForbidden()
-        const outcome = await reach.ask(api, asked)
+        const outcome = await reach.request(api, requested)
         if (outcome.ok) return outcome.value
         throw registryErrorOf(outcome)
       }
-      const json = await handler(request, ask, reach)
+      const json = await handler(request, call, reach)
       return json instanceof PlainText ? { bytes: json.text } : { json }
     },
   }
@@ -91,8 +95,8 @@ async function knownId(
   reach: RegistryReach,
   { subject, schema, normalize, id, version }: Apis['register-schema']['request'],
 ): Promise<number> {
-  const asked = { subject, schema, normalize, withDeleted: false }
-  const outcome = await reach.ask('look-up-schema', asked)
+  const requested = { subject, schema, normalize, withDeleted: false }
+  const outcome = await reach.request('look-up-schema', requested)
   if (!outcome.ok)
     throw outcome.code.endsWith('NOT_FOUND') ? changeForbidden() : registryErrorOf(outcome)
   const { found } = outcome.value
@@ -127,19 +131,19 @@ function versionJson({ subject, version, id, schema, isDeleted }: SubjectVersion
 /** Lists the matching versions, honouring the `deleted` and `deletedOnly` query parameters. */
 async function listed(
   request: WebRequest,
-  ask: Ask,
+  call: CallRegistry,
   which: Listed,
 ): Promise<readonly SubjectVersion[]> {
   const isDeletedOnly = isSet(request, 'deletedOnly')
   const withDeleted = isDeletedOnly || isSet(request, 'deleted')
   const asDescriptors = request.query.get('format') === 'serialized'
   const flags = { ...(withDeleted && { withDeleted }), ...(asDescriptors && { asDescriptors }) }
-  const { versions } = await ask('list-schemas', { ...which, ...flags })
+  const { versions } = await call('list-schemas', { ...which, ...flags })
   return versions.filter(({ isDeleted }) => isDeleted || !isDeletedOnly)
 }
 
-async function oneVersion(request: WebRequest, ask: Ask): Promise<SubjectVersion> {
-  const [found] = await listed(request, ask, {
+async function oneVersion(request: WebRequest, call: CallRegistry): Promise<SubjectVersion> {
+  const [found] = await listed(request, call, {
     subject: subjectIn(request),
     version: versionIn(request),
     withTexts: true,
@@ -148,10 +152,11 @@ async function oneVersion(request: WebRequest, ask: Ask): Promise<SubjectVersion
   return found
 }
 
-async function byId(request: WebRequest, ask: Ask): Promise<SchemaText> {
+async function byId(request: WebRequest, call: CallRegistry): Promise<SchemaText> {
   const asDescriptors = request.query.get('format') === 'serialized'
-  return (await ask('get-schema', { id: idIn(request), ...subjectInQuery(request), asDescriptors }))
-    .schema
+  return (
+    await call('get-schema', { id: idIn(request), ...subjectInQuery(request), asDescriptors })
+  ).schema
 }
 
 function prefixIn({ query }: WebRequest): Listed {
@@ -164,91 +169,91 @@ function subjectsOf(request: WebRequest, versions: readonly SubjectVersion[]): r
 
 const schemaRoutes = [
   route('GET', '/schemas/types', async () => Promise.resolve(['JSON', 'AVRO', 'PROTOBUF'])),
-  route('GET', '/schemas', async (request, ask) => {
+  route('GET', '/schemas', async (request, call) => {
     const latest = isSet(request, 'latestOnly') && ({ isLatestOnly: true } as const)
-    const versions = await listed(request, ask, {
+    const versions = await listed(request, call, {
       ...prefixIn(request),
       ...latest,
       withTexts: true,
     })
     return pageOf(request, versions).map(versionJson)
   }),
-  route('GET', '/schemas/ids/{id}', async (request, ask) => schemaJson(await byId(request, ask))),
+  route('GET', '/schemas/ids/{id}', async (request, call) => schemaJson(await byId(request, call))),
   route(
     'GET',
     '/schemas/ids/{id}/schema',
-    async (request, ask) => new PlainText((await byId(request, ask)).text),
+    async (request, call) => new PlainText((await byId(request, call)).text),
   ),
-  route('GET', '/schemas/ids/{id}/subjects', async (request, ask) =>
-    subjectsOf(request, await listed(request, ask, { id: idIn(request) })),
+  route('GET', '/schemas/ids/{id}/subjects', async (request, call) =>
+    subjectsOf(request, await listed(request, call, { id: idIn(request) })),
   ),
-  route('GET', '/schemas/ids/{id}/versions', async (request, ask) => {
-    const versions = await listed(request, ask, { id: idIn(request) })
+  route('GET', '/schemas/ids/{id}/versions', async (request, call) => {
+    const versions = await listed(request, call, { id: idIn(request) })
     return pageOf(request, versions).map(({ subject, version }) => ({ subject, version }))
   }),
 ]
 
 const subjectRoutes = [
-  route('GET', '/subjects', async (request, ask) =>
-    subjectsOf(request, await listed(request, ask, { ...prefixIn(request), isLatestOnly: true })),
+  route('GET', '/subjects', async (request, call) =>
+    subjectsOf(request, await listed(request, call, { ...prefixIn(request), isLatestOnly: true })),
   ),
-  route('POST', '/subjects/{subject}', async (request, ask) => {
+  route('POST', '/subjects/{subject}', async (request, call) => {
     const how = { normalize: isSet(request, 'normalize'), withDeleted: isSet(request, 'deleted') }
-    const { found } = await ask('look-up-schema', {
+    const { found } = await call('look-up-schema', {
       subject: subjectIn(request),
       schema: schemaIn(request).schema,
       ...how,
     })
     return versionJson(found)
   }),
-  route('DELETE', '/subjects/{subject}', async (request, ask) => {
-    const asked = { subject: subjectIn(request), isPermanent: isSet(request, 'permanent') }
-    return (await ask('delete-schemas', asked)).versions
+  route('DELETE', '/subjects/{subject}', async (request, call) => {
+    const requested = { subject: subjectIn(request), isPermanent: isSet(request, 'permanent') }
+    return (await call('delete-schemas', requested)).versions
   }),
-  route('GET', '/subjects/{subject}/versions', async (request, ask) =>
-    pageOf(request, await listed(request, ask, { subject: subjectIn(request) })).map(
+  route('GET', '/subjects/{subject}/versions', async (request, call) =>
+    pageOf(request, await listed(request, call, { subject: subjectIn(request) })).map(
       ({ version }) => version,
     ),
   ),
-  route('POST', '/subjects/{subject}/versions', async (request, ask, reach) => {
-    const asked = {
+  route('POST', '/subjects/{subject}/versions', async (request, call, reach) => {
+    const requested = {
       subject: subjectIn(request),
       ...schemaIn(request),
       normalize: isSet(request, 'normalize'),
     }
-    if (!reach.allowsChanges) return { id: await knownId(reach, asked) }
-    return { id: (await ask('register-schema', asked)).registered.id }
+    if (!reach.allowsChanges) return { id: await knownId(reach, requested) }
+    return { id: (await call('register-schema', requested)).registered.id }
   }),
-  route('GET', '/subjects/{subject}/versions/{version}', async (request, ask) =>
-    versionJson(await oneVersion(request, ask)),
+  route('GET', '/subjects/{subject}/versions/{version}', async (request, call) =>
+    versionJson(await oneVersion(request, call)),
   ),
   route(
     'GET',
     '/subjects/{subject}/versions/{version}/schema',
-    async (request, ask) => new PlainText((await oneVersion(request, ask)).schema.text),
+    async (request, call) => new PlainText((await oneVersion(request, call)).schema.text),
   ),
-  route('GET', '/subjects/{subject}/versions/{version}/referencedby', async (request, ask) => {
-    const versions = await listed(request, ask, {
+  route('GET', '/subjects/{subject}/versions/{version}/referencedby', async (request, call) => {
+    const versions = await listed(request, call, {
       subject: subjectIn(request),
       version: versionIn(request),
       isReferring: true,
     })
     return [...new Set(versions.map(({ id }) => id))].sort((one, other) => one - other)
   }),
-  route('DELETE', '/subjects/{subject}/versions/{version}', async (request, ask) => {
-    const asked = {
+  route('DELETE', '/subjects/{subject}/versions/{version}', async (request, call) => {
+    const requested = {
       subject: subjectIn(request),
       version: versionIn(request),
       isPermanent: isSet(request, 'permanent'),
     }
-    return (await ask('delete-schemas', asked)).versions[0]
+    return (await call('delete-schemas', requested)).versions[0]
   }),
 ]
 
-const check: RouteHandler = async (request, ask) => {
+const check: RouteHandler = async (request, call) => {
   const against = request.params['version'] === undefined ? {} : { version: versionIn(request) }
-  const asked = { subject: subjectIn(request), schema: schemaIn(request).schema, ...against }
-  const { problems } = await ask('check-schema', asked)
+  const requested = { subject: subjectIn(request), schema: schemaIn(request).schema, ...against }
+  const { problems } = await call('check-schema', requested)
   return {
     is_compatible: problems.length === 0,
     ...((problems.length > 0 || isSet(request, 'verbose')) && { messages: problems }),
@@ -263,8 +268,8 @@ function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryReach>[]
     name === 'mode'
       ? { mode }
       : { compatibilityLevel: compatibility, ...(normalize === true && { normalize }) }
-  const get = async (request: WebRequest, ask: Ask): Promise<object> => {
-    const { own, inForce } = await ask('describe-schema-registry', of(request))
+  const get = async (request: WebRequest, call: CallRegistry): Promise<object> => {
+    const { own, inForce } = await call('describe-schema-registry', of(request))
     const hasOwn = (name === 'mode' ? own.mode : (own.compatibility ?? own.normalize)) !== undefined
     if (hasOwn || subjectIn(request) === '' || isSet(request, 'defaultToGlobal'))
       return json(inForce)
@@ -273,14 +278,14 @@ function settingRoutes(name: 'config' | 'mode'): readonly Route<RegistryReach>[]
       `The subject ${JSON.stringify(subjectIn(request))} has no subject-level ${name} setting.`,
     )
   }
-  const put: RouteHandler = async (request, ask) => {
+  const put: RouteHandler = async (request, call) => {
     const settings = name === 'mode' ? modeIn(request) : configIn(request)
-    await ask('configure-schemas', { ...of(request), settings, isForced: isSet(request, 'force') })
+    await call('configure-schemas', { ...of(request), settings, isForced: isSet(request, 'force') })
     return settings
   }
-  const remove: RouteHandler = async (request, ask) => {
-    const before = await get(request, ask)
-    await ask('configure-schemas', { ...of(request), settings: {}, unset: name, isForced: false })
+  const remove: RouteHandler = async (request, call) => {
+    const before = await get(request, call)
+    await call('configure-schemas', { ...of(request), settings: {}, unset: name, isForced: false })
     return before
   }
   return [`/${name}`, `/${name}/{subject}`].flatMap((path) => [

@@ -54,7 +54,7 @@ export async function markersAtEnds(
       isolation: 'committed',
       partitions,
     } as const
-    const outcome = await reach.askBroker(leader, { api: 'fetch', request }, brokerMsMax)
+    const outcome = await reach.requestBroker(leader, { api: 'fetch', request }, brokerMsMax)
     if (!outcome.ok) silent.add(leader)
     const bytes = concatBytes((outcome.ok ? outcome.value.partitions[0]?.records : undefined) ?? [])
     if (bytes.length > 0) markers.set(key, emptyUpTo(bytes, offset) >= offset + lag)

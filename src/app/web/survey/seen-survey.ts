@@ -5,7 +5,11 @@
  */
 import { type TopicId } from '../../../base/id.ts'
 import { isInternalTopic } from '../../../core/api/internal-topics.ts'
-import { type AskedOperation, clusterName, type ResourceType } from '../../../core/security/acl.ts'
+import {
+  type RequestOperation,
+  clusterName,
+  type ResourceType,
+} from '../../../core/security/acl.ts'
 import { type DayHistory } from '../../../core/web/day-history.ts'
 import { type Progress, standstillOf } from '../../../core/web/standstill.ts'
 import {
@@ -25,13 +29,13 @@ import { seriesName, Surveyor } from './surveyor.ts'
 /** Throws `SluiceError` unless the caller may perform the operation on every named resource. A denial is audited. */
 export async function requireRight(
   reach: Reach,
-  operation: AskedOperation,
+  operation: RequestOperation,
   resourceType: ResourceType,
   names: readonly string[] = [clusterName],
 ): Promise<void> {
   reach.requireBroker()
   const rights = names.map((name) => ({ operation, resourceType, name }))
-  const { results } = valueOf(await reach.ask('check-rights', { rights }))
+  const { results } = valueOf(await reach.request('check-rights', { rights }))
   for (const { error } of results) if (error !== undefined) valueOf({ ok: false, ...error })
 }
 

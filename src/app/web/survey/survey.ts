@@ -57,7 +57,7 @@ export async function takeSurvey(
     surveyTopics(reach, cluster.topics, { atMs, before }),
     Promise.all(
       live.map(async (id) => {
-        const outcome = await reach.askBroker(
+        const outcome = await reach.requestBroker(
           id,
           { api: 'describe-log-dirs', request: {} },
           brokerMsMax,
@@ -151,7 +151,7 @@ async function surveyTopics(
 
 /** The groups that a broker coordinates, or undefined if a request fails. */
 async function groupsAt(reach: Reach, id: NodeId): Promise<FoundGroups | undefined> {
-  const listed = await reach.askBroker(
+  const listed = await reach.requestBroker(
     id,
     { api: 'list-groups', request: { knowsShareGroups: true } },
     brokerMsMax,
@@ -160,7 +160,7 @@ async function groupsAt(reach: Reach, id: NodeId): Promise<FoundGroups | undefin
   const { awaitedBrokers = [] } = listed.value
   const groupIds = listed.value.groups.map(({ groupId }) => groupId)
   if (groupIds.length === 0) return { groups: [], awaitedBrokers }
-  const described = await reach.askBroker(
+  const described = await reach.requestBroker(
     id,
     { api: 'describe-groups', request: { groupIds } },
     brokerMsMax,
@@ -182,7 +182,7 @@ async function offsetsOf(
   { groupId, type }: DescribedGroup,
 ): Promise<Outcome<readonly FoundPlace[]>> {
   if (type === 'share') {
-    const outcome = await reach.askBroker(
+    const outcome = await reach.requestBroker(
       id,
       { api: 'describe-share-offsets', request: { groupId } },
       brokerMsMax,
@@ -201,7 +201,7 @@ async function offsetsOf(
     return { ok: true, value }
   }
   const request = { groupId, partitions: 'all', isStableRequired: false } as const
-  const outcome = await reach.askBroker(id, { api: 'fetch-offsets', request }, brokerMsMax)
+  const outcome = await reach.requestBroker(id, { api: 'fetch-offsets', request }, brokerMsMax)
   if (!outcome.ok) return outcome
   const value = outcome.value.partitions.map(({ topicId, partition, committed }) => ({
     topicId,

@@ -59,7 +59,7 @@ export class Surveyor {
   #running: Promise<Survey> | undefined
   /** The time of the last change through this node. Polls that started earlier do not reflect it. */
   #changedAtMs = -Infinity
-  #askedAtMs = -Infinity
+  #requestedAtMs = -Infinity
 
   constructor(shared: NodeReach) {
     const { clock, telemetry } = shared.started.ports
@@ -82,8 +82,8 @@ export class Surveyor {
    */
   async recent(): Promise<Survey> {
     const last = this.#last
-    this.#askedAtMs = this.#clock.nowMs()
-    const oldestAtMs = Math.max(this.#changedAtMs, this.#askedAtMs - staleMs)
+    this.#requestedAtMs = this.#clock.nowMs()
+    const oldestAtMs = Math.max(this.#changedAtMs, this.#requestedAtMs - staleMs)
     if (last === undefined || last.atMs < oldestAtMs) {
       const survey = await this.#take()
       return survey.atMs < this.#changedAtMs ? this.#take() : survey
@@ -128,7 +128,7 @@ export class Surveyor {
       brokerCount: brokers.size,
       itemCount,
       tookMs: this.#tookMs,
-      unwatchedMs: this.#clock.nowMs() - this.#askedAtMs,
+      unwatchedMs: this.#clock.nowMs() - this.#requestedAtMs,
     })
   }
 

@@ -2,7 +2,7 @@
 import { type ConfigResource } from '../../api/cluster-admin.ts'
 import { type ItemError, type Rejection, reject } from '../../api/error-code.ts'
 import { present } from '../../../base/assert.ts'
-import { type AskedOperation, clusterName } from '../../security/acl.ts'
+import { type RequestOperation, clusterName } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
 import { type Guard, needsCluster, sortOut } from './guard.ts'
 
@@ -106,7 +106,7 @@ export const deleteTopics: Guard<'delete-topics'> = (access, { names }) => {
 
 function topicsNeed(
   access: Access,
-  operation: AskedOperation,
+  operation: RequestOperation,
 ): (topic: NamedItem) => Rejection | undefined {
   return ({ name }) => access.denial(operation, { type: 'topic', name })
 }
@@ -114,7 +114,7 @@ function topicsNeed(
 /** Broker, client and cluster configs are authorized against the cluster resource. */
 function configsNeed(
   access: Access,
-  operation: AskedOperation,
+  operation: RequestOperation,
 ): (resource: ConfigResource) => Rejection | undefined {
   return ({ type, name }) =>
     type === 'topic' || type === 'group'
@@ -139,8 +139,8 @@ export const alterConfigs: Guard<'alter-configs'> = (access, request) => {
 
 export const describeConfigs: Guard<'describe-configs'> = (access, request) => {
   const needed = configsNeed(access, 'describe-configs')
-  const asksForQuotas = request.allClients === true || request.allQuotas === true
-  const ofClients = asksForQuotas ? needed({ type: 'client', name: '' }) : undefined
+  const requestsQuotas = request.allClients === true || request.allQuotas === true
+  const ofClients = requestsQuotas ? needed({ type: 'client', name: '' }) : undefined
   if (ofClients !== undefined) return ofClients
   const sorted = sortOut(request.resources, needed, (resource, error) => ({
     resource,
@@ -149,9 +149,9 @@ export const describeConfigs: Guard<'describe-configs'> = (access, request) => {
   }))
   if (sorted === undefined) return undefined
   const { allowed, weave } = sorted
-  const isAsked = allowed.length > 0 || asksForQuotas
+  const hasWork = allowed.length > 0 || requestsQuotas
   return {
-    ...(isAsked && { request: { ...request, resources: allowed } }),
+    ...(hasWork && { request: { ...request, resources: allowed } }),
     complete: (response) => ({ resources: weave(response?.resources ?? []) }),
   }
 }

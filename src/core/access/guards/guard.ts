@@ -6,7 +6,7 @@
 import { type PartitionIndex, type TopicId } from '../../../base/id.ts'
 import { type ApiName, type Apis } from '../../api/apis.ts'
 import { type ItemError, type Rejection } from '../../api/error-code.ts'
-import { type AskedOperation, clusterName, type ResourceType } from '../../security/acl.ts'
+import { type RequestOperation, clusterName, type ResourceType } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
 
 /** The part of a request that the caller is authorized for. */
@@ -31,13 +31,15 @@ export function open(): undefined {
 }
 
 /** Requires a permission on the cluster. */
-export function needsCluster(operation: AskedOperation): (access: Access) => Rejection | undefined {
+export function needsCluster(
+  operation: RequestOperation,
+): (access: Access) => Rejection | undefined {
   return (access) => access.denial(operation, { type: 'cluster', name: clusterName })
 }
 
 /** Requires a permission on the request's group. */
 export function needsGroup(
-  operation: AskedOperation,
+  operation: RequestOperation,
 ): (access: Access, request: { readonly groupId: string }) => Rejection | undefined {
   return (access, { groupId }) => access.denial(operation, { type: 'group', name: groupId })
 }
@@ -89,7 +91,7 @@ export interface TopicIdPartition {
 /** Like `splitAllowed`, for partitions: each requires the permission on its topic. */
 export function sortPartitions<Item extends TopicIdPartition, Denied>(
   access: Access,
-  operation: AskedOperation,
+  operation: RequestOperation,
   partitions: readonly Item[],
   toDenied: (place: TopicIdPartition, error: ItemError) => Denied,
 ): Sorted<Item, Denied> | undefined {

@@ -10,7 +10,7 @@ import { type PartitionFetched } from '../../api/fetch.ts'
 import { type ListedOffset } from '../../api/list-offsets.ts'
 import { type LeaderEpochEnd } from '../../api/offset-for-leader-epoch.ts'
 import { type PartitionProduced } from '../../api/produce.ts'
-import { type AskedOperation, clusterName } from '../../security/acl.ts'
+import { type RequestOperation, clusterName } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
 import {
   type Guard,
@@ -26,7 +26,7 @@ interface OfPartitions<Item> {
 
 /** Requires a permission on the topic of each partition. */
 export function needsTopics<Denied>(
-  operation: AskedOperation,
+  operation: RequestOperation,
   toDenied: (place: TopicIdPartition, error: ItemError) => Denied,
 ): <Request extends OfPartitions<TopicIdPartition>>(
   access: Access,

@@ -7,7 +7,7 @@
  */
 import { type Rejection } from '../../api/error-code.ts'
 import { type schemaApis, type SchemaText } from '../../api/schemas.ts'
-import { type AskedOperation } from '../../security/acl.ts'
+import { type RequestOperation } from '../../security/acl.ts'
 import { type Access } from '../authorizer.ts'
 import { type Guard, needsCluster } from './guard.ts'
 
@@ -23,7 +23,7 @@ export function topicOfSubject(subject: string): string | undefined {
  * a subject.
  */
 function needs(
-  operation: AskedOperation,
+  operation: RequestOperation,
   ofShared: (access: Access) => Rejection | undefined,
 ): (access: Access, request: { readonly subject?: string }) => Rejection | undefined {
   return (access, { subject = '' }) => {

@@ -34,14 +34,14 @@ export function decideElectLeaders(
   const draft = new Draft(view)
   const isLed = ({ leader, replicas }: PartitionRegistration): boolean =>
     isUnclean ? leader !== undefined : leader === replicas[0]
-  const asked =
+  const requested =
     request.partitions ??
     partitionsWhere(view.image, (partition) => !isLed(partition)).map(({ topic, partition }) => ({
       topic: topic.name,
       partition,
     }))
   const places: PartitionPlace[] = []
-  const partitions = asked.map((one): Election => {
+  const partitions = requested.map((one): Election => {
     const id = view.image.topicIds.get(one.topic)
     const topic = id === undefined ? undefined : view.image.topics.get(id)
     const known = topic?.partitions[one.partition]
@@ -83,11 +83,11 @@ function describeObstacle(
 }
 
 function failed(
-  asked: Pick<Election, 'topic' | 'partition'>,
+  requested: Pick<Election, 'topic' | 'partition'>,
   code: ErrorCode,
   message: string,
 ): Election {
-  return { topic: asked.topic, partition: asked.partition, error: { code, message } }
+  return { topic: requested.topic, partition: requested.partition, error: { code, message } }
 }
 
 /** Runs one step of the automatic rebalance. `movedCount` is 0 once no leadership can be moved. */

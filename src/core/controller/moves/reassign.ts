@@ -26,7 +26,7 @@ import { partitionsWhere } from '../replication/partitions.ts'
 import { planChange } from '../replication/plan-change.ts'
 import { type Assignment } from './completion.ts'
 
-type AskedMove = AlterReassignmentsRequest['partitions'][number]
+type RequestedReassignment = AlterReassignmentsRequest['partitions'][number]
 type AlteredMove = AlterReassignmentsResponse['partitions'][number]
 
 /** Limits the partitions of one request, because they become one batch of the metadata log. */
@@ -61,12 +61,12 @@ export function decideAlterReassignments(
 /** Lists the reassignments in progress. */
 export function decideListReassignments(
   { image }: ClusterView,
-  { partitions: asked }: ListReassignmentsRequest,
+  { partitions: requested }: ListReassignmentsRequest,
 ): Decision<ListReassignmentsResponse> {
   const places =
-    asked === undefined
+    requested === undefined
       ? partitionsWhere(image, isMoving)
-      : asked.flatMap((one) => findPartition(image, one) ?? [])
+      : requested.flatMap((one) => findPartition(image, one) ?? [])
   const partitions = places.flatMap((place) => {
     const registration = registrationAt(place)
     if (!isMoving(registration)) return []
@@ -105,7 +105,7 @@ interface Planned {
 
 function assignmentFor(
   image: MetadataImage,
-  wish: AskedMove,
+  wish: RequestedReassignment,
   by: { readonly directories: DirectoryPlacement; readonly keepsReplicaCount: boolean },
 ): Planned | Rejection {
   const name = `${wish.topic}-${wish.partition}`

@@ -95,18 +95,26 @@ function resultOf(
   }
 }
 
-interface AskedAlteration {
+interface RequestedAlteration {
   readonly place: PartitionPlace
   readonly before: PartitionRegistration
   readonly alteration: PartitionAlteration
   readonly from: NodeId
 }
 
-function validateAlteration(view: ClusterView, asked: AskedAlteration): Rejection | undefined {
-  return staleLeader(asked) ?? unfitIsr(view, asked)
+function validateAlteration(
+  view: ClusterView,
+  requested: RequestedAlteration,
+): Rejection | undefined {
+  return staleLeader(requested) ?? unfitIsr(view, requested)
 }
 
-function staleLeader({ place, before, alteration, from }: AskedAlteration): Rejection | undefined {
+function staleLeader({
+  place,
+  before,
+  alteration,
+  from,
+}: RequestedAlteration): Rejection | undefined {
   const what = `${place.topic.name}-${place.partition}`
   if (alteration.leaderEpoch < before.leaderEpoch) {
     return reject(
@@ -135,7 +143,7 @@ function staleLeader({ place, before, alteration, from }: AskedAlteration): Reje
 
 function unfitIsr(
   { image }: ClusterView,
-  { place, before, alteration, from }: AskedAlteration,
+  { place, before, alteration, from }: RequestedAlteration,
 ): Rejection | undefined {
   if (alteration.resigns) return undefined
   const what = `${place.topic.name}-${place.partition}`

@@ -52,21 +52,21 @@ export function planChange(
 ): PartitionChangeRecord | undefined {
   const before = registrationAt(place)
   const { assignment } = intent
-  const asked = {
+  const requested = {
     place,
     partition: assignment === undefined ? before : { ...before, ...assignment },
   }
   const resigned = intent.leaderResigns === undefined ? undefined : before.leader
   if (resigned !== undefined && isEligible(view.image, before, resigned)) {
     const left = intent.leaderResigns === 'whole' ? { leaving: resigned } : { unclean: resigned }
-    const without = outcomeOf(view, asked, { ...intent, ...left })
+    const without = outcomeOf(view, requested, { ...intent, ...left })
     if (without.elected?.isUnclean === false) return recordOf(place, before, without)
     // No other replica can lead without data loss. The same broker continues, in a higher epoch than the one whose
     // records it failed to write.
-    const kept = outcomeOf(view, asked, intent)
+    const kept = outcomeOf(view, requested, intent)
     return { ...recordOf(place, before, kept), ...emptyChange(place), leader: resigned }
   }
-  return recordOf(place, before, outcomeOf(view, asked, intent))
+  return recordOf(place, before, outcomeOf(view, requested, intent))
 }
 
 /** A partition with the requested assignment applied. */

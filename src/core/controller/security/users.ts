@@ -14,15 +14,15 @@ import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
 import { requireSecurityLevel } from './acls.ts'
 
-type AskedUserChange = AlterUsersRequest['changes'][number]
+type UserChange = AlterUsersRequest['changes'][number]
 
 export function decideDescribeUsers(
   { image }: ClusterView,
   { names }: DescribeUsersRequest,
 ): Decision<DescribeUsersResponse> {
-  const asked = names ?? [...image.users.keys()].toSorted()
+  const requested = names ?? [...image.users.keys()].toSorted()
   const seen = new Set<string>()
-  const users = asked.map((name): UserDescription => {
+  const users = requested.map((name): UserDescription => {
     const credentials = image.users.get(name)
     if (seen.has(name)) return failed(name, 'DUPLICATE_RESOURCE', `the request lists ${name} twice`)
     seen.add(name)
@@ -45,7 +45,7 @@ export function decideAlterUsers(
   const old = requireSecurityLevel(view)
   if (old !== undefined) return old
   const records: MetadataRecord[] = []
-  const byName = new Map<string, AskedUserChange[]>()
+  const byName = new Map<string, UserChange[]>()
   for (const change of changes) {
     const own = byName.get(change.name) ?? []
     own.push(change)
@@ -69,8 +69,8 @@ export function decideAlterUsers(
 
 function wrongIn(
   { image }: ClusterView,
-  { name, mechanism, credential }: AskedUserChange,
-  own: readonly AskedUserChange[],
+  { name, mechanism, credential }: UserChange,
+  own: readonly UserChange[],
 ): UserDescription['error'] {
   // Earlier versions stored longer names, which can still be deleted.
   const isStorable = fitsKafkaString(name) && name.isWellFormed()

@@ -16,7 +16,7 @@ type TopicsImage = Pick<MetadataImage, 'topics' | 'topicIds'> &
 type Subscription = Pick<MemberMetadata, 'topicNames' | 'topicPattern' | 'principal' | 'host'>
 
 /** The requesting client. Without a principal, its access is unrestricted. */
-type Asker = Pick<Subscription, 'principal' | 'host'>
+type Requester = Pick<Subscription, 'principal' | 'host'>
 
 /** The permissions of one principal at one address. The object keeps its identity until those permissions change. */
 interface Reader {
@@ -80,8 +80,8 @@ export class Topics {
   }
 
   /** Denies a client that may not read one of these topics, whether or not the topic exists. */
-  authorizeNames(asker: Asker, names: readonly string[]): Rejection | undefined {
-    const reader = this.#readerOf(asker)
+  authorizeNames(requester: Requester, names: readonly string[]): Rejection | undefined {
+    const reader = this.#readerOf(requester)
     return names
       .map((name) => reader?.denial('read', { type: 'topic', name }))
       .find((rejection) => rejection !== undefined)
@@ -91,10 +91,10 @@ export class Topics {
    * Denies a client that may not read every topic that a pattern matches. The error names no topic, because the client
    * may not be allowed to know of it.
    */
-  authorizePattern(asker: Asker, topicPattern: string): Rejection | undefined {
-    const readable = this.#matchingFor({ ...asker, topicPattern })
+  authorizePattern(requester: Requester, topicPattern: string): Rejection | undefined {
+    const readable = this.#matchingFor({ ...requester, topicPattern })
     if (readable.length === this.#matching(topicPattern).length) return undefined
-    const message = `${asker.principal ?? ''} is not authorized to read every topic that ${topicPattern} matches. Narrow the pattern, or add the ACLs.`
+    const message = `${requester.principal ?? ''} is not authorized to read every topic that ${topicPattern} matches. Narrow the pattern, or add the ACLs.`
     return reject('TOPIC_AUTHORIZATION_FAILED', message)
   }
 
@@ -149,7 +149,7 @@ export class Topics {
     return ids
   }
 
-  #readerOf({ principal, host }: Asker): Reader | undefined {
+  #readerOf({ principal, host }: Requester): Reader | undefined {
     return principal === undefined ? undefined : this.#rights?.accessOf(principal, host)
   }
 

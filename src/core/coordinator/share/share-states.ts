@@ -91,13 +91,14 @@ export class ShareStates implements Machine<ShareStateRecord> {
     let counts: ReadonlyMap<TopicId, number> | undefined
     const firstCountOf = (id: TopicId): number | undefined =>
       (counts ??= this.#firstPartitionCounts(groupId)).get(id)
-    const partitions = request.partitions.map((asked) => {
-      const { leaderEpoch } = asked
-      const place = { topicId: asked.topicId, partition: asked.partition }
+    const partitions = request.partitions.map((requested) => {
+      const { leaderEpoch } = requested
+      const place = { topicId: requested.topicId, partition: requested.partition }
       const stored = this.#find(groupId, place)
       if (stored !== undefined && stored.leaderEpoch > leaderEpoch)
         return { ...place, error: fenced, state: new Uint8Array(0) }
-      const { partitionCount, state } = stored ?? initialState(asked, firstCountOf(asked.topicId))
+      const { partitionCount, state } =
+        stored ?? initialState(requested, firstCountOf(requested.topicId))
       const value = { leaderEpoch, claimId, sequence: 0, partitionCount, state }
       records.push({ groupId, ...place, value })
       return { ...place, state }
@@ -196,11 +197,11 @@ export class ShareStates implements Machine<ShareStateRecord> {
  * end would skip the records produced before a member discovered the partition.
  */
 function initialState(
-  asked: ClaimShareStateRequest['partitions'][number],
+  requested: ClaimShareStateRequest['partitions'][number],
   firstPartitionCount = Infinity,
 ): Pick<StoredState, 'partitionCount' | 'state'> {
-  const { partitionCount, startOffset, logStartOffset } = asked
-  const isAdded = firstPartitionCount <= asked.partition
+  const { partitionCount, startOffset, logStartOffset } = requested
+  const isAdded = firstPartitionCount <= requested.partition
   return { partitionCount, state: encodeShare(shareFrom(isAdded ? logStartOffset : startOffset)) }
 }
 

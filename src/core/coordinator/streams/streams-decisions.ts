@@ -128,13 +128,13 @@ function validateRequest(request: StreamsGroupHeartbeatRequest): Rejection | und
 function validateMembership(
   { group }: StreamsDraft,
   before: StreamsMember | undefined,
-  asked: {
+  input: {
     readonly request: StreamsGroupHeartbeatRequest
     readonly owned: TopicPartitions | undefined
     readonly memberCountMax: number
   },
 ): Rejection | undefined {
-  const { request, owned, memberCountMax } = asked
+  const { request, owned, memberCountMax } = input
   const { memberEpoch, topology } = request
   if (before !== undefined && memberEpoch !== joiningEpoch) {
     const rejection = validateMemberEpoch(before, memberEpoch, owned)

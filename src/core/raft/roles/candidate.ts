@@ -40,7 +40,7 @@ export class Candidate implements Role {
       this.#state.patience.grow()
       return { to: 'prospective' }
     }
-    if (!this.#isLost) this.#round.ask(nowMs)
+    if (!this.#isLost) this.#round.sendRequests(nowMs)
     return undefined
   }
 

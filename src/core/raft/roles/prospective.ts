@@ -34,7 +34,7 @@ export class Prospective implements Role {
     const outcome = this.#round.outcome()
     if (outcome === 'won') return { to: 'candidate' }
     if (outcome === 'lost' || nowMs >= this.#endsAtMs) return this.#giveUp(nowMs)
-    this.#round.ask(nowMs)
+    this.#round.sendRequests(nowMs)
     return undefined
   }
 
@@ -56,7 +56,7 @@ export class Prospective implements Role {
    * Called when a voter with an older log requests a pre-vote. That voter cannot win this node's vote. But it has
    * evidently lost its leader too, so if it rejected this node's pre-vote earlier, it may grant it now.
    */
-  askAgain(voter: ReplicaKey): void {
+  retryVoter(voter: ReplicaKey): void {
     this.#round.reopen(voter)
   }
 

@@ -18,7 +18,7 @@ import {
 import { decided, type Decision } from '../../term/machine.ts'
 import { importCountMax, quoted, schemaBytesMax } from '../bounds.ts'
 import { type SchemaForms } from '../format.ts'
-import { type Earlier, type Question } from '../question.ts'
+import { type Earlier, type CheckRequest } from '../question.ts'
 import { hasSameReferences, isAmbiguous, shownVersion, sourceOf, versionIn } from './reads.ts'
 import { type RegistryRecord, type StoredVersion } from './records.ts'
 import { type Registry } from './registry.ts'
@@ -118,7 +118,7 @@ export function planCheck(
     schema,
     version,
   }: { readonly subject: string; readonly schema: SchemaText; readonly version?: number },
-): Outcome<{ readonly question: Question; readonly compatibility: CompatibilityLevel }> {
+): Outcome<{ readonly checkRequest: CheckRequest; readonly compatibility: CompatibilityLevel }> {
   const { compatibility, mode } = registry.settingsOf(subject)
   const source = sourceOf(registry, schema)
   if (!source.ok) return source
@@ -142,7 +142,7 @@ export function planCheck(
   }
   return {
     ok: true,
-    value: { question: { type: 'compare', schema: source.value, earlier }, compatibility },
+    value: { checkRequest: { type: 'compare', schema: source.value, earlier }, compatibility },
   }
 }
 

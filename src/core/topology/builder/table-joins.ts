@@ -130,7 +130,7 @@ function byForeignKey(
   const shape = { plan: left.rows, value, isLeft: kind === 'leftJoin' }
   const functions = [joiner, foreignKey]
 
-  const asked = {
+  const subscriptionTopic = {
     name: `${store}-subscriptions`,
     key: partnerKey,
     value: subscriptionSerde<unknown>(key),
@@ -141,10 +141,14 @@ function byForeignKey(
     parents: [left.node],
     functions,
   })
-  writeInternal(left, asked, { operator: name, parents: [subscribing], isResponse: false })
+  writeInternal(left, subscriptionTopic, {
+    operator: name,
+    parents: [subscribing],
+    isResponse: false,
+  })
   const respondNode = graph.add(receiveSubscriptions(known, rightView), {
     name: `${name}-answer`,
-    parents: [readInternal(graph, asked)],
+    parents: [readInternal(graph, subscriptionTopic)],
     stores: () => [known, ...rightView.stores()],
   })
   const rightChangeNode = graph.add(propagateRightChanges(known, right.rows), {
@@ -160,7 +164,7 @@ function byForeignKey(
     parents: [readInternal(graph, responseTopic)],
     stores: leftView.stores,
   })
-  graph.coPartitions.push({ operator: name, topics: [asked.name, ...right.topics] })
+  graph.coPartitions.push({ operator: name, topics: [subscriptionTopic.name, ...right.topics] })
   graph.coPartitions.push({ operator: name, topics: [responseTopic.name, ...left.topics] })
 
   const joined = needSerde(options.value, name, 'values')

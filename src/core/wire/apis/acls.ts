@@ -116,15 +116,15 @@ export const describeAcls = kafkaApi(describeAclsApi, {
 export const createAcls = kafkaApi(createAclsApi, {
   needs: ['create-acls'],
   plan: ({ creations }) => {
-    const asked = byItem(creations, aclOf)
+    const mapping = byItem(creations, aclOf)
     return {
       operation: 'create-acls',
       // Kafka brokers accept any operation on any resource type, so ACL lists in existing tooling contain such entries.
       // Only Kafka's CLI rejects them.
-      request: { acls: asked.entries, takesAnyOperation: true },
+      request: { acls: mapping.entries, takesAnyOperation: true },
       next: (outcome) => ({
         response: {
-          results: asked.spread(
+          results: mapping.spread(
             outcome,
             ({ results }) => results,
             (_, error) => errorFields(error),
@@ -157,17 +157,17 @@ function aclOf(creation: Creation): Acl | ItemError {
 export const deleteAcls = kafkaApi(deleteAclsApi, {
   needs: ['delete-acls'],
   plan: ({ filters }) => {
-    const asked = byItem(filters, (fields): AclFilter | ItemError => {
+    const mapping = byItem(filters, (fields): AclFilter | ItemError => {
       const filter = filterOf(fields)
       if (filter !== 'none') return filter
       return { code: 'INVALID_REQUEST', message: 'the ACL filter is invalid' }
     })
     return {
       operation: 'delete-acls',
-      request: { filters: asked.entries },
+      request: { filters: mapping.entries },
       next: (outcome) => ({
         response: {
-          filterResults: asked.spread(
+          filterResults: mapping.spread(
             outcome,
             ({ results }) => results.map((result): Deleted => result),
             (_, error, result) => ({

@@ -3,11 +3,11 @@
  * (KIP-430).
  */
 import { type TopicNames } from '../../api/topic-names.ts'
-import { type AskedOperation, type Resource, type ResourceType } from '../../security/acl.ts'
+import { type RequestOperation, type Resource, type ResourceType } from '../../security/acl.ts'
 import { operationNumbers } from '../../security/numbers.ts'
 
 /** The operations that Kafka supports for each resource type. */
-const operationsOf: Readonly<Record<ResourceType, readonly AskedOperation[]>> = {
+const operationsOf: Readonly<Record<ResourceType, readonly RequestOperation[]>> = {
   topic: [
     ...(['read', 'write', 'create', 'delete', 'alter', 'describe'] as const),
     ...(['describe-configs', 'alter-configs'] as const),

@@ -34,9 +34,13 @@ export function byItem<T, E extends object>(
     entries,
     spread: (outcome, resultsIn, toResponse) => {
       const results = outcome.ok ? resultsIn(outcome.value) : []
-      return places.map(({ item, asked }) => {
-        if (typeof asked !== 'number') return toResponse(item, asked, undefined)
-        return toResponse(item, topLevelErrorOf(outcome) ?? results[asked]?.error, results[asked])
+      return places.map(({ item, asked: indexOrError }) => {
+        if (typeof indexOrError !== 'number') return toResponse(item, indexOrError, undefined)
+        return toResponse(
+          item,
+          topLevelErrorOf(outcome) ?? results[indexOrError]?.error,
+          results[indexOrError],
+        )
       })
     },
   }

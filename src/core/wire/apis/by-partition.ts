@@ -16,10 +16,10 @@ interface NamedTopic<P = unknown> {
 
 type PartitionOf<T extends NamedTopic> = T['partitions'][number]
 
-interface AskedPartition<P> {
+interface PartitionSlot<P> {
   readonly partition: P
   /** Index of the partition's entry, or the error that prevented one. */
-  readonly asked: number | ItemError
+  readonly indexOrError: number | ItemError
 }
 
 interface PartitionResults<A> {
@@ -55,13 +55,13 @@ export function byPartition<T extends NamedTopic, E extends object>(
     topic: T,
     id: TopicId | undefined,
     partition: PartitionOf<T>,
-  ): AskedPartition<PartitionOf<T>> => {
+  ): PartitionSlot<PartitionOf<T>> => {
     const index = possiblePartition(indexOf(partition))
     if (id === undefined || index === undefined)
-      return { partition, asked: unknownTopic(names, topic) }
+      return { partition, indexOrError: unknownTopic(names, topic) }
     const entry = entryOf(id, index, partition)
-    if (isEntry(entry)) return { partition, asked: entries.push(entry) - 1 }
-    return { partition, asked: entry as unknown as ItemError }
+    if (isEntry(entry)) return { partition, indexOrError: entries.push(entry) - 1 }
+    return { partition, indexOrError: entry as unknown as ItemError }
   }
   const placed = topics.map((topic) => {
     const id = topicIdOf(names, topic)
@@ -72,9 +72,10 @@ export function byPartition<T extends NamedTopic, E extends object>(
     spread: (outcome, toResponse) =>
       placed.map(({ topic, places }) => ({
         topic,
-        results: places.map(({ partition, asked }) => {
-          if (typeof asked !== 'number') return toResponse(partition, asked, undefined)
-          const result = outcome.ok ? outcome.value.partitions[asked] : undefined
+        results: places.map(({ partition, indexOrError }) => {
+          if (typeof indexOrError !== 'number')
+            return toResponse(partition, indexOrError, undefined)
+          const result = outcome.ok ? outcome.value.partitions[indexOrError] : undefined
           const error = topLevelErrorOf(outcome) ?? result?.error
           return toResponse(partition, error && asNamed(topic, error), result)
         }),

@@ -117,7 +117,7 @@ function isKnown(type: string): type is ComponentType {
 export const alterClientQuotas = kafkaApi(alterClientQuotasApi, {
   needs: ['alter-configs'],
   plan: ({ entries, validateOnly }) => {
-    const asked = byItem(entries, ({ entity, ops }) => {
+    const mapping = byItem(entries, ({ entity, ops }) => {
       const resource = resourceOf(entity)
       if ('code' in resource) return resource
       const seen = new Set<string>()
@@ -131,10 +131,10 @@ export const alterClientQuotas = kafkaApi(alterClientQuotasApi, {
     })
     return {
       operation: 'alter-configs',
-      request: { resources: asked.entries, validateOnly },
+      request: { resources: mapping.entries, validateOnly },
       next: (outcome) => ({
         response: {
-          entries: asked.spread(
+          entries: mapping.spread(
             outcome,
             ({ resources }) => resources,
             ({ entity }, error) => ({

@@ -25,7 +25,7 @@ interface NamedResource {
   readonly resourceName: string
 }
 
-type AskedConfigChange = AlterConfigsRequest['resources'][number]['changes'][number]
+type ConfigChange = AlterConfigsRequest['resources'][number]['changes'][number]
 
 const topicType = 2
 const brokerType = 4
@@ -69,13 +69,13 @@ function resourceOf({ resourceType, resourceName }: NamedResource): ConfigResour
 export const describeConfigs = kafkaApi(describeConfigsApi, {
   needs: ['describe-configs'],
   plan: ({ resources, includeSynonyms, includeDocumentation }) => {
-    const asked = byItem(resources, resourceOf)
+    const mapping = byItem(resources, resourceOf)
     return {
       operation: 'describe-configs',
-      request: { resources: asked.entries },
+      request: { resources: mapping.entries },
       next: (outcome) => ({
         response: {
-          results: asked.spread(
+          results: mapping.spread(
             outcome,
             ({ resources: described }) => described,
             ({ resourceType, resourceName, configurationKeys }, error, described) => ({
@@ -85,7 +85,7 @@ export const describeConfigs = kafkaApi(describeConfigsApi, {
               configs: (described?.entries ?? [])
                 .filter(isShown)
                 .map((entry) => entryFields(described?.resource.type ?? 'broker', entry))
-                .filter(({ name }) => isAsked(configurationKeys, name))
+                .filter(({ name }) => isRequested(configurationKeys, name))
                 .toSorted(byName)
                 .map(({ synonyms, documentation, ...entry }) => ({
                   ...entry,
@@ -106,7 +106,7 @@ export function byName(left: { readonly name: string }, right: { readonly name: 
 }
 
 /** Both a null and an empty key list select all configs. */
-function isAsked(keys: readonly string[] | null, name: string): boolean {
+function isRequested(keys: readonly string[] | null, name: string): boolean {
   return keys === null || keys.length === 0 || keys.includes(name)
 }
 
@@ -140,7 +140,7 @@ interface AlteredResource extends NamedResource {
   readonly changes: (
     now: readonly ConfigEntry[],
     type: ConfigResource['type'],
-  ) => readonly AskedConfigChange[]
+  ) => readonly ConfigChange[]
   /** Kafka names of the configs that the request appends to or subtracts from. */
   readonly inPart?: readonly string[]
 }
@@ -156,7 +156,7 @@ function alter(
   resources: readonly AlteredResource[],
   options: { readonly validateOnly: boolean; readonly dependsOnPresent: boolean },
 ): Step<AlterResponse> {
-  const asked = byItem(resources, (altered): AlteredEntry | ItemError => {
+  const mapping = byItem(resources, (altered): AlteredEntry | ItemError => {
     const resource = resourceOf(altered)
     if ('code' in resource) return resource
     const whole = altered.inPart?.find((name) => !isList(resource.type, name))
@@ -168,7 +168,7 @@ function alter(
   })
   const respond = (outcome: Outcome<AlterConfigsResponse>): Step<AlterResponse> => ({
     response: {
-      responses: asked.spread(
+      responses: mapping.spread(
         outcome,
         ({ resources: altered }) => altered,
         ({ resourceType, resourceName }, error) => ({
@@ -182,7 +182,7 @@ function alter(
   const apply = (present: DescribeConfigsResponse['resources']): Step<AlterResponse> => ({
     operation: 'alter-configs',
     request: {
-      resources: asked.entries.map(({ resource, changes }, index) => ({
+      resources: mapping.entries.map(({ resource, changes }, index) => ({
         resource,
         changes: changes(present[index]?.entries ?? [], resource.type),
       })),
@@ -193,7 +193,7 @@ function alter(
   if (!options.dependsOnPresent) return apply([])
   return {
     operation: 'describe-configs',
-    request: { resources: asked.entries.map(({ resource }) => resource) },
+    request: { resources: mapping.entries.map(({ resource }) => resource) },
     next: (outcome) => (outcome.ok ? apply(outcome.value.resources) : respond(outcome)),
   }
 }

@@ -11,7 +11,7 @@ type Deletion = DeleteRecordsRequest['partitions'][number]
 export const deleteRecords = kafkaApi(deleteRecordsApi, {
   needs: ['delete-records'],
   plan: ({ topics: named, timeoutMs }, { topics }) => {
-    const asked = byPartition(
+    const mapping = byPartition(
       topics,
       named.map((topic) => ({ ...topic, topicId: noTopicId })),
       (topicId, partition, { offset: end }): Deletion | ItemError => {
@@ -22,11 +22,11 @@ export const deleteRecords = kafkaApi(deleteRecordsApi, {
     )
     return {
       operation: 'delete-records',
-      request: { partitions: asked.entries, waitMsMax: Math.max(0, timeoutMs) },
+      request: { partitions: mapping.entries, waitMsMax: Math.max(0, timeoutMs) },
       timeoutMs: Math.max(0, timeoutMs) + 1000,
       next: (outcome) => ({
         response: {
-          topics: asked
+          topics: mapping
             .spread(outcome, ({ partitionIndex }, error, deleted) => ({
               partitionIndex,
               lowWatermark: error === undefined ? (deleted?.lowWatermark ?? -1) : -1,

@@ -15,7 +15,7 @@ type FetchedTopic = FetchMessage['topics'][number]
 export interface WantedPartition {
   readonly topic: string
   readonly topicId: string
-  readonly asked: FetchedTopic['partitions'][number]
+  readonly request: FetchedTopic['partitions'][number]
 }
 
 /** The partitions to read for one request, like Kafka's `FetchContext`. */
@@ -53,7 +53,9 @@ export class FetchSessions {
     if (sessionId === onlySessionId || sessionEpoch === 0) this.#session = undefined
     // As in Kafka, the last entry for a partition wins. Otherwise the response would repeat its records for each entry.
     const partitions = new Map(
-      request.topics.flatMap(wantedOf).map((entry) => [keyOf(entry, entry.asked.partition), entry]),
+      request.topics
+        .flatMap(wantedOf)
+        .map((entry) => [keyOf(entry, entry.request.partition), entry]),
     )
     const wanted = [...partitions.values()]
     if (sessionEpoch < 0 || wanted.length === 0 || wanted.length > partitionCountMax) {
@@ -65,7 +67,7 @@ export class FetchSessions {
 
   /** Moves a partition whose records were just sent to the end, so that the next response serves the others first. */
   sent(wanted: WantedPartition): void {
-    const key = keyOf(wanted, wanted.asked.partition)
+    const key = keyOf(wanted, wanted.request.partition)
     const partitions = this.#session?.partitions
     const known = partitions?.get(key)
     if (known === undefined) return
@@ -87,7 +89,7 @@ export class FetchSessions {
       for (const partition of topic.partitions) session.partitions.delete(keyOf(topic, partition))
     }
     for (const wanted of topics.flatMap(wantedOf)) {
-      session.partitions.set(keyOf(wanted, wanted.asked.partition), wanted)
+      session.partitions.set(keyOf(wanted, wanted.request.partition), wanted)
     }
     if (session.partitions.size > partitionCountMax) {
       this.#session = undefined
@@ -98,7 +100,7 @@ export class FetchSessions {
 }
 
 function wantedOf({ topic, topicId, partitions }: FetchedTopic): readonly WantedPartition[] {
-  return partitions.map((asked) => ({ topic, topicId, asked }))
+  return partitions.map((request) => ({ topic, topicId, request }))
 }
 
 function keyOf(

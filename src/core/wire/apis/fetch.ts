@@ -125,22 +125,22 @@ function respond(
 }
 
 function entryOf(
-  { topic, topicId, asked }: WantedPartition,
+  { topic, topicId, request }: WantedPartition,
   { topics }: Surroundings,
 ): PartitionFetch | ItemError {
   const named = { name: topic, topicId }
   const id = topicIdOf(topics, named)
-  const partition = possiblePartition(asked.partition)
+  const partition = possiblePartition(request.partition)
   if (id === undefined || partition === undefined) return unknownTopic(topics, named)
-  if (asked.fetchOffset < 0) {
-    return { code: 'OFFSET_OUT_OF_RANGE', message: `there is no offset ${asked.fetchOffset}` }
+  if (request.fetchOffset < 0) {
+    return { code: 'OFFSET_OUT_OF_RANGE', message: `there is no offset ${request.fetchOffset}` }
   }
   return {
     topicId: id,
     partition,
-    fetchOffset: offset(asked.fetchOffset),
-    bytesMax: Math.max(0, asked.partitionMaxBytes),
-    ...(asked.currentLeaderEpoch >= 0 && { leaderEpoch: epoch(asked.currentLeaderEpoch) }),
+    fetchOffset: offset(request.fetchOffset),
+    bytesMax: Math.max(0, request.partitionMaxBytes),
+    ...(request.currentLeaderEpoch >= 0 && { leaderEpoch: epoch(request.currentLeaderEpoch) }),
   }
 }
 
@@ -154,7 +154,7 @@ function errorNumberOf({ topic, topicId }: WantedPartition, error: ItemError | u
 
 function failed(wanted: WantedPartition, error: ItemError | undefined): PartitionResponse {
   return {
-    partitionIndex: wanted.asked.partition,
+    partitionIndex: wanted.request.partition,
     errorCode: errorNumberOf(wanted, error),
     highWatermark: -1,
     abortedTransactions: null,
@@ -165,7 +165,7 @@ function failed(wanted: WantedPartition, error: ItemError | undefined): Partitio
 function responseOf(wanted: WantedPartition, news: PartitionFetched): PartitionResponse {
   const { error, highWatermark, lastStableOffset, logStartOffset, records, aborted } = news
   return {
-    partitionIndex: wanted.asked.partition,
+    partitionIndex: wanted.request.partition,
     errorCode: errorNumberOf(wanted, error),
     highWatermark,
     lastStableOffset,

@@ -28,7 +28,7 @@ export const offsetCommit = kafkaApi(offsetCommitApi, {
   needs: ['commit-offsets'],
   plan: (request, { topics, version }) => {
     const { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: memberEpoch } = request
-    const asked = byPartition(
+    const mapping = byPartition(
       topics,
       request.topics,
       (topicId, partition, { committedOffset, committedLeaderEpoch, committedMetadata }) => ({
@@ -52,11 +52,11 @@ export const offsetCommit = kafkaApi(offsetCommitApi, {
         // Admin tools and manually assigned consumers commit without a generation.
         ...(memberEpoch >= 0 && { member: { memberId, memberEpoch, ...instance } }),
         ...(request.retentionTimeMs >= 0 && { retentionMs: request.retentionTimeMs }),
-        partitions: asked.entries,
+        partitions: mapping.entries,
       },
       next: (outcome) => ({
         response: {
-          topics: asked
+          topics: mapping
             .spread(outcome, ({ partitionIndex }, error) => ({
               partitionIndex,
               errorCode: coordinatorErrorNumber(
@@ -76,7 +76,7 @@ export const offsetCommit = kafkaApi(offsetCommitApi, {
   },
 })
 
-type FetchQuestion = Read<typeof offsetFetchApi.request>['groups'][number]
+type GroupRequest = Read<typeof offsetFetchApi.request>['groups'][number]
 type OffsetFetchResponse = Written<typeof offsetFetchApi.response>
 type GroupResponse = OffsetFetchResponse['groups'][number]
 
@@ -111,7 +111,7 @@ interface FetchFacts {
 
 /** Fetches the groups' offsets sequentially, with one operation per group. */
 function fetchEach(
-  groups: readonly FetchQuestion[],
+  groups: readonly GroupRequest[],
   facts: FetchFacts,
   respond: (results: readonly GroupResponse[]) => Step<OffsetFetchResponse>,
   results: GroupResponse[] = [],
@@ -119,47 +119,47 @@ function fetchEach(
   const group = groups[results.length]
   if (group === undefined) return respond(results)
   const { groupId, memberId, memberEpoch } = group
-  const asked = group.topics === null ? undefined : askedOf(facts.topics, group.topics)
+  const mapping = group.topics === null ? undefined : mapTopics(facts.topics, group.topics)
   const isMember = memberId !== null && memberEpoch >= 0
   return {
     operation: 'fetch-offsets',
     request: {
       groupId,
       ...(isMember && { member: { memberId, memberEpoch } }),
-      partitions: asked?.entries ?? 'all',
+      partitions: mapping?.entries ?? 'all',
       isStableRequired: facts.isStableRequired,
     },
     next: (outcome) => {
       const errorCode = coordinatorErrorOf(outcome)
-      const topics = asked === undefined ? allOf(facts.topics, outcome) : spread(asked, outcome)
+      const topics = mapping === undefined ? allOf(facts.topics, outcome) : spread(mapping, outcome)
       results.push({ groupId, errorCode, topics })
       return fetchEach(groups, facts, respond, results)
     },
   }
 }
 
-type AskedTopic = NonNullable<FetchQuestion['topics']>[number] & {
+type RequestedTopic = NonNullable<GroupRequest['topics']>[number] & {
   readonly partitions: readonly number[]
 }
-type AskedOffsets = ByPartition<
-  AskedTopic,
+type OffsetMapping = ByPartition<
+  RequestedTopic,
   Exclude<FetchOffsetsRequest['partitions'], 'all'>[number]
 >
 
-function askedOf(names: TopicNames, topics: NonNullable<FetchQuestion['topics']>): AskedOffsets {
+function mapTopics(names: TopicNames, topics: NonNullable<GroupRequest['topics']>): OffsetMapping {
   return byPartition(
     names,
-    topics.map((topic): AskedTopic => ({ ...topic, partitions: topic.partitionIndexes })),
+    topics.map((topic): RequestedTopic => ({ ...topic, partitions: topic.partitionIndexes })),
     (topicId, partition) => ({ topicId, partition }),
     (partition) => partition,
   )
 }
 
 function spread(
-  asked: AskedOffsets,
+  mapping: OffsetMapping,
   outcome: Outcome<FetchOffsetsResponse>,
 ): GroupResponse['topics'] {
-  return asked
+  return mapping
     .spread(outcome, (partition, error, result: FetchedOffset | undefined) =>
       offsetFields(partition, error, result?.committed),
     )
@@ -197,7 +197,7 @@ function offsetFields(
 export const offsetDelete = kafkaApi(offsetDeleteApi, {
   needs: ['delete-offsets'],
   plan: ({ groupId, topics: named }, { topics }) => {
-    const asked = byPartition(
+    const mapping = byPartition(
       topics,
       named.map((topic) => ({ ...topic, topicId: noTopicId })),
       (topicId, partition) => ({ topicId, partition }),
@@ -205,12 +205,12 @@ export const offsetDelete = kafkaApi(offsetDeleteApi, {
     )
     return {
       operation: 'delete-offsets',
-      request: { groupId, partitions: asked.entries },
+      request: { groupId, partitions: mapping.entries },
       next: (outcome) => {
         if (topLevelErrorOf(outcome) !== undefined) {
           return { response: { errorCode: coordinatorErrorOf(outcome), topics: [] } }
         }
-        const result = asked.spread(outcome, ({ partitionIndex }, error) => ({
+        const result = mapping.spread(outcome, ({ partitionIndex }, error) => ({
           partitionIndex,
           errorCode: coordinatorErrorNumber(error?.code),
         }))

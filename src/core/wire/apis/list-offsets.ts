@@ -19,7 +19,7 @@ export const listOffsets = kafkaApi(listOffsetsApi, {
   needs: ['list-offsets'],
   versions: '1-8',
   plan(request, { topics }) {
-    const asked = byPartition(
+    const mapping = byPartition(
       topics,
       request.topics.map((topic) => ({ ...topic, topicId: noTopicId })),
       (topicId, partition, { timestamp, currentLeaderEpoch }) => ({
@@ -38,11 +38,11 @@ export const listOffsets = kafkaApi(listOffsetsApi, {
       operation: 'list-offsets',
       request: {
         isolation: request.isolationLevel === 1 ? 'committed' : 'uncommitted',
-        partitions: asked.entries,
+        partitions: mapping.entries,
       },
       next: (outcome) => ({
         response: {
-          topics: asked
+          topics: mapping
             .spread(outcome, ({ partitionIndex }, error, result) => ({
               partitionIndex,
               errorCode: errorNumber(error?.code),

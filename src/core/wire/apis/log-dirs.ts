@@ -12,16 +12,16 @@ export const describeLogDirs = kafkaApi(describeLogDirsApi, {
     request: topics === null ? {} : { topics: topics.map(({ topic }) => topic) },
     next: (outcome) => {
       if (!outcome.ok) return { response: { errorCode: errorNumber(outcome.code), results: [] } }
-      const asked = new Set(
+      const requested = new Set(
         topics?.flatMap(({ topic, partitions }) => partitions.map((index) => `${topic}-${index}`)),
       )
-      const isAsked = (topic: string, partition: number): boolean =>
-        topics === null || asked.has(`${topic}-${partition}`)
+      const isRequested = (topic: string, partition: number): boolean =>
+        topics === null || requested.has(`${topic}-${partition}`)
       const results = outcome.value.directories.map(({ path, state, disk, logs }) => ({
         errorCode: state === 'offline' ? errorNumber('KAFKA_STORAGE_ERROR') : 0,
         logDir: path,
         topics: groupByTopic(
-          logs.filter(({ topic, partition }) => isAsked(topic, partition)),
+          logs.filter(({ topic, partition }) => isRequested(topic, partition)),
           ({ partition, bytes, offsetLag, isFuture }) => ({
             partitionIndex: partition,
             partitionSize: bytes,
@@ -45,7 +45,7 @@ export const alterReplicaLogDirs = kafkaApi(alterReplicaLogDirsApi, {
         partitions.map((index) => ({ path, topic: name, index })),
       ),
     )
-    const asked = byItem(wanted, ({ path, topic, index }) => {
+    const requested = byItem(wanted, ({ path, topic, index }) => {
       const partition = possiblePartition(index)
       if (partition !== undefined) return { path, topic, partition }
       const message = `there is no partition ${topic}-${index}`
@@ -53,9 +53,9 @@ export const alterReplicaLogDirs = kafkaApi(alterReplicaLogDirsApi, {
     })
     return {
       operation: 'alter-replica-log-dirs',
-      request: { moves: asked.entries },
+      request: { moves: requested.entries },
       next: (outcome) => {
-        const moved = asked.spread(
+        const moved = requested.spread(
           outcome,
           ({ moves }) => moves,
           ({ topic, index }, error) => ({ topic, index, errorCode: errorNumber(error?.code) }),

@@ -6,15 +6,15 @@ import { offsetForLeaderEpochApi } from '../schemas/log.ts'
 import { byPartition } from './by-partition.ts'
 import { errorNumber, kafkaApi, noTopicId } from './step.ts'
 
-type AskedEpoch = OffsetForLeaderEpochRequest['partitions'][number]
+type EpochQuery = OffsetForLeaderEpochRequest['partitions'][number]
 
 export const offsetForLeaderEpoch = kafkaApi(offsetForLeaderEpochApi, {
   needs: ['offset-for-leader-epoch'],
   plan: ({ topics: named }, { topics }) => {
-    const asked = byPartition(
+    const mapping = byPartition(
       topics,
       named.map((topic) => ({ ...topic, name: topic.topic, topicId: noTopicId })),
-      (topicId, partition, { leaderEpoch, currentLeaderEpoch }): AskedEpoch | ItemError => {
+      (topicId, partition, { leaderEpoch, currentLeaderEpoch }): EpochQuery | ItemError => {
         if (leaderEpoch < 0)
           return { code: 'INVALID_REQUEST', message: 'the request has no leader epoch' }
         const known = currentLeaderEpoch >= 0 && { leaderEpoch: epoch(currentLeaderEpoch) }
@@ -24,10 +24,10 @@ export const offsetForLeaderEpoch = kafkaApi(offsetForLeaderEpochApi, {
     )
     return {
       operation: 'offset-for-leader-epoch',
-      request: { partitions: asked.entries },
+      request: { partitions: mapping.entries },
       next: (outcome) => ({
         response: {
-          topics: asked
+          topics: mapping
             .spread(outcome, ({ partition }, error, result) => ({
               errorCode: errorNumber(error?.code),
               partition,

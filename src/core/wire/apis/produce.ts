@@ -21,7 +21,7 @@ export const produce = kafkaApi(produceApi, {
   toldFrom: 0,
   plan(request, { topics, version }) {
     const acks = acksByNumber.get(request.acks)
-    const asked = byPartition(
+    const mapping = byPartition(
       topics,
       request.topicData.map((topic) => ({ ...topic, partitions: topic.partitionData })),
       (topicId, partition, { records }): PartitionProduce | ItemError => {
@@ -40,13 +40,13 @@ export const produce = kafkaApi(produceApi, {
       operation: 'produce',
       request: {
         acks: acks ?? 'all',
-        partitions: asked.entries,
+        partitions: mapping.entries,
         ...(request.transactionalId !== null && { transactionalId: request.transactionalId }),
         ...(version < addsPartitionsFrom && { addsPartitions: true }),
       },
       timeoutMs: request.timeoutMs,
       next: (outcome) => {
-        const responses = asked.spread(outcome, ({ index }, error, result) => {
+        const responses = mapping.spread(outcome, ({ index }, error, result) => {
           return {
             index,
             ...errorFields(

@@ -15,7 +15,7 @@ export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsA
     const wishes = topics.flatMap(({ name: topic, partitions }) =>
       partitions.map(({ partitionIndex: index, replicas }) => ({ topic, index, replicas })),
     )
-    const asked = byItem(wishes, ({ topic, index, replicas }) => {
+    const mapping = byItem(wishes, ({ topic, index, replicas }) => {
       const partition = possiblePartition(index)
       if (partition === undefined) {
         const message = `there is no partition ${topic}-${index}`
@@ -29,10 +29,10 @@ export const alterPartitionReassignments = kafkaApi(alterPartitionReassignmentsA
     })
     return {
       operation: 'alter-reassignments',
-      request: { partitions: asked.entries, ...(!mayChange && { keepsReplicaCount: true }) },
+      request: { partitions: mapping.entries, ...(!mayChange && { keepsReplicaCount: true }) },
       timeoutMs,
       next: (outcome) => {
-        const results = asked.spread(
+        const results = mapping.spread(
           outcome,
           ({ partitions }) => partitions,
           ({ topic, index }, error) => ({ topic, index, ...errorFields(error) }),

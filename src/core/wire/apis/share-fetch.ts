@@ -119,8 +119,8 @@ function exchange<P>(
   }
   const places = placesOf(request, how)
   if ('errorCode' in places) return respond(places)
-  const asked = places.map((place) => ({ place, entry: entryOf(place, how.surroundings) }))
-  const partitions = asked.flatMap(({ entry }) => ('code' in entry ? [] : [entry]))
+  const items = places.map((place) => ({ place, entry: entryOf(place, how.surroundings) }))
+  const partitions = items.flatMap(({ entry }) => ('code' in entry ? [] : [entry]))
   const wish = how.wish ?? noWish
   return {
     operation: 'share-fetch',
@@ -128,7 +128,7 @@ function exchange<P>(
       groupId: request.groupId ?? '',
       memberId: request.memberId ?? '',
       ...wish,
-      ...(partitions.length < asked.length && { waitMsMax: 0 }),
+      ...(partitions.length < items.length && { waitMsMax: 0 }),
       ...(request.shareSessionEpoch === closingEpoch && { isLeaving: true }),
       partitions,
     },
@@ -139,7 +139,7 @@ function exchange<P>(
       const byKey = new Map(
         news.map((one) => [placeKey({ ...one, partitionIndex: one.partition }), one]),
       )
-      const results = asked.flatMap(({ place, entry }) => {
+      const results = items.flatMap(({ place, entry }) => {
         const error = 'code' in entry ? entry : outcome.ok ? undefined : outcome
         return resultOf(place, error ?? byKey.get(placeKey(place)))
       })

@@ -68,35 +68,35 @@ export const shareGroupDescribe = kafkaApi(shareGroupDescribeApi, {
   }),
 })
 
-type AskedGroup = Read<typeof describeShareGroupOffsetsApi.request>['groups'][number]
+type RequestedGroup = Read<typeof describeShareGroupOffsetsApi.request>['groups'][number]
 type OffsetsResponse = Written<typeof describeShareGroupOffsetsApi.response>
 type GroupResponse = OffsetsResponse['groups'][number]
 
 export const describeShareGroupOffsets = kafkaApi(describeShareGroupOffsetsApi, {
   needs: ['describe-share-offsets'],
-  plan: ({ groups: asked }, { topics }) => {
-    const rejection = rejectIds(asked.map(({ groupId }) => groupId))
+  plan: ({ groups: requested }, { topics }) => {
+    const rejection = rejectIds(requested.map(({ groupId }) => groupId))
     if (rejection !== undefined)
-      return { response: { groups: asked.map((group) => offsetsOf(group, rejection, topics)) } }
+      return { response: { groups: requested.map((group) => offsetsOf(group, rejection, topics)) } }
     const groups: GroupResponse[] = []
-    const askNext = (): Step<OffsetsResponse> => {
-      const group = asked[groups.length]
+    const describeNext = (): Step<OffsetsResponse> => {
+      const group = requested[groups.length]
       if (group === undefined) return { response: { groups } }
       return {
         operation: 'describe-share-offsets',
         request: { groupId: group.groupId },
         next: (outcome) => {
           groups.push(offsetsOf(group, outcome, topics))
-          return askNext()
+          return describeNext()
         },
       }
     }
-    return askNext()
+    return describeNext()
   },
 })
 
 function offsetsOf(
-  { groupId, topics: asked }: AskedGroup,
+  { groupId, topics: requested }: RequestedGroup,
   outcome: Outcome<DescribeShareOffsetsResponse>,
   names: TopicNames,
 ): GroupResponse {
@@ -107,7 +107,7 @@ function offsetsOf(
   }))
   const byPlace = new Map(all.map((one) => [`${one.partition}/${one.topic}`, one]))
   const wanted =
-    asked?.map(({ topicName, partitions }) => ({ topic: topicName, partitions })) ??
+    requested?.map(({ topicName, partitions }) => ({ topic: topicName, partitions })) ??
     groupByTopic(all, ({ partition }) => partition)
   const topics = wanted.map(({ topic, partitions }) => {
     const error = names.rejectionTo?.('describe', { type: 'topic', name: topic })
@@ -128,7 +128,7 @@ function offsetsOf(
 export const alterShareGroupOffsets = kafkaApi(alterShareGroupOffsetsApi, {
   needs: ['alter-share-offsets'],
   plan: ({ groupId, topics }, { topics: names }) => {
-    const asked = byPartition(
+    const requested = byPartition(
       names,
       topics.map(({ topicName: name, partitions }) => ({ name, topicId: noTopicId, partitions })),
       (topicId, partition, { startOffset }) =>
@@ -139,9 +139,9 @@ export const alterShareGroupOffsets = kafkaApi(alterShareGroupOffsetsApi, {
     )
     return {
       operation: 'alter-share-offsets',
-      request: { groupId, partitions: asked.entries },
+      request: { groupId, partitions: requested.entries },
       next: (outcome) => {
-        const responses = asked
+        const responses = requested
           .spread(outcome, ({ partitionIndex }, error) => ({
             partitionIndex,
             ...errorFields(error),

@@ -47,7 +47,7 @@ export interface ServedVersions {
 }
 
 /** For each operation, the type of a step that requests it. */
-export type Asks<Response> = {
+export type OperationSteps<Response> = {
   readonly [A in ApiName]: {
     readonly operation: A
     readonly request: Apis[A]['request']
@@ -62,7 +62,7 @@ export type Asks<Response> = {
  * way to report an error to a client that expects no response.
  */
 export type Step<Response> =
-  | Asks<Response>[ApiName]
+  | OperationSteps<Response>[ApiName]
   | { readonly response: Response }
   | { readonly end: 'silent' | 'close' }
 

@@ -68,8 +68,8 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
       }
       // A member that serves interactive queries sends its endpoint when it joins. Afterwards it is recognized by this
       // epoch, which other members leave at -1.
-      const isAsked = request.userEndpoint !== null || endpointInformationEpoch > 0
-      if (!isAsked || told.memberEpoch <= 0) return { response }
+      const needsEndpoints = request.userEndpoint !== null || endpointInformationEpoch > 0
+      if (!needsEndpoints || told.memberEpoch <= 0) return { response }
       return {
         operation: 'describe-groups',
         request: { groupIds: [request.groupId] },

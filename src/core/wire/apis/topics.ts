@@ -30,7 +30,7 @@ import {
   type Step,
 } from './step.ts'
 
-type AskedTopic = Read<typeof createTopicsApi.request>['topics'][number]
+type RequestedTopic = Read<typeof createTopicsApi.request>['topics'][number]
 
 /** The first version whose response includes the configs of the created topics (KIP-525). */
 const configsFrom = 5
@@ -43,14 +43,14 @@ const quotaErrorsFrom = { createTopics: 6, deleteTopics: 5, createPartitions: 3 
 export const createTopics = kafkaApi(createTopicsApi, {
   needs: ['create-topics', 'describe-configs'],
   plan: ({ topics, validateOnly, timeoutMs }, { version, nodeId: self }) => {
-    const asked = byItem(topics, newTopicOf)
-    const byName = new Map(asked.entries.toReversed().map((entry) => [entry.name, entry]))
+    const mapping = byItem(topics, newTopicOf)
+    const byName = new Map(mapping.entries.toReversed().map((entry) => [entry.name, entry]))
     const respond = (
       outcome: Outcome<CreateTopicsResponse>,
       ofBroker?: Outcome<DescribeConfigsResponse>,
     ): Step<Written<typeof createTopicsApi.response>> => ({
       response: {
-        topics: asked.spread(
+        topics: mapping.spread(
           outcome,
           ({ topics: created }) => created,
           ({ name }, error, created) => {
@@ -73,7 +73,7 @@ export const createTopics = kafkaApi(createTopicsApi, {
     return {
       operation: 'create-topics',
       request: {
-        topics: asked.entries,
+        topics: mapping.entries,
         validateOnly,
         ...(version < quotaErrorsFrom.createTopics && { pausesAfterwards: true }),
       },
@@ -90,7 +90,7 @@ export const createTopics = kafkaApi(createTopicsApi, {
   },
 })
 
-function newTopicOf(topic: AskedTopic): NewTopic | ItemError {
+function newTopicOf(topic: RequestedTopic): NewTopic | ItemError {
   const { name, numPartitions, replicationFactor, assignments } = topic
   const configs = Object.fromEntries(
     topic.configs
@@ -126,20 +126,20 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
   needs: ['delete-topics'],
   plan: ({ topics, topicNames, timeoutMs }, { topics: names, version }) => {
     const byName = topicNames.map((name) => ({ name, topicId: noTopicId }))
-    const asked = byItem([...topics, ...byName], (topic) => {
+    const mapping = byItem([...topics, ...byName], (topic) => {
       const name = topic.name ?? names.nameOf(topic.topicId)
       return name === undefined ? unknownTopic(names, topic) : { name }
     })
     return {
       operation: 'delete-topics',
       request: {
-        names: asked.entries.map(({ name }) => name),
+        names: mapping.entries.map(({ name }) => name),
         ...(version < quotaErrorsFrom.deleteTopics && { pausesAfterwards: true }),
       },
       timeoutMs,
       next: (outcome) => ({
         response: {
-          responses: asked.spread(
+          responses: mapping.spread(
             outcome,
             ({ topics: deleted }) => deleted,
             ({ name, topicId }, error, deleted) => ({
@@ -157,7 +157,7 @@ export const deleteTopics = kafkaApi(deleteTopicsApi, {
 export const createPartitions = kafkaApi(createPartitionsApi, {
   needs: ['create-partitions'],
   plan: ({ topics, validateOnly, timeoutMs }, { version }) => {
-    const asked = byItem(topics, ({ name, count, assignments }) => {
+    const mapping = byItem(topics, ({ name, count, assignments }) => {
       if (assignments === null) return { name, partitionCount: count }
       const replicas = replicasOf(assignments)
       return 'code' in replicas ? replicas : { name, partitionCount: count, assignments: replicas }
@@ -165,14 +165,14 @@ export const createPartitions = kafkaApi(createPartitionsApi, {
     return {
       operation: 'create-partitions',
       request: {
-        topics: asked.entries,
+        topics: mapping.entries,
         validateOnly,
         ...(version < quotaErrorsFrom.createPartitions && { pausesAfterwards: true }),
       },
       timeoutMs,
       next: (outcome) => ({
         response: {
-          results: asked.spread(
+          results: mapping.spread(
             outcome,
             ({ topics: changed }) => changed,
             ({ name }, error) => ({ name, ...errorFields(error) }),

@@ -80,7 +80,7 @@ export const describeTransactions = kafkaApi(describeTransactionsApi, {
 export const describeProducers = kafkaApi(describeProducersApi, {
   needs: ['describe-producers'],
   plan: ({ topics: named }, { topics, wallMs }) => {
-    const asked = byPartition(
+    const mapping = byPartition(
       topics,
       named.map(({ name, partitionIndexes: partitions }) => ({
         name,
@@ -92,10 +92,10 @@ export const describeProducers = kafkaApi(describeProducersApi, {
     )
     return {
       operation: 'describe-producers',
-      request: { partitions: asked.entries },
+      request: { partitions: mapping.entries },
       next: (outcome) => ({
         response: {
-          topics: asked
+          topics: mapping
             .spread(outcome, (partitionIndex, error, result) => ({
               partitionIndex,
               ...errorFields(error),
@@ -140,7 +140,7 @@ export const writeTxnMarkers = kafkaApi(writeTxnMarkersApi, {
           error.code,
         ]),
       )
-      const errorOf = (marker: AskedMarker, topic: string, partition: number): number => {
+      const errorOf = (marker: RequestedMarker, topic: string, partition: number): number => {
         if (!outcome.ok) return errorNumber(outcome.code)
         if (!isPossible(marker) || partition < 0) return errorNumber('INVALID_REQUEST')
         return errorNumber(failed.get(`${marker.producerId} ${partition} ${topic}`))
@@ -160,8 +160,8 @@ export const writeTxnMarkers = kafkaApi(writeTxnMarkersApi, {
   }),
 })
 
-type AskedMarker = Read<typeof writeTxnMarkersApi.request>['markers'][number]
+type RequestedMarker = Read<typeof writeTxnMarkersApi.request>['markers'][number]
 
-function isPossible({ producerId, producerEpoch }: AskedMarker): boolean {
+function isPossible({ producerId, producerEpoch }: RequestedMarker): boolean {
   return producerId >= 0 && producerEpoch >= 0
 }

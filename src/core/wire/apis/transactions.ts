@@ -31,11 +31,11 @@ export const addPartitionsToTxn = kafkaApi(addPartitionsToTxnApi, {
       v3AndBelowTransactionalId: transactionalId,
       v3AndBelowProducerId: producerId,
       v3AndBelowProducerEpoch: producerEpoch,
-      v3AndBelowTopics: asked,
+      v3AndBelowTopics: requested,
     },
     { version },
   ) => {
-    const topics = asked.map(({ name, partitions }): TopicWithPartitions => ({
+    const topics = requested.map(({ name, partitions }): TopicWithPartitions => ({
       topic: name,
       partitions: partitions.flatMap((index) => possiblePartition(index) ?? []),
     }))
@@ -48,7 +48,7 @@ export const addPartitionsToTxn = kafkaApi(addPartitionsToTxnApi, {
           response: {
             errorCode: 0,
             resultsByTransaction: [],
-            resultsByTopicV3AndBelow: asked.map(({ name, partitions }) => ({
+            resultsByTopicV3AndBelow: requested.map(({ name, partitions }) => ({
               name,
               resultsByPartition: partitions.map((partitionIndex) => ({
                 partitionIndex,
@@ -100,7 +100,7 @@ export const txnOffsetCommit = kafkaApi(txnOffsetCommitApi, {
   needs: ['commit-offsets'],
   plan(request, { topics, version }) {
     const { transactionalId, producerId, producerEpoch, groupId, memberId, generationId } = request
-    const asked = byPartition(
+    const requested = byPartition(
       topics,
       request.topics.map((topic) => ({ ...topic, topicId: noTopicId })),
       (topicId, partition, committed): CommitOffsetsRequest['partitions'][number] | ItemError => {
@@ -135,11 +135,11 @@ export const txnOffsetCommit = kafkaApi(txnOffsetCommitApi, {
           producerEpoch,
           ...(version < addsGroupBefore && { addsGroup: true }),
         },
-        partitions: asked.entries,
+        partitions: requested.entries,
       },
       next: (outcome) => ({
         response: {
-          topics: asked
+          topics: requested
             .spread(outcome, ({ partitionIndex }, error) => ({
               partitionIndex,
               errorCode: commitErrorNumber(error?.code, version),

@@ -33,7 +33,7 @@ export const describeUserScramCredentials = kafkaApi(describeUserScramCredential
   }),
 })
 
-type AskedUserChange = AlterUsersRequest['changes'][number]
+type UserChange = AlterUsersRequest['changes'][number]
 
 export const alterUserScramCredentials = kafkaApi(alterUserScramCredentialsApi, {
   needs: ['alter-users'],
@@ -42,7 +42,7 @@ export const alterUserScramCredentials = kafkaApi(alterUserScramCredentialsApi, 
     const changes = [
       ...deletions.map((deletion) => ({ ...deletion, credentialBy: undefined })),
       ...upsertions.map((upsertion) => ({ ...upsertion, credentialBy: upsertion })),
-    ].flatMap(({ name, mechanism: number, credentialBy }): readonly AskedUserChange[] => {
+    ].flatMap(({ name, mechanism: number, credentialBy }): readonly UserChange[] => {
       const mechanism = wordOf(mechanismNumbers, number)
       if (mechanism === undefined) {
         strangers.add(name)

@@ -31,14 +31,14 @@ export function fetchRequestMessage(request: FetchRequest): WireMessage {
     intSize(request.bytesMin) +
     intSize(request.bytesMax) +
     intSize(isolation)
-  for (const entry of request.partitions) length += messageSize(questionSize(entry))
+  for (const entry of request.partitions) length += messageSize(partitionFetchSize(entry))
   return new SizedMessage(length, (writer) => {
     writer.int(1, request.waitMsMax)
     writer.int(2, request.bytesMin)
     writer.int(3, request.bytesMax)
     writer.int(4, isolation)
     for (const entry of request.partitions) {
-      writer.head(5, questionSize(entry))
+      writer.head(5, partitionFetchSize(entry))
       writer.ascii(1, entry.topicId)
       writer.int(2, entry.partition)
       writer.int(3, entry.fetchOffset)
@@ -62,7 +62,7 @@ export function readFetchRequest(bytes: Buffer): FetchRequest {
     else if (tag === 16) bytesMin = reader.int()
     else if (tag === 24) bytesMax = reader.int()
     else if (tag === 32) isolation = isolations[reader.int()]
-    else if (tag === 42) partitions.push(readQuestion(reader.message()))
+    else if (tag === 42) partitions.push(readPartitionFetch(reader.message()))
     else reader.skip(tag)
   }
   if (isolation === undefined) throw new MalformedBytesError('an unknown isolation')
@@ -91,7 +91,7 @@ const ownFields: OwnFields<PartitionFetched> = {
   },
 }
 
-function questionSize(entry: PartitionFetch): number {
+function partitionFetchSize(entry: PartitionFetch): number {
   return (
     bytesSize(entry.topicId.length) +
     intSize(entry.partition) +
@@ -107,7 +107,7 @@ function suspicion({ isSuspect }: PartitionFetch): number | undefined {
   return isSuspect === true ? 1 : undefined
 }
 
-function readQuestion(reader: ProtobufReader): PartitionFetch {
+function readPartitionFetch(reader: ProtobufReader): PartitionFetch {
   let id = ''
   let partition = 0
   let fetchOffset = 0

@@ -50,13 +50,13 @@ export class LoginGate {
         else resolve(ending)
       })
       if (this.#held.length > 1) return
-      const askedAtMs = this.#clock.nowMs()
+      const startedAtMs = this.#clock.nowMs()
       this.#logIn(timeoutMs, this.#session).then(
         (outcome) => {
           if (outcome.ok) {
             const { session, lifetimeMs } = outcome.value
             this.#session = session
-            this.#renewAtMs = lifetimeMs === 0 ? Infinity : askedAtMs + lifetimeMs * usedShare
+            this.#renewAtMs = lifetimeMs === 0 ? Infinity : startedAtMs + lifetimeMs * usedShare
           }
           this.#release(outcome.ok ? undefined : outcome)
         },

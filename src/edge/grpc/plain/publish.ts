@@ -57,7 +57,7 @@ export async function publish(
       const batch = encodeBatch({ records, baseOffset: offset(0), leaderEpoch: epoch(0) })
       const entry = { topicId: topic.id, partition: index, records: batch }
       const call = { api: 'produce', request: { acks, partitions: [entry] } } as const
-      const outcome = await leaders.ask({ topic, partition: index }, call, context)
+      const outcome = await leaders.send({ topic, partition: index }, call, context)
       if (!outcome.ok) return outcome
       const base = outcome.value.partitions[0]?.baseOffset ?? 0
       for (const [at, recordIndex] of indexes.entries()) {

@@ -160,11 +160,11 @@ class SubscribedPartition {
     return this.#offsetOf({ type: from === 'OFFSET_POSITION_EARLIEST' ? 'earliest' : 'latest' })
   }
 
-  async #offsetOf(question: OffsetQuestion): Promise<Outcome<Offset>> {
+  async #offsetOf(query: OffsetQuestion): Promise<Outcome<Offset>> {
     const { leaders, place, contextOf } = this.#options
-    const entry = { topicId: place.topic.id, partition: place.partition, question }
+    const entry = { topicId: place.topic.id, partition: place.partition, question: query }
     const call = { api: 'list-offsets', request: { partitions: [entry] } } as const
-    const outcome = await leaders.ask(place, call, contextOf(patienceMs))
+    const outcome = await leaders.send(place, call, contextOf(patienceMs))
     if (!outcome.ok) return outcome
     const result = outcome.value.partitions[0]
     return { ok: true, value: result?.offset ?? result?.highWatermark ?? offset(0) }
@@ -184,7 +184,7 @@ class SubscribedPartition {
       isolation,
       partitions,
     }
-    const outcome = await leaders.ask(
+    const outcome = await leaders.send(
       place,
       { api: 'fetch', request: wanted },
       contextOf(patienceMs),

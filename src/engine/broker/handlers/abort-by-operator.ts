@@ -18,7 +18,7 @@ import { type ListTransactionsResponse } from '../../../core/api/transactions.ts
 import { type RequestOptions } from '../../ports/transport.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 
-interface AskedAbort {
+interface AbortRequest {
   readonly marker: ProducerIdentity
   readonly topic: string
   readonly partition: PartitionIndex
@@ -30,16 +30,16 @@ type Coordinated = ListTransactionsResponse['transactions'][number] & { readonly
 /** Returns an error if the transaction was not aborted. `writeMarker` appends the marker to this partition. */
 export async function abortByOperator(
   deps: BrokerDeps,
-  asked: AskedAbort,
+  request: AbortRequest,
   mark: () => Promise<ItemError | undefined>,
 ): Promise<ItemError | undefined> {
-  const before = openTransaction(deps, asked)
+  const before = openTransaction(deps, request)
   if (!before.ok) return before
-  const timeoutMs = Math.max(1, asked.deadlineAtMs - deps.ports.clock.nowMs())
+  const timeoutMs = Math.max(1, request.deadlineAtMs - deps.ports.clock.nowMs())
   const options = { timeoutMs, signal: deps.background.signal }
-  const found = await findAtCoordinators(deps, asked.marker.producerId, options)
+  const found = await findAtCoordinators(deps, request.marker.producerId, options)
   if (!found.ok) return found
-  const now = openTransaction(deps, asked)
+  const now = openTransaction(deps, request)
   if (!now.ok) return now
   const { transactionStart, lastSequence } = before.value
   if (now.value.transactionStart !== transactionStart || now.value.lastSequence !== lastSequence)
@@ -65,7 +65,7 @@ const isEnding = reject('INVALID_TXN_STATE', 'The coordinator of the transaction
 /** Returns the producer, if this broker leads the partition and the producer has an open transaction of this epoch. */
 function openTransaction(
   { metadata, partitions }: BrokerDeps,
-  { marker: { producerId, producerEpoch }, topic, partition }: AskedAbort,
+  { marker: { producerId, producerEpoch }, topic, partition }: AbortRequest,
 ): Outcome<ActiveProducer> {
   const name = `${topic}-${partition}`
   const topicId = metadata.current().topicIds.get(topic)

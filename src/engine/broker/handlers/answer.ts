@@ -75,9 +75,9 @@ const handlers: { readonly [A in BrokerApi]: Handler<A> } = {
   'alter-share-offsets': ofGroups('alter-share-offsets'),
   'share-fetch': async ({ shares }, request, context) => shares.leader.fetch(request, context),
   'claim-share-state': async ({ shares }, request, context) =>
-    shares.keeper.ask(request, context, (states) => states.decideClaim(request)),
+    shares.keeper.execute(request, context, (states) => states.decideClaim(request)),
   'save-share-state': async ({ shares }, request, context) =>
-    shares.keeper.ask(request, context, (states) => states.decideSave(request)),
+    shares.keeper.execute(request, context, (states) => states.decideSave(request)),
   'reset-share-state': async ({ shares }, request, context) =>
     shares.keeper.reset(request, context),
   'add-partitions-to-transaction': ofTransactions('add-partitions-to-transaction'),

@@ -29,13 +29,16 @@ export async function deleteRecords(
   if (!deps.purgatory.hasRoom('look'))
     return reject('THROTTLED', 'too many requests are pending on this broker')
   const partitions = await Promise.all(
-    request.partitions.map(async (asked) => {
-      const { topicId, partition } = asked
-      const hosted = deps.partitions.find(asked)
+    request.partitions.map(async (entry) => {
+      const { topicId, partition } = entry
+      const hosted = deps.partitions.find(entry)
       const error =
         hosted === undefined
-          ? notHosted(deps, asked)
-          : await deleteFrom(deps, hosted, { asked, until: { ...context, deadlineAtMs } })
+          ? notHosted(deps, entry)
+          : await deleteFrom(deps, hosted, {
+              requested: entry,
+              until: { ...context, deadlineAtMs },
+            })
       const ofReplicas = hosted?.state.leader()?.lowWatermark() ?? 0
       const lowWatermark = offset(Math.min(ofReplicas, hosted?.firstOffset() ?? 0))
       return { topicId, partition, lowWatermark, ...(error !== undefined && { error }) }
@@ -47,11 +50,11 @@ export async function deleteRecords(
 async function deleteFrom(
   deps: BrokerDeps,
   hosted: HostedPartition,
-  call: { readonly asked: DeletionEntry; readonly until: RequestContext },
+  call: { readonly requested: DeletionEntry; readonly until: RequestContext },
 ): Promise<DeletionError | undefined> {
-  const rejected = validate(deps, hosted, call.asked)
+  const rejected = validate(deps, hosted, call.requested)
   if (rejected !== undefined) return rejected
-  const { before } = call.asked
+  const { before } = call.requested
   const start = before === 'high-watermark' ? hosted.state.highWatermark() : before
   return moveStart(deps, hosted, { start, until: call.until })
 }

@@ -24,8 +24,8 @@ export function describeConfigs(
   request: DescribeConfigsRequest,
 ): Outcome<DescribeConfigsResponse> {
   if (!knowsPresent(deps)) return reject('NOT_READY', `broker ${deps.identity.nodeId} is starting`)
-  const asked = [...request.resources, ...entitiesOf(deps, request)]
-  const resources = asked.map((resource) => {
+  const requested = [...request.resources, ...entitiesOf(deps, request)]
+  const resources = requested.map((resource) => {
     const described = describe(deps, resource)
     return 'code' in described
       ? { resource, error: described, entries: [] }

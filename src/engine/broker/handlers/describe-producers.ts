@@ -14,18 +14,18 @@ export function describeProducers(
 ): Outcome<DescribeProducersResponse> {
   return {
     ok: true,
-    value: { partitions: partitions.map((asked) => describePartition(deps, asked)) },
+    value: { partitions: partitions.map((entry) => describePartition(deps, entry)) },
   }
 }
 
 function describePartition(
   deps: BrokerDeps,
-  asked: DescribeProducersRequest['partitions'][number],
+  entry: DescribeProducersRequest['partitions'][number],
 ): DescribedProducers {
-  const hosted = deps.partitions.find(asked)
-  if (hosted === undefined) return { ...asked, error: notHosted(deps, asked), producers: [] }
+  const hosted = deps.partitions.find(entry)
+  if (hosted === undefined) return { ...entry, error: notHosted(deps, entry), producers: [] }
   const producers = hosted.producers.describe()
-  if (producers !== undefined) return { ...asked, producers }
-  const message = `${hosted.topicName}-${asked.partition} is still loading its producer state`
-  return { ...asked, error: { code: 'LEADER_NOT_AVAILABLE', message }, producers: [] }
+  if (producers !== undefined) return { ...entry, producers }
+  const message = `${hosted.topicName}-${entry.partition} is still loading its producer state`
+  return { ...entry, error: { code: 'LEADER_NOT_AVAILABLE', message }, producers: [] }
 }

@@ -20,7 +20,7 @@ import { type RecordTime } from '../../partitions/time-lookup.ts'
 import { knowsEnd, checkLeadership } from './leader-refusal.ts'
 import { notHosted } from './not-hosted.ts'
 
-type AskedOffset = ListOffsetsRequest['partitions'][number]
+type OffsetRequest = ListOffsetsRequest['partitions'][number]
 
 /**
  * How long to wait for the logs of a new topic. KafkaJS does not retry this request, so an error would fail its call.
@@ -35,45 +35,45 @@ export async function listOffsets(
   const partitions: ListedOffset[] = []
   const { isolation } = request
   const openByMs = Math.min(deadlineAtMs, deps.ports.clock.nowMs() + openingMsMax)
-  for (const asked of request.partitions) {
-    if (deps.partitions.find(asked) === undefined) await deps.replicas.opened(asked, openByMs)
-    partitions.push(await listOne(deps, asked, { deadlineAtMs, isolation }))
+  for (const entry of request.partitions) {
+    if (deps.partitions.find(entry) === undefined) await deps.replicas.opened(entry, openByMs)
+    partitions.push(await listOne(deps, entry, { deadlineAtMs, isolation }))
   }
   return { ok: true, value: { partitions } }
 }
 
 async function listOne(
   deps: BrokerDeps,
-  asked: AskedOffset,
+  entry: OffsetRequest,
   how: { readonly deadlineAtMs: number; readonly isolation: Isolation | undefined },
 ): Promise<ListedOffset> {
-  const { topicId, partition } = asked
-  const hosted = deps.partitions.find(asked)
+  const { topicId, partition } = entry
+  const hosted = deps.partitions.find(entry)
   if (hosted === undefined) {
     const unknown = { leaderEpoch: epoch(0), highWatermark: offset(0) }
-    return { topicId, partition, ...unknown, error: notHosted(deps, asked) }
+    return { topicId, partition, ...unknown, error: notHosted(deps, entry) }
   }
   const leaderEpoch = hosted.state.registration()?.leaderEpoch ?? epoch(0)
   const common = { topicId, partition, leaderEpoch, highWatermark: hosted.state.highWatermark() }
-  const code = validate(deps, hosted, asked)
+  const code = validate(deps, hosted, entry)
   if (code !== undefined)
     return {
       ...common,
       error: { code, message: `cannot list the offsets of ${hosted.topicName}-${partition}` },
     }
-  if (asked.isLocal === true) return { ...common, offset: hosted.log.startOffset() }
-  const found = await find(deps, hosted, { question: asked.question, ...how })
+  if (entry.isLocal === true) return { ...common, offset: hosted.log.startOffset() }
+  const found = await find(deps, hosted, { question: entry.question, ...how })
   return 'code' in found ? { ...common, error: found } : { ...common, ...found }
 }
 
 function validate(
   deps: BrokerDeps,
   hosted: HostedPartition,
-  asked: AskedOffset,
+  entry: OffsetRequest,
 ): ErrorCode | undefined {
-  const code = checkLeadership(deps, hosted, asked.leaderEpoch)
+  const code = checkLeadership(deps, hosted, entry.leaderEpoch)
   if (code !== undefined) return code
-  const canSay = asked.question.type === 'earliest' || knowsEnd(hosted)
+  const canSay = entry.question.type === 'earliest' || knowsEnd(hosted)
   return canSay ? undefined : 'LEADER_NOT_AVAILABLE'
 }
 

@@ -9,7 +9,7 @@ import {
   type DescribeLogDirsResponse,
   type ObjectStoreState,
 } from '../../../core/api/log-directories.ts'
-import { asksForStore } from '../../../core/tiered/policy.ts'
+import { isRemoteStorageEnabled } from '../../../core/tiered/policy.ts'
 import { isStoreRequired } from '../../../core/config/effective-config.ts'
 import { type LogDirectory } from '../../storage/log-directory.ts'
 import { StorageFault } from '../../ports/fault.ts'
@@ -67,7 +67,7 @@ function objectStoreOf(
   const state = tiers?.stateOf(path)
   const image = metadata.current()
   const untiered = [...partitions.all()].filter(
-    (hosted) => asksForStore(image, hosted.topicName) && tiers?.of(hosted) === undefined,
+    (hosted) => isRemoteStorageEnabled(image, hosted.topicName) && tiers?.of(hosted) === undefined,
   )
   const [first] = untiered
   if (first === undefined) return state
@@ -87,9 +87,9 @@ function objectStoreOf(
 }
 
 /** Returns undefined on a storage fault, so that the directory is still described. */
-async function orNone<T>(ask: () => Promise<T>): Promise<T | undefined> {
+async function orNone<T>(query: () => Promise<T>): Promise<T | undefined> {
   try {
-    return await ask()
+    return await query()
   } catch (cause) {
     if (!(cause instanceof StorageFault)) throw cause
     return undefined

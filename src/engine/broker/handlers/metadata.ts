@@ -94,9 +94,9 @@ function topicsOf(image: MetadataImage, request: MetadataRequest): readonly Topi
 
 function describeBroker(broker: BrokerRegistration, listener: string): BrokerDescription {
   const { id, epoch, rack, machine, isFenced, inControlledShutdown } = broker
-  const asked = findListener(broker.endpoints, listener)
+  const preferred = findListener(broker.endpoints, listener)
   const endpoints = broker.endpoints.toSorted(
-    (left, right) => Number(right === asked) - Number(left === asked),
+    (left, right) => Number(right === preferred) - Number(left === preferred),
   )
   return {
     id,

@@ -12,21 +12,21 @@ import { type BrokerDeps } from '../broker-parts.ts'
 import { checkLeadership } from './leader-refusal.ts'
 import { notHosted } from './not-hosted.ts'
 
-type EpochQuestion = OffsetForLeaderEpochRequest['partitions'][number]
+type EpochQuery = OffsetForLeaderEpochRequest['partitions'][number]
 
 export function offsetForLeaderEpoch(
   deps: BrokerDeps,
   { partitions }: OffsetForLeaderEpochRequest,
 ): Outcome<OffsetForLeaderEpochResponse> {
-  return { ok: true, value: { partitions: partitions.map((asked) => lookUp(deps, asked)) } }
+  return { ok: true, value: { partitions: partitions.map((query) => lookUp(deps, query)) } }
 }
 
-function lookUp(deps: BrokerDeps, asked: EpochQuestion): LeaderEpochEnd {
-  const { topicId, partition, epoch } = asked
+function lookUp(deps: BrokerDeps, query: EpochQuery): LeaderEpochEnd {
+  const { topicId, partition, epoch } = query
   const place = { topicId, partition }
-  const hosted = deps.partitions.find(asked)
-  if (hosted === undefined) return { ...place, error: notHosted(deps, asked) }
-  const code = checkLeadership(deps, hosted, asked.leaderEpoch)
+  const hosted = deps.partitions.find(query)
+  if (hosted === undefined) return { ...place, error: notHosted(deps, query) }
+  const code = checkLeadership(deps, hosted, query.leaderEpoch)
   const message = `cannot look up the leader epoch in ${hosted.topicName}-${partition}`
   if (code !== undefined) return { ...place, error: { code, message } }
   const leaderEpoch = hosted.state.registration()?.leaderEpoch

@@ -110,8 +110,8 @@ async function placeInTransaction(
     const message = `${nameOf(hosted)}: transactional records were sent without a transactional ID`
     return { response: responseOf(entry, { error: itemError('INVALID_REQUEST', message) }) }
   }
-  const asked = { ...writing, deadlineAtMs, records: entry.records }
-  return deps.verifier.run(hosted, asked, async (rejected) => {
+  const requested = { ...writing, deadlineAtMs, records: entry.records }
+  return deps.verifier.run(hosted, requested, async (rejected) => {
     if (rejected !== undefined) {
       const error = itemError(rejected.code, `${nameOf(hosted)}: ${rejected.message}`)
       return { response: responseOf(entry, { error }) }

@@ -22,7 +22,7 @@ import { listOffsets } from '../handlers/list-offsets.ts'
 import { notHosted } from '../handlers/not-hosted.ts'
 import { writeDeadLetters } from './dead-letters.ts'
 import { LedShare } from './led-share.ts'
-import { askKeeper } from './share-storage.ts'
+import { callShareCoordinator } from './share-storage.ts'
 
 /** A partition whose state this broker has yet to claim. */
 interface Unclaimed {
@@ -71,14 +71,14 @@ export class LedGroup {
 
   /** Returns the share-partition, or an error, for each entry. Claims those that are not loaded. */
   async open(
-    asked: readonly PartitionShare[],
+    entries: readonly PartitionShare[],
     isolation: Isolation,
     context: RequestContext,
   ): Promise<readonly (LedShare | ItemError)[]> {
-    const known = asked.map((entry) => this.#find(entry))
+    const known = entries.map((entry) => this.#find(entry))
     if (known.every((one) => one !== undefined)) return known
     return this.#claims.run(async () => {
-      const missing = new Map(asked.map((entry) => [partitionKey(entry), entry]))
+      const missing = new Map(entries.map((entry) => [partitionKey(entry), entry]))
       const errors = new Map<string, ItemError>()
       const unclaimed: Unclaimed[] = []
       for (const [key, entry] of missing) {
@@ -88,7 +88,7 @@ export class LedGroup {
         else unclaimed.push(prepared)
       }
       if (unclaimed.length > 0) await this.#claim(unclaimed, errors)
-      return asked.map((entry) => this.#find(entry) ?? errors.get(partitionKey(entry)) ?? notLed)
+      return entries.map((entry) => this.#find(entry) ?? errors.get(partitionKey(entry)) ?? notLed)
     })
   }
 
@@ -130,8 +130,8 @@ export class LedGroup {
       typeof rule === 'string'
         ? { type: rule }
         : { type: 'at-time', timestampMs: Math.floor(deps.ports.clock.wallMs() - rule.agoMs) }
-    const questions: readonly OffsetQuestion[] = [{ type: 'earliest' }, { type: 'latest' }, start]
-    const partitions = questions.map((question) => ({ topicId, partition, question }))
+    const queries: readonly OffsetQuestion[] = [{ type: 'earliest' }, { type: 'latest' }, start]
+    const partitions = queries.map((question) => ({ topicId, partition, question }))
     const listed = await listOffsets(deps, { isolation, partitions }, context)
     if (!listed.ok) return listed
     const error = listed.value.partitions.find((one) => one.error !== undefined)?.error
@@ -151,7 +151,7 @@ export class LedGroup {
     const partitions = unclaimed.map(({ claim }) => claim)
     let claimId = ''
     // Each attempt has a unique ID, so that a delayed attempt cannot be mistaken for the one that succeeded.
-    const outcome = await askKeeper(this.#deps, groupId, () => {
+    const outcome = await callShareCoordinator(this.#deps, groupId, () => {
       claimId = this.#deps.ports.entropy.uuid()
       return { api: 'claim-share-state', request: { groupId, claimId, partitions } }
     })
@@ -208,7 +208,7 @@ export class LedGroup {
     if (due.length === 0) return
     const saves = due.map((share) => ({ share, save: share.toSave() }))
     const request = { groupId: this.#groupId, partitions: saves.map(({ save }) => save) }
-    const saving = askKeeper(this.#deps, this.#groupId, () => ({
+    const saving = callShareCoordinator(this.#deps, this.#groupId, () => ({
       api: 'save-share-state',
       request,
     }))

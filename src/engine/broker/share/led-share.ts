@@ -195,16 +195,16 @@ export class LedShare {
   ): Promise<Pick<PartitionFetched, 'records' | 'error'> | undefined> {
     const { from, bytesMax, isolation } = query
     const { topicId, partition, topicName: topic } = this.hosted
-    const ask = async (suspicion: Pick<PartitionFetch, 'isSuspect'>): ReturnType<typeof fetch> => {
+    const read = async (suspicion: Pick<PartitionFetch, 'isSuspect'>): ReturnType<typeof fetch> => {
       const partitions = [{ topicId, partition, fetchOffset: from, bytesMax, ...suspicion }]
       const request = { waitMsMax: 0, bytesMin: 0, bytesMax, isolation, partitions }
       return fetch(this.#deps, request, context)
     }
-    let outcome = await ask({})
+    let outcome = await read({})
     // A member cannot refetch a corrupt batch as a consumer does, so the broker does it. A verified read is only the
     // fallback, because it loads a whole extent from disk, which is up to 1 MiB for one record.
     if (outcome.ok && outcome.value.partitions[0]?.records.some(isDamaged) === true)
-      outcome = await ask({ isSuspect: true })
+      outcome = await read({ isSuspect: true })
     if (!outcome.ok) return { records: [], error: outcome }
     const [read] = outcome.value.partitions
     if (read?.error === undefined) return read?.records.length === 0 ? undefined : read

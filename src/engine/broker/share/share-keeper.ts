@@ -51,7 +51,7 @@ export class ShareKeeper {
   }
 
   /** Runs a decision on a group's state and responds once it is committed. */
-  async ask<T>(
+  async execute<T>(
     { groupId }: { readonly groupId: string },
     context: RequestContext,
     decide: (states: ShareStates) => Decision<ShareStateRecord, T>,
@@ -60,7 +60,7 @@ export class ShareKeeper {
     if (topic === undefined)
       return reject('NOT_COORDINATOR', `This broker does not know ${shareStateTopic} yet.`)
     const shard = this.#coordinator.seat(coordinatorPartition(groupId, topic.partitions.length))
-    return shard.ok ? shard.value.ask(decide, context) : shard
+    return shard.ok ? shard.value.execute(decide, context) : shard
   }
 
   /** Resets or deletes state at most once. An attempt that arrived after its retry would undo the group's progress. */
@@ -69,7 +69,7 @@ export class ShareKeeper {
     context: RequestContext,
   ): Promise<Outcome<ResetShareStateResponse>> {
     let added: Pick<ResetShareStateResponse, 'token' | 'isStale'> = {}
-    const outcome = await this.ask(request, context, (states) => {
+    const outcome = await this.execute(request, context, (states) => {
       const isDone = changeId !== undefined && this.#changes.get(changeId) === true
       const { clock, entropy } = this.#deps.ports
       const machineId = this.#machineIds.get(states) ?? entropy.uuid()
@@ -108,7 +108,10 @@ export class ShareKeeper {
       }
       for (const shard of this.#coordinator.seats()) {
         const deadlineAtMs = ports.clock.nowMs() + sweepTimeoutMs
-        await shard.ask((states) => states.decideSweep(isGone), { deadlineAtMs, mayBeOld: true })
+        await shard.execute((states) => states.decideSweep(isGone), {
+          deadlineAtMs,
+          mayBeOld: true,
+        })
       }
       missedBefore = missed
     }

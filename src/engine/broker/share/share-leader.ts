@@ -38,7 +38,7 @@ const saveMarginMs = 250
 
 /** The progress of one partition of a request. */
 interface Visit {
-  readonly asked: PartitionShare
+  readonly entry: PartitionShare
   readonly share: LedShare | undefined
   error: ItemError | undefined
   acknowledgeError: ItemError | undefined
@@ -94,7 +94,7 @@ export class ShareLeader {
   async #serve(group: LedGroup, call: ShareCall): Promise<readonly PartitionShared[]> {
     const { request, context, holder, isolation } = call
     const opened = await group.open(request.partitions, isolation, context)
-    const visits = request.partitions.map((asked, at) => visitOf(asked, opened[at]))
+    const visits = request.partitions.map((entry, at) => visitOf(entry, opened[at]))
     for (const visit of visits) acknowledge(visit, holder, group.config())
     const left = request.isLeaving === true ? group.shares() : []
     for (const share of left) {
@@ -127,7 +127,7 @@ export class ShareLeader {
     }
     // Serve the least recently served partition first, so that a busy one cannot starve the others.
     const wanted = visits
-      .filter(({ asked }) => asked.wantsNothing !== true)
+      .filter(({ entry }) => entry.wantsNothing !== true)
       .sort((one, other) => (one.share?.servedAtMs ?? 0) - (other.share?.servedAtMs ?? 0))
     const shares = wanted.flatMap(({ share }) => share ?? [])
     const ringCount = (): number => shares.reduce((sum, share) => sum + share.ringCount, 0)
@@ -190,14 +190,14 @@ export class ShareLeader {
   }
 }
 
-function visitOf(asked: PartitionShare, opened: LedShare | ItemError | undefined): Visit {
+function visitOf(entry: PartitionShare, opened: LedShare | ItemError | undefined): Visit {
   const [share, error] = opened instanceof LedShare ? [opened, undefined] : [undefined, opened]
-  return { asked, share, error, acknowledgeError: error, lost: [], given: undefined, version: 0 }
+  return { entry, share, error, acknowledgeError: error, lost: [], given: undefined, version: 0 }
 }
 
 function acknowledge(visit: Visit, holder: Holder, config: GroupConfig): void {
   const { share } = visit
-  const words = visit.asked.acknowledgements
+  const words = visit.entry.acknowledgements
   if (share === undefined) return
   share.meet(holder.memberId)
   visit.acknowledgeError = validateAcks(
@@ -243,7 +243,7 @@ async function takeFrom(
 
 /** Builds a partition's response, if it has anything to report. Releases acquired records that cannot be sent. */
 function responseOf(visit: Visit, { holder, context }: ShareCall): readonly PartitionShared[] {
-  const { asked, share, lost } = visit
+  const { entry, share, lost } = visit
   const unsaved = share?.whyUnsaved(visit.version)
   let { given } = visit
   if (share && given && (unsaved !== undefined || context.signal?.aborted === true)) {
@@ -252,11 +252,11 @@ function responseOf(visit: Visit, { holder, context }: ShareCall): readonly Part
     share.touched()
     given = undefined
   }
-  const hasWords = asked.acknowledgements.length > 0
-  const error = asked.wantsNothing === true ? undefined : (visit.error ?? unsaved)
+  const hasWords = entry.acknowledgements.length > 0
+  const error = entry.wantsNothing === true ? undefined : (visit.error ?? unsaved)
   const acknowledgeError = hasWords ? (visit.acknowledgeError ?? unsaved) : undefined
   if (!hasWords && error === undefined && given === undefined) return []
-  const { topicId, partition } = asked
+  const { topicId, partition } = entry
   const { acquired = [], records = [] } = given ?? {}
   const errors = { ...(error && { error }), ...(acknowledgeError && { acknowledgeError }) }
   return [{ topicId, partition, ...errors, lost, acquired, records }]

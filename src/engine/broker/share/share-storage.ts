@@ -20,7 +20,7 @@ type KeeperApi = 'claim-share-state' | 'save-share-state' | 'reset-share-state'
 const patienceMs = 4000
 
 /** Returns the share coordinator's response, or `COORDINATOR_NOT_AVAILABLE`. `newCall` runs once per attempt. */
-export async function askKeeper<A extends KeeperApi>(
+export async function callShareCoordinator<A extends KeeperApi>(
   deps: BrokerDeps,
   groupId: string,
   newCall: () => { readonly api: A; readonly request: Apis[A]['request'] },
@@ -56,7 +56,7 @@ export function shareStorage(deps: BrokerDeps): ShareStorage {
       const isChange = request.partitions.length > 0 || request.forgetsAll === true
       const named = isChange ? { ...request, changeId: deps.ports.entropy.uuid() } : request
       const call = { api: 'reset-share-state', request: named } as const
-      return askKeeper(deps, request.groupId, () => call, deadlineAtMs)
+      return callShareCoordinator(deps, request.groupId, () => call, deadlineAtMs)
     },
     endsOf: async (places, type) => endsOf(deps, places, type),
   }

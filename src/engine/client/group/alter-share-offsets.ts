@@ -19,11 +19,15 @@ export async function alterShareOffsets(
 ): Promise<Outcome<AlterShareOffsetsResponse>> {
   const { groupId } = request
   for (let attempt = 0; attempt < attemptCountMax; attempt++) {
-    const read = await calls.ask('describe-share-offsets', { groupId, isTokenOnly: true }, deadline)
+    const read = await calls.request(
+      'describe-share-offsets',
+      { groupId, isTokenOnly: true },
+      deadline,
+    )
     if (!read.ok) return read
     const { token } = read.value // absent from an older broker
     const conditional = { ...request, ...(token !== undefined && { token }) }
-    const outcome = await calls.ask('alter-share-offsets', conditional, deadline)
+    const outcome = await calls.request('alter-share-offsets', conditional, deadline)
     if (outcome.ok || outcome.code !== 'STALE_MEMBER_EPOCH') return outcome
   }
   const message = `The offsets of group ${groupId} are still changing: try again shortly.`

@@ -137,7 +137,7 @@ export class Commits {
         commitNumber: this.nextNumber(),
         ...(!goesBack && { onlyForward: true as const }),
       }
-      const outcome = await calls.ask('commit-offsets', request, { atMs })
+      const outcome = await calls.request('commit-offsets', request, { atMs })
       if (outcome.ok) {
         settle(due, outcome.value, errors)
         if (due.length === all.length) return
@@ -148,7 +148,8 @@ export class Commits {
       if (outcome.code === 'UNKNOWN_MEMBER_ID' || outcome.code === 'FENCED_INSTANCE_ID') {
         for (const { partition } of due) partition.lose()
       } else if (!isBehind) throw new SluiceError(outcome.code, outcome.message)
-      if (isBehind) calls.asksAgain(`committing for group ${calls.key}`, outcome, atMs - timeoutMs)
+      if (isBehind)
+        calls.reportRetry(`committing for group ${calls.key}`, outcome, atMs - timeoutMs)
       membership.reportSoon()
       await membership.changed.wait({ timeout: { clock: ports.clock, ms: epochPatienceMs } })
     }

@@ -4,7 +4,7 @@
  */
 import { type TopicPartitionList } from '../../../core/api/consumer-groups.ts'
 import { type Outcome, type Rejection } from '../../../core/api/error-code.ts'
-import { type Asking, type CoordinatorCalls } from '../coordinator-calls.ts'
+import { type CoordinatorCallOptions, type CoordinatorCalls } from '../coordinator-calls.ts'
 import { type HeartbeatResult, type MemberReport, type MemberTalk } from './membership.ts'
 
 /** The subscription that a consumer sends to its coordinator. */
@@ -48,7 +48,7 @@ export class ConsumerTalk implements MemberTalk {
   async report(
     report: MemberReport,
     { isFull, isOwnedNew }: { readonly isFull: boolean; readonly isOwnedNew: boolean },
-    until: Asking,
+    until: CoordinatorCallOptions,
   ): Promise<Outcome<HeartbeatResult>> {
     const { topicNames, rebalanceTimeoutMs, assignor = '' } = this.#options
     const request = {
@@ -56,7 +56,7 @@ export class ConsumerTalk implements MemberTalk {
       ...(isFull && { topicNames, rebalanceTimeoutMs, assignor }),
       ...(isOwnedNew && { owned: this.#host.owned() }),
     }
-    const outcome = await this.#calls.ask('consumer-group-heartbeat', request, until)
+    const outcome = await this.#calls.request('consumer-group-heartbeat', request, until)
     if (!outcome.ok) return outcome
     const { assignment, ...response } = outcome.value
     const take = (): boolean => {

@@ -12,7 +12,7 @@ import { type HandledBy } from '../../../core/api/operations.ts'
 import { type OffsetQuestion } from '../../../core/api/list-offsets.ts'
 import { type ShareProgress } from '../../../core/api/share-groups.ts'
 import { type TaskSets } from '../../../core/api/streams-groups.ts'
-import { askEveryBroker, type ListOptions } from '../ask-every-broker.ts'
+import { requestAllBrokers, type ListOptions } from '../ask-every-broker.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type TopicPartition } from '../consumer.ts'
 import { SluiceError } from '../errors.ts'
@@ -145,9 +145,9 @@ export class GroupAdmin {
 
   /** Lists all groups, sorted by name. With `onSilentBroker`, tolerates brokers that do not respond. */
   async list(options: ListOptions = {}): Promise<readonly ListedGroup[]> {
-    const asking = { deadline: this.#deadline(options), options }
+    const call = { deadline: this.#deadline(options), options }
     const request = { knowsShareGroups: true } as const
-    const lists = await askEveryBroker(this.#deps.cluster, 'list-groups', request, asking)
+    const lists = await requestAllBrokers(this.#deps.cluster, 'list-groups', request, call)
     const groups = new Map(
       lists.flatMap((one) => one.groups.map((group) => [group.groupId, group])),
     )
@@ -248,7 +248,11 @@ export class GroupAdmin {
   async delete(group: string, options: CallOptions = {}): Promise<void> {
     checkSelector('groups.delete', options)
     const calls = new CoordinatorCalls(this.#deps.cluster, { type: 'group', key: group })
-    const outcome = await calls.ask('delete-groups', { groupIds: [group] }, this.#deadline(options))
+    const outcome = await calls.request(
+      'delete-groups',
+      { groupIds: [group] },
+      this.#deadline(options),
+    )
     const error = outcome.ok ? outcome.value.groups[0]?.error : outcome
     // After a lost response, `GROUP_ID_NOT_FOUND` means that the earlier attempt deleted the group.
     if (error?.code !== 'GROUP_ID_NOT_FOUND' || !calls.mayHaveHappened()) throwItem(error)
@@ -271,7 +275,7 @@ export class GroupAdmin {
     await retryUnknownTopic(this.#deps.cluster.ports.clock, deadline, async () => {
       const outcome = isShare
         ? await alterShareOffsets(calls, request, deadline)
-        : await calls.ask('delete-offsets', request, deadline)
+        : await calls.request('delete-offsets', request, deadline)
       if (!outcome.ok) throw new SluiceError(outcome.code, outcome.message)
       for (const { error } of outcome.value.partitions) throwItem(error)
     })
@@ -281,7 +285,7 @@ export class GroupAdmin {
     return deadlineOf(this.#deps.cluster.ports.clock, options, this.#deps.timeoutMs)
   }
 
-  async #ask<A extends HandledBy<'group-coordinator'>>(
+  async #request<A extends HandledBy<'group-coordinator'>>(
     group: string,
     api: A,
     request: Apis[A]['request'],
@@ -290,13 +294,13 @@ export class GroupAdmin {
     const outcome = await new CoordinatorCalls(this.#deps.cluster, {
       type: 'group',
       key: group,
-    }).ask(api, request, deadline)
+    }).request(api, request, deadline)
     if (outcome.ok) return outcome.value
     throw new SluiceError(outcome.code, outcome.message)
   }
 
   async #describe(group: string, deadline: Deadline): Promise<DescribedGroup> {
-    const response = await this.#ask(group, 'describe-groups', { groupIds: [group] }, deadline)
+    const response = await this.#request(group, 'describe-groups', { groupIds: [group] }, deadline)
     const [described] = response.groups
     throwItem(described?.error)
     if (described !== undefined) return described
@@ -304,7 +308,7 @@ export class GroupAdmin {
   }
 
   async #isShare(group: string, deadline: Deadline): Promise<boolean> {
-    const response = await this.#ask(group, 'describe-groups', { groupIds: [group] }, deadline)
+    const response = await this.#request(group, 'describe-groups', { groupIds: [group] }, deadline)
     return response.groups[0]?.type === 'share'
   }
 
@@ -315,7 +319,7 @@ export class GroupAdmin {
     deadline: Deadline,
   ): Promise<ReadonlyMap<string, Committed>> {
     if (isShare) {
-      const response = await this.#ask(
+      const response = await this.#request(
         group,
         'describe-share-offsets',
         { groupId: group },
@@ -325,7 +329,7 @@ export class GroupAdmin {
       return new Map(places.map((place) => [keyOf(place), place]))
     }
     const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
-    const { partitions } = await this.#ask(group, 'fetch-offsets', request, deadline)
+    const { partitions } = await this.#request(group, 'fetch-offsets', request, deadline)
     return new Map(
       partitions.flatMap(({ topicId, partition, committed }) => {
         const topic = topics.get(topicId)?.name
@@ -429,7 +433,7 @@ export class GroupAdmin {
     await retryUnknownTopic(this.#deps.cluster.ports.clock, deadline, async () => {
       const outcome = isShare
         ? await alterShareOffsets(calls, { groupId: group, partitions: starts }, deadline)
-        : await calls.ask('commit-offsets', request, deadline)
+        : await calls.request('commit-offsets', request, deadline)
       if (outcome.ok) {
         for (const { error } of outcome.value.partitions) throwItem(error)
         return

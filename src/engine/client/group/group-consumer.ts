@@ -5,7 +5,7 @@
 import { type Offset } from '../../../base/id.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { type ConsumedRecord, type RecordBatch } from '../consumed-record.ts'
-import { type BatchOptions, questionOf, type StartFrom, type TopicPartition } from '../consumer.ts'
+import { type BatchOptions, startSpecOf, type StartFrom, type TopicPartition } from '../consumer.ts'
 import { isCutOff, SluiceError } from '../errors.ts'
 import { FailureHandler } from '../handler/failure-handler.ts'
 import { type FailureOptions } from '../handler/options.ts'
@@ -75,7 +75,7 @@ export class GroupConsumer {
     options: Required<GroupConsumerOptions>,
     newProducer: () => Producer,
   ) {
-    questionOf(options.from) // validates `from` early
+    startSpecOf(options.from) // validates `from` early
     this.#cluster = cluster
     this.#options = options
     this.#newProducer = newProducer
@@ -193,8 +193,8 @@ export class GroupConsumer {
       else await this.#runFreely(topics, handler, options)
     } catch (cause) {
       // The signal aborted before the first record, which is a normal stop.
-      const isAsked = cause instanceof SluiceError && cause.code === 'CANCELLED'
-      if (!isAsked || signal?.aborted !== true) throw cause
+      const isCancelled = cause instanceof SluiceError && cause.code === 'CANCELLED'
+      if (!isCancelled || signal?.aborted !== true) throw cause
     } finally {
       if (this.isClosed) await this.#session.close() // a `close` from inside a handler did not wait
     }
@@ -314,7 +314,7 @@ export class GroupConsumer {
   /** Sets the position in an assigned partition. It applies to the group once it is committed. */
   seek(place: NamedPlace, to: StartFrom): void {
     const partition = this.#partition(place)
-    const question = questionOf(to)
+    const question = startSpecOf(to)
     partition.forgetWork()
     if (partition.phase === 'starting') partition.soughtTo = question
     else this.#session.reading.fetcher.start(partition.reader, question)

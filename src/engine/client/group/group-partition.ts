@@ -6,7 +6,7 @@ import { CommitTracker } from '../../../core/client/commit-tracker.ts'
 import { type PartitionReader } from '../../../core/client/partition-reader.ts'
 import { Notifier, type WaitOptions } from '../../runtime/bell.ts'
 import { type RecordOwner } from '../consumed-record.ts'
-import { type StartQuestion } from '../fetcher.ts'
+import { type StartSpec } from '../fetcher.ts'
 
 /**
  * - `starting`: the committed offset is being fetched.
@@ -56,7 +56,7 @@ export class GroupPartition {
    */
   firstPartitionCount = 0
   /** The target of a `seek` that was called while the committed offset was being fetched. */
-  soughtTo: StartQuestion | undefined
+  soughtTo: StartSpec | undefined
   /** The record whose handler failed last, if any. */
   failed: FailedRecord | undefined
   /** Notified when no record is in progress any more. */

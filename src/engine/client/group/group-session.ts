@@ -16,9 +16,9 @@ import { Notifier } from '../../runtime/bell.ts'
 import { Lifecycle } from '../../runtime/lifecycle.ts'
 import { sleep } from '../../runtime/sleep.ts'
 import { type ClusterView } from '../cluster-view.ts'
-import { questionOf, type TopicPartition } from '../consumer.ts'
+import { startSpecOf, type TopicPartition } from '../consumer.ts'
 import { type SluiceError, sluiceErrorOf } from '../errors.ts'
-import { type StartQuestion } from '../fetcher.ts'
+import { type StartSpec } from '../fetcher.ts'
 import { Reading } from '../reading.ts'
 import { awaitTopic } from '../topic-lookup.ts'
 import { eitherOf } from '../waiting.ts'
@@ -424,7 +424,7 @@ export class GroupSession implements MemberHost {
     return started
   }
 
-  #startOf(partition: GroupPartition, offsets: readonly FetchedOffset[]): StartQuestion {
+  #startOf(partition: GroupPartition, offsets: readonly FetchedOffset[]): StartSpec {
     const { topicId, reader } = partition
     const ofTopic = offsets.filter((item) => item.topicId === topicId)
     const texts = ofTopic.map(
@@ -440,7 +440,7 @@ export class GroupSession implements MemberHost {
     }
     // The partition was added after the group first consumed the topic, so none of its records may be skipped.
     if (reader.partition >= partition.firstPartitionCount) return { type: 'earliest' }
-    return questionOf(this.#options.from)
+    return startSpecOf(this.#options.from)
   }
 
   async #release(partition: GroupPartition): Promise<void> {

@@ -16,7 +16,7 @@ import { type GroupMemberClaim } from '../../../core/api/group-offsets.ts'
 import { backgroundOf, keepAlive } from '../../runtime/background.ts'
 import { Notifier } from '../../runtime/bell.ts'
 import { type ClientPorts, type ClusterView } from '../cluster-view.ts'
-import { type Asking } from '../coordinator-calls.ts'
+import { type CoordinatorCallOptions } from '../coordinator-calls.ts'
 import { SluiceError } from '../errors.ts'
 
 /** The heartbeat fields that all protocols share. */
@@ -47,7 +47,7 @@ export interface MemberTalk {
   readonly report: (
     report: MemberReport,
     what: { readonly isFull: boolean; readonly isOwnedNew: boolean },
-    until: Asking,
+    until: CoordinatorCallOptions,
   ) => Promise<Outcome<HeartbeatResult>>
   /** Called when the member was removed from the group. It can no longer commit. */
   readonly lost: (why: Rejection) => void

@@ -28,7 +28,7 @@ export async function readStableOffsets(
   const { clock, signal, isAwaited, onError } = options
   const request = { groupId: calls.key, partitions: 'all', isStableRequired: true } as const
   for (;;) {
-    const outcome = await calls.ask('fetch-offsets', request, { atMs: Infinity, signal })
+    const outcome = await calls.request('fetch-offsets', request, { atMs: Infinity, signal })
     const rejections = outcome.ok
       ? rejectionsOf(outcome.value.partitions.filter(isAwaited))
       : [outcome]

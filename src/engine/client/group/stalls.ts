@@ -4,7 +4,7 @@
  */
 import { type Offset } from '../../../base/id.ts'
 import { type ClusterView } from '../cluster-view.ts'
-import { askOffsets } from '../list-offsets.ts'
+import { requestOffsets } from '../list-offsets.ts'
 import { type GroupPartition } from './group-partition.ts'
 
 interface Mark {
@@ -90,7 +90,7 @@ export async function learnEnds(
   const inquiries = partitions.map(({ reader: { topic, partition } }) => {
     return { topic, partition, question: { type: 'latest' } as const }
   })
-  const found = await askOffsets(cluster, inquiries, until)
+  const found = await requestOffsets(cluster, inquiries, until)
   for (const [index, { reader }] of partitions.entries()) {
     const result = found[index]
     if (result?.ok === true) reader.highWatermark = result.value.highWatermark

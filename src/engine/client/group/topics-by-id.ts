@@ -1,6 +1,6 @@
 /** Resolves topic IDs and names for `admin.groups`, since the coordinator identifies topics by ID. */
 import { type TopicId } from '../../../base/id.ts'
-import { askAnyBroker } from '../ask-any-broker.ts'
+import { requestAnyBroker } from '../ask-any-broker.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { retryUnknownTopic } from '../topic-lookup.ts'
@@ -19,7 +19,7 @@ export async function topicsById(
   required: readonly string[] = [],
 ): Promise<ReadonlyMap<TopicId, Topic>> {
   return retryUnknownTopic(cluster.ports.clock, deadline, async () => {
-    const { topics } = await askAnyBroker(cluster, 'metadata', { topics: 'all' }, { deadline })
+    const { topics } = await requestAnyBroker(cluster, 'metadata', { topics: 'all' }, { deadline })
     const found = topics.flatMap(({ id, name, partitions }) =>
       id === undefined ? [] : [{ id, name, partitionCount: partitions.length }],
     )

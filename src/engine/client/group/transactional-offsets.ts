@@ -82,7 +82,7 @@ export class TransactionalOffsets {
       const numbered = commits && { commitNumber: commits.nextNumber() }
       const request = { groupId: calls.key, member, transaction, partitions, ...numbered }
       this.#isTried = true
-      const outcome = await calls.ask('commit-offsets', request, deadline)
+      const outcome = await calls.request('commit-offsets', request, deadline)
       const error = outcome.ok ? outcome.value.partitions.find((one) => one.error)?.error : outcome
       if (error === undefined) return
       const isBehind = error.code === 'STALE_MEMBER_EPOCH' && ports.clock.nowMs() < deadline.atMs

@@ -145,8 +145,8 @@ export class Queue<K, V> {
       await new QueueRun(parts).toEnd()
     } catch (cause) {
       // The run was stopped before the first record, which is a normal stop.
-      const isAsked = cause instanceof SluiceError && cause.code === 'CANCELLED'
-      if (!isAsked || !signal.aborted) throw cause
+      const isCancelled = cause instanceof SluiceError && cause.code === 'CANCELLED'
+      if (!isCancelled || !signal.aborted) throw cause
     } finally {
       await Promise.all([member?.leave(), producer?.close()])
       for (const name of used) cluster.release(name)

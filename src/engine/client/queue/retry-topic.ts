@@ -9,7 +9,7 @@ import { type NewTopic } from '../../../core/api/cluster-admin.ts'
 import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { nextOffset } from '../../../core/record/batch-header.ts'
 import { encodeBatch } from '../../../core/record/batch-writer.ts'
-import { askAnyBroker } from '../ask-any-broker.ts'
+import { requestAnyBroker } from '../ask-any-broker.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { BatchIterator, type ConsumedRecord } from '../consumed-record.ts'
 import { SluiceError } from '../errors.ts'
@@ -74,16 +74,17 @@ export async function prepareRetryTopic(
 ): Promise<boolean> {
   const { name, isNeeded, source } = wish
   const lookup = { topics: [name], createsNothing: true } as const
-  const { topics } = await askAnyBroker(cluster, 'metadata', lookup, { deadline })
+  const { topics } = await requestAnyBroker(cluster, 'metadata', lookup, { deadline })
   const isThere = topics[0]?.id !== undefined
   if (isThere || !isNeeded) return isThere
-  const asked = { resources: [{ type: 'topic', name: source.name }] } as const
-  const [described] = (await askAnyBroker(cluster, 'describe-configs', asked, { deadline }))
-    .resources
+  const configRequest = { resources: [{ type: 'topic', name: source.name }] } as const
+  const [described] = (
+    await requestAnyBroker(cluster, 'describe-configs', configRequest, { deadline })
+  ).resources
   const configs = new Map(described?.entries.map(({ key, value }) => [key, value]))
   const request = { topics: [{ name, ...asSafeAs(source, configs) }], validateOnly: false }
   const { error } =
-    (await askAnyBroker(cluster, 'create-topics', request, { deadline })).topics[0] ?? {}
+    (await requestAnyBroker(cluster, 'create-topics', request, { deadline })).topics[0] ?? {}
   if (error === undefined && described?.error !== undefined) {
     const reason = `Topic ${name} has unlimited retention and the cluster's min.insync.replicas. Give it the settings of ${source.name}, which this client cannot read: ${described.error.message}`
     cluster.ports.telemetry.log('warn', 'retry-topic-unbounded', { topic: name, reason })

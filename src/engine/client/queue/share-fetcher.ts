@@ -133,7 +133,7 @@ export class ShareFetcher<K, V> {
     await Promise.all([this.#fetches.close(), this.#tellings.close()])
     const wish = { partitions: [], recordCountMax: 0, waitMsMax: 0, isLeaving: true } as const
     const leaving = Array.from(this.#byLeader().keys(), async (leader) =>
-      this.#ask(leader, wish, { timeoutMs: leaveMs }),
+      this.#request(leader, wish, { timeoutMs: leaveMs }),
     )
     await Promise.all(leaving)
   }
@@ -160,9 +160,13 @@ export class ShareFetcher<K, V> {
     leaders: ReadonlyMap<NodeId, readonly SharedPartition<K, V>[]>,
     { recordCountMax, nowMs }: { readonly recordCountMax: number; readonly nowMs: number },
   ): void {
-    const ask = (leader: NodeId, asked: readonly SharedPartition<K, V>[], ms: number): void => {
+    const startFetch = (
+      leader: NodeId,
+      targets: readonly SharedPartition<K, V>[],
+      ms: number,
+    ): void => {
       this.#fetches.spawn('fetch', async (signal) =>
-        this.#fetch(leader, asked, { recordCountMax, waitMsMax: ms, signal }),
+        this.#fetch(leader, targets, { recordCountMax, waitMsMax: ms, signal }),
       )
     }
     for (const [leader, ready] of leaders) {
@@ -170,10 +174,10 @@ export class ShareFetcher<K, V> {
       if (passedOver.length === 0) continue
       for (const partition of passedOver) partition.isPassedOver = false
       this.#headStartUntilMs = nowMs + headStartMs
-      ask(leader, passedOver, 0)
+      startFetch(leader, passedOver, 0)
     }
     if (nowMs < this.#headStartUntilMs) this.lookSoon(this.#headStartUntilMs - nowMs)
-    else for (const [leader, ready] of leaders) ask(leader, ready, waitMsMax)
+    else for (const [leader, ready] of leaders) startFetch(leader, ready, waitMsMax)
   }
 
   /** Groups the topics' current partitions by leader. Partitions of a deleted topic are dropped. */
@@ -224,7 +228,7 @@ export class ShareFetcher<K, V> {
 
   async #fetch(
     leader: NodeId,
-    asked: readonly SharedPartition<K, V>[],
+    targets: readonly SharedPartition<K, V>[],
     {
       signal,
       ...room
@@ -232,15 +236,15 @@ export class ShareFetcher<K, V> {
   ): Promise<void> {
     this.#fetching.add(leader)
     try {
-      const wish = { partitions: asked.map((one) => entryOf(one, [])), ...room }
-      const outcome = await this.#ask(leader, wish, {
+      const wish = { partitions: targets.map((one) => entryOf(one, [])), ...room }
+      const outcome = await this.#request(leader, wish, {
         timeoutMs: waitMsMax + responseTimeoutMs,
         signal,
       })
       if (signal.aborted) return
       const responses = byKey(outcome)
       const unopened = new Map<SharedPartition<K, V>, PartitionShared>()
-      for (const partition of asked) {
+      for (const partition of targets) {
         const response = responses.get(partition.source.key)
         const error = outcome.ok ? response?.error : outcome
         if (error === undefined) partition.reached()
@@ -298,15 +302,15 @@ export class ShareFetcher<K, V> {
 
   async #tell(
     leader: NodeId,
-    asked: readonly SharedPartition<K, V>[],
+    targets: readonly SharedPartition<K, V>[],
     signal: AbortSignal,
   ): Promise<void> {
     this.#telling.add(leader)
-    for (const partition of asked) partition.isTelling = true
-    const told = asked.map((partition) => ({ partition, words: partition.takeWords() }))
+    for (const partition of targets) partition.isTelling = true
+    const told = targets.map((partition) => ({ partition, words: partition.takeWords() }))
     const partitions = told.map(({ partition, words }) => entryOf(partition, words))
     const wish = { partitions, recordCountMax: 0, waitMsMax: 0 }
-    const outcome = await this.#ask(leader, wish, { timeoutMs: responseTimeoutMs, signal })
+    const outcome = await this.#request(leader, wish, { timeoutMs: responseTimeoutMs, signal })
     if (signal.aborted) return
     const responses = byKey(outcome)
     for (const { partition, words } of told) {
@@ -333,7 +337,7 @@ export class ShareFetcher<K, V> {
     this.#wait(error, partition.failingSinceMs)
   }
 
-  async #ask(
+  async #request(
     leader: NodeId,
     wish: FetchWish,
     options: { readonly timeoutMs: number; readonly signal?: AbortSignal },

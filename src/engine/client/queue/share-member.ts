@@ -37,7 +37,7 @@ export class ShareMember {
       ...(isJoining && { topicNames: this.#topicNames }),
       waitMsMax,
     }
-    const outcome = await this.#calls.ask('share-group-heartbeat', request, {
+    const outcome = await this.#calls.request('share-group-heartbeat', request, {
       atMs: Infinity,
       signal,
     })
@@ -61,7 +61,7 @@ export class ShareMember {
   async leave(): Promise<void> {
     const atMs = this.#cluster.ports.clock.nowMs() + leaveMs
     try {
-      await this.#calls.ask('share-group-heartbeat', this.#claim(leavingEpoch), { atMs })
+      await this.#calls.request('share-group-heartbeat', this.#claim(leavingEpoch), { atMs })
     } catch (cause) {
       if (!(cause instanceof SluiceError)) throw cause
     }

@@ -5,7 +5,7 @@
 import { RecentMap } from '../../../base/recent-map.ts'
 import { type SchemaReference, type SubjectVersion } from '../../../core/api/schemas.ts'
 import { type SchemaCodec, type SchemaFile, type WriterSchema } from '../../ports/schema-codec.ts'
-import { askAnyBroker } from '../ask-any-broker.ts'
+import { requestAnyBroker } from '../ask-any-broker.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { type Deadline } from '../waiting.ts'
@@ -31,7 +31,7 @@ export class KnownSchemas {
   readonly #missing = new RecentMap<number, { readonly why: string; readonly atMs: number }>(
     missingCountMax,
   )
-  readonly #asking = new Map<number, Promise<void>>()
+  readonly #pending = new Map<number, Promise<void>>()
 
   constructor(cluster: ClusterView) {
     this.#cluster = cluster
@@ -53,16 +53,18 @@ export class KnownSchemas {
   /** Fetches a schema unless it is cached. Rejects if the registry does not respond. */
   async learn(id: number, deadline: Deadline): Promise<void> {
     if (!this.lacks(id)) return
-    const asking =
-      this.#asking.get(id) ?? this.#ask(id, deadline).finally(() => this.#asking.delete(id))
-    this.#asking.set(id, asking)
-    await asking
+    const pending =
+      this.#pending.get(id) ?? this.#fetch(id, deadline).finally(() => this.#pending.delete(id))
+    this.#pending.set(id, pending)
+    await pending
   }
 
   /** Loads every version that a subject has ever had. */
   async learnSubject(subject: string, deadline: Deadline): Promise<void> {
     const request = { subject, withDeleted: true } as const
-    const { versions } = await askAnyBroker(this.#cluster, 'list-schemas', request, { deadline })
+    const { versions } = await requestAnyBroker(this.#cluster, 'list-schemas', request, {
+      deadline,
+    })
     for (const { id } of versions) await this.learn(id, deadline)
   }
 
@@ -84,9 +86,10 @@ export class KnownSchemas {
       }
       const request = { subject, schema: { type, text, references }, normalize: true }
       const found = registers
-        ? (await askAnyBroker(this.#cluster, 'register-schema', request, { deadline })).registered
+        ? (await requestAnyBroker(this.#cluster, 'register-schema', request, { deadline }))
+            .registered
         : (
-            await askAnyBroker(
+            await requestAnyBroker(
               this.#cluster,
               'look-up-schema',
               { ...request, withDeleted: false },
@@ -99,13 +102,13 @@ export class KnownSchemas {
     return (await versionOf(how.subject, file)).id
   }
 
-  async #ask(id: number, { atMs }: Deadline): Promise<void> {
+  async #fetch(id: number, { atMs }: Deadline): Promise<void> {
     try {
       // The caller's signal is not used, because other callers may be waiting for the same response.
       const request = { id, asDescriptors: true }
       this.#found.set(
         id,
-        await askAnyBroker(this.#cluster, 'get-schema', request, { deadline: { atMs } }),
+        await requestAnyBroker(this.#cluster, 'get-schema', request, { deadline: { atMs } }),
       )
     } catch (cause) {
       const isOfId =

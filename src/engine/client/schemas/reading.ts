@@ -15,7 +15,7 @@ import { knownSchemas } from './known-schemas.ts'
 import { boundSerde, hasSchemas, noId, useIn } from './schema-serde.ts'
 
 /** How long a lookup may take before the consumer checks whether it was stopped. */
-const askMs = 3000
+const lookupTimeoutMs = 3000
 const pauseMs = 100
 
 /** The key and value serdes of a topic, of any type. */
@@ -62,7 +62,7 @@ export class ReadingSchemas {
   async learn(sides: SchemaSides, batches: readonly OpenedBatch[]): Promise<boolean> {
     const { clock } = this.#cluster.ports
     const known = knownSchemas(this.#cluster)
-    const deadline = { atMs: clock.nowMs() + askMs }
+    const deadline = { atMs: clock.nowMs() + lookupTimeoutMs }
     try {
       for (const id of idsIn(sides, batches)) if (known.lacks(id)) await known.learn(id, deadline)
       return true

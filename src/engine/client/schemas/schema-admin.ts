@@ -14,7 +14,7 @@ import {
   schemaTypes,
   type SubjectVersion,
 } from '../../../core/api/schemas.ts'
-import { askAnyBroker } from '../ask-any-broker.ts'
+import { requestAnyBroker } from '../ask-any-broker.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
 import { checkSelector } from '../option-names.ts'
@@ -63,13 +63,13 @@ export class SchemaAdmin {
 
   /** Enables the registry with the schemas stored in `_schemas`. Only the cluster can then write to that topic. */
   async takeOver(options: CallOptions = {}): Promise<SchemaRegistryDescription> {
-    await this.#ask('take-over-schemas', { isUndone: false }, options)
+    await this.#request('take-over-schemas', { isUndone: false }, options)
     return this.describe(options)
   }
 
   /** Disables the registry so that another registry can write to `_schemas`. The schemas are kept. */
   async undoTakeOver(options: CallOptions = {}): Promise<void> {
-    await this.#ask('take-over-schemas', { isUndone: true }, options)
+    await this.#request('take-over-schemas', { isUndone: true }, options)
   }
 
   /** Returns the settings of the registry or of a subject. */
@@ -77,7 +77,11 @@ export class SchemaAdmin {
     options: CallOptions & { readonly subject?: string } = {},
   ): Promise<SchemaRegistryDescription> {
     const { subject } = options
-    return this.#ask('describe-schema-registry', subject === undefined ? {} : { subject }, options)
+    return this.#request(
+      'describe-schema-registry',
+      subject === undefined ? {} : { subject },
+      options,
+    )
   }
 
   /**
@@ -92,7 +96,7 @@ export class SchemaAdmin {
     checkWord('compatibility', settings.compatibility, compatibilityLevels)
     checkWord('mode', settings.mode, schemaModes)
     const request = { settings, isForced: force, ...(subject !== undefined && { subject }) }
-    await this.#ask('configure-schemas', request, options)
+    await this.#request('configure-schemas', request, options)
   }
 
   /**
@@ -105,7 +109,11 @@ export class SchemaAdmin {
     const { subject, withDeleted = false } = options
     const which = subject === undefined ? ({ isLatestOnly: true } as const) : { subject }
     return (
-      await this.#ask('list-schemas', { ...which, ...(withDeleted && { withDeleted }) }, options)
+      await this.#request(
+        'list-schemas',
+        { ...which, ...(withDeleted && { withDeleted }) },
+        options,
+      )
     ).versions
   }
 
@@ -122,7 +130,7 @@ export class SchemaAdmin {
       withTexts: true,
       ...(withDeleted && { withDeleted }),
     } as const
-    const [found] = (await this.#ask('list-schemas', request, options)).versions
+    const [found] = (await this.#request('list-schemas', request, options)).versions
     if (found === undefined)
       throw new SluiceError('SUBJECT_NOT_FOUND', `There is no subject ${subject}.`)
     return found
@@ -131,7 +139,7 @@ export class SchemaAdmin {
   /** Returns a schema by ID, even after a soft delete. `SCHEMA_NOT_FOUND`. */
   async get(id: number, options: CallOptions = {}): Promise<SchemaText> {
     const request = { id: checkedNumber('an id', id, 0), asDescriptors: false }
-    return (await this.#ask('get-schema', request, options)).schema
+    return (await this.#request('get-schema', request, options)).schema
   }
 
   /**
@@ -144,7 +152,7 @@ export class SchemaAdmin {
     options: CallOptions & { readonly normalize?: boolean } = {},
   ): Promise<SubjectVersion> {
     const request = { subject, schema: textOf(schema), normalize: options.normalize ?? false }
-    return (await this.#ask('register-schema', request, options)).registered
+    return (await this.#request('register-schema', request, options)).registered
   }
 
   /**
@@ -157,7 +165,8 @@ export class SchemaAdmin {
     options: CallOptions & { readonly normalize?: boolean } = {},
   ): Promise<SubjectVersion> {
     const request = { subject, schema: textOf(schema), normalize: options.normalize ?? false }
-    return (await this.#ask('look-up-schema', { ...request, withDeleted: false }, options)).found
+    return (await this.#request('look-up-schema', { ...request, withDeleted: false }, options))
+      .found
   }
 
   /** Checks compatibility without registering. Returns one message per incompatible field, or none if compatible. */
@@ -166,7 +175,7 @@ export class SchemaAdmin {
     schema: NewSchema,
     options: CallOptions = {},
   ): Promise<{ readonly compatibility: CompatibilityLevel; readonly problems: readonly string[] }> {
-    return this.#ask('check-schema', { subject, schema: textOf(schema) }, options)
+    return this.#request('check-schema', { subject, schema: textOf(schema) }, options)
   }
 
   /**
@@ -181,17 +190,17 @@ export class SchemaAdmin {
     const { version, permanent = false } = options
     const which = version === undefined ? {} : { version: checkedNumber('a version', version) }
     return (
-      await this.#ask('delete-schemas', { subject, ...which, isPermanent: permanent }, options)
+      await this.#request('delete-schemas', { subject, ...which, isPermanent: permanent }, options)
     ).versions
   }
 
-  async #ask<A extends keyof typeof schemaApis>(
+  async #request<A extends keyof typeof schemaApis>(
     api: A,
     request: Apis[A]['request'],
     options: CallOptions,
   ): Promise<Apis[A]['response']> {
     const deadline = deadlineOf(this.#cluster.ports.clock, options, this.#timeoutMs)
-    return askAnyBroker(this.#cluster, api, request, { deadline })
+    return requestAnyBroker(this.#cluster, api, request, { deadline })
   }
 }
 

@@ -72,12 +72,12 @@ export class WritingSchemas {
     const byName = byValue.get(topic.value) ?? new Map<string, WrittenTopic<unknown, unknown>>()
     byValue.set(topic.value, byName)
     const bound =
-      byName.get(topic.name) ?? this.#ask(topic as TopicHandle<unknown, unknown>, byName)
+      byName.get(topic.name) ?? this.#lookUp(topic as TopicHandle<unknown, unknown>, byName)
     if (bound.awaited === undefined) this.#byHandle.set(topic, bound)
     return bound as WrittenTopic<K, V>
   }
 
-  #ask(
+  #lookUp(
     topic: TopicHandle<unknown, unknown>,
     byName: Map<string, WrittenTopic<unknown, unknown>>,
   ): WrittenTopic<unknown, unknown> {

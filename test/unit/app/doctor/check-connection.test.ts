@@ -20,7 +20,7 @@ async function findingsOf(
     { host: 'kafka.example', port: 7092 },
     {
       timeoutMs: 1,
-      ask: async (address) => Promise.resolve(others[addressText(address)] ?? cluster),
+      probe: async (address) => Promise.resolve(others[addressText(address)] ?? cluster),
     },
   )
   return found

@@ -107,10 +107,10 @@ test('TypeScript types are inferred from the schema', () => {
 
 test('every consumer API reads old records with a newer schema, and each schema ID is fetched once', async () => {
   await using cluster = await started()
-  const asked: string[] = []
+  const schemaRequests: string[] = []
   await using client = clientBehind(
     cluster,
-    async (api, ask) => (api.includes('schema') && asked.push(api), ask()),
+    async (api, forward) => (api.includes('schema') && schemaRequests.push(api), forward()),
   )
   const producer = client.producer()
   const value = { item: 'tea', count: 1 }
@@ -158,7 +158,7 @@ test('every consumer API reads old records with a newer schema, and each schema 
     if (job.offset < 3 && jobs.push(job.value) === 3) await queue.close()
   })
   expect(jobs).toEqual(expected)
-  expect(asked).toEqual([
+  expect(schemaRequests).toEqual([
     'register-schema',
     'register-schema',
     'get-schema',
@@ -219,10 +219,10 @@ test('a temporary registry outage loses no record', async () => {
   const backAtMs = cluster.nowMs() + 40_000
   await using client = clientBehind(
     cluster,
-    async (api, ask) =>
+    async (api, forward) =>
       api === 'get-schema' && cluster.nowMs() < backAtMs
         ? reject('COORDINATOR_NOT_AVAILABLE', 'no leader')
-        : ask(),
+        : forward(),
     { logger: warningsTo(() => undefined) },
   )
   expect(await valuesOf(client, orders, 1)).toEqual([{ item: 'tea', count: 1 }])

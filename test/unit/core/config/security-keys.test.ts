@@ -141,12 +141,12 @@ test.each([
   ['SSL', 'SASL_SSL', true],
   ['SSLL', 'PLAINTEXT', false],
   ['ssl', 'SSL', true],
-])('inter-broker protocol %s on a %s listener is accepted: %s', (asked, mapped, isTaken) => {
+])('inter-broker protocol %s on a %s listener is accepted: %s', (requested, mapped, isTaken) => {
   const key = 'security.inter.broker.protocol'
   const values = {
     'inter.broker.listener.name': 'CLIENT',
     'listener.security.protocol.map': `CLIENT:${mapped},CONTROLLER:SSL`,
-    [key]: asked,
+    [key]: requested,
   }
   const parsed = parseSettings([file(values)])
   expect(parsed.ok || parsed.message).toEqual(isTaken || expect.stringContaining(key))

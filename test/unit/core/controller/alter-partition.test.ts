@@ -21,7 +21,7 @@ function withTopic(): Clerk {
 function codeOf(clerk: Clerk, changes: Partial<PartitionAlteration>, from = 1): string {
   const { leaderEpoch, partitionEpoch: present } = clerk.partition('t', 0)
   const epochOf = (id: number): number => clerk.image().brokers.get(nodeId(id))?.epoch ?? 0
-  const outcome = clerk.ask('alter-partition', {
+  const outcome = clerk.request('alter-partition', {
     brokerId: nodeId(from),
     brokerEpoch: brokerEpoch(epochOf(from)),
     partitions: [
@@ -58,7 +58,7 @@ test('a partition that is listed twice in a request is changed once', () => {
     resigns: false,
   }))
   const after = { isr: [1, 2], partitionEpoch: before + 1 }
-  expect(clerk.ask('alter-partition', { ...memberOf(1), partitions })).toMatchObject({
+  expect(clerk.request('alter-partition', { ...memberOf(1), partitions })).toMatchObject({
     value: { partitions: [after, { ...after, error: { code: 'INVALID_UPDATE_VERSION' } }] },
   })
   expect(clerk.partition('t', 0)).toMatchObject(after)
@@ -110,19 +110,19 @@ test('a preferred election succeeds only if it is needed and the preferred repli
   clerk.register(1)
   clerk.heartbeat(1)
   const elect = (topic: string): unknown =>
-    clerk.ask('elect-leaders', { partitions: [{ topic, partition: partitionIndex(0) }] })
+    clerk.request('elect-leaders', { partitions: [{ topic, partition: partitionIndex(0) }] })
   const failed = (code: string): object => ({ value: { partitions: [{ error: { code } }] } })
   expect(elect('x')).toMatchObject(failed('UNKNOWN_TOPIC_OR_PARTITION'))
   expect(elect('t')).toMatchObject(failed('PREFERRED_LEADER_NOT_AVAILABLE'))
-  expect(clerk.ask('elect-leaders', {})).toMatchObject(failed('PREFERRED_LEADER_NOT_AVAILABLE'))
-  expect(clerk.ask('elect-leaders', { isUnclean: true })).toMatchObject({
+  expect(clerk.request('elect-leaders', {})).toMatchObject(failed('PREFERRED_LEADER_NOT_AVAILABLE'))
+  expect(clerk.request('elect-leaders', { isUnclean: true })).toMatchObject({
     value: { partitions: [] },
   })
   clerk.alter('t', 0, { isr: [1, 2, 3] })
   expect(elect('t')).toEqual({ ok: true, value: { partitions: [{ topic: 't', partition: 0 }] } })
   expect(clerk.partition('t', 0).leader).toBe(1)
   expect(elect('t')).toMatchObject(failed('ELECTION_NOT_NEEDED'))
-  expect(clerk.ask('elect-leaders', {})).toEqual({ ok: true, value: { partitions: [] } })
+  expect(clerk.request('elect-leaders', {})).toEqual({ ok: true, value: { partitions: [] } })
 })
 
 test('a requested unclean election gives a leaderless partition an out-of-sync leader', () => {
@@ -131,7 +131,7 @@ test('a requested unclean election gives a leaderless partition an out-of-sync l
   clerk.alter('t', 0, { isr: [1] })
   for (const id of [1, 2, 3]) clerk.fence(id)
   expect(clerk.partition('t', 0).leader).toBeUndefined()
-  const elect = () => clerk.ask('elect-leaders', { isUnclean: true })
+  const elect = () => clerk.request('elect-leaders', { isUnclean: true })
   expect(elect()).toMatchObject({
     value: { partitions: [{ error: { code: 'LEADER_NOT_AVAILABLE' } }] },
   })

@@ -35,8 +35,11 @@ function withTopic(): Clerk {
 /** Creates the topic `new` with one config, and returns the error code or `ok`. */
 function create(clerk: Clerk, protocol: Protocol, name: string, value: string): string {
   const topic = { name: 'new', numPartitions: 1, replicationFactor: 1, assignments: [] }
-  const asked = { topics: [{ ...topic, configs: [{ name, value }] }], validateOnly: false }
-  const [request] = planned(createTopics, asked, { ok: true, value: { topics: [{ name: 'new' }] } })
+  const requested = { topics: [{ ...topic, configs: [{ name, value }] }], validateOnly: false }
+  const [request] = planned(createTopics, requested, {
+    ok: true,
+    value: { topics: [{ name: 'new' }] },
+  })
   const configs =
     protocol === 'the SDK' ? { [name]: value } : (request as CreateTopicsRequest).topics[0]?.configs
   const outcome = clerk.create('new', { configs: configs ?? {} })

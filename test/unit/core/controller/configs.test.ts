@@ -160,7 +160,7 @@ test('an unchanged value writes no record', () => {
 
 test('one invalid key rejects all changes to the resource', () => {
   const clerk = withTopic()
-  clerk.ask('alter-configs', {
+  clerk.request('alter-configs', {
     validateOnly: false,
     resources: [
       {

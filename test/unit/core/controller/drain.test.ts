@@ -38,7 +38,7 @@ test('a stopped broker without replicas can be unregistered, which also removes 
   clerk.create('t', { assignments: [[2]] })
   clerk.configure({ type: 'broker', name: '2' }, mark, '*')
   const leave = (id: number): unknown => {
-    const outcome = clerk.ask('unregister-broker', { brokerId: nodeId(id) })
+    const outcome = clerk.request('unregister-broker', { brokerId: nodeId(id) })
     return outcome.ok ? 'gone' : outcome.message
   }
   expect(leave(9)).toMatch(/not registered/)

@@ -15,7 +15,7 @@ import { Clerk, idOf } from '../../../golden/controller/clerk.ts'
 
 function update(clerk: Clerk, name: string, level: number, mayLower = false): string {
   const updates = [{ name, level, mayLower }]
-  const outcome = clerk.ask('update-features', { updates, validateOnly: false })
+  const outcome = clerk.request('update-features', { updates, validateOnly: false })
   return outcome.ok ? 'ok' : outcome.message
 }
 
@@ -138,7 +138,7 @@ test('an upgrade is retriable while a controller may still send its first fetch'
   update(clerk, 'metadata.version', 2, true)
   clerk.controllers = [controller(8, { ...silent, lastFetchMs: 100 })]
   const updates = [{ name: 'metadata.version', level: 3, mayLower: false }]
-  const outcome = clerk.ask('update-features', { updates, validateOnly: false })
+  const outcome = clerk.request('update-features', { updates, validateOnly: false })
   expect(outcome).toMatchObject({ ok: false, code: 'NOT_READY' })
 })
 
@@ -175,7 +175,7 @@ test('a quota that older nodes would ignore requires level 4 and blocks a downgr
   const set = (type: 'user' | 'client', key: string, value?: string): string | undefined => {
     const changes = [{ key, ...(value !== undefined && { value }) }]
     const resources = [{ resource: { type, name: 'ann' }, changes }]
-    const outcome = clerk.ask('alter-configs', { resources, validateOnly: false })
+    const outcome = clerk.request('alter-configs', { resources, validateOnly: false })
     return outcome.ok ? outcome.value.resources[0]?.error?.code : outcome.code
   }
   expect(set('user', 'producer_byte_rate', '10')).toBeUndefined()

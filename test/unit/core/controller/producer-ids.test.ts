@@ -10,7 +10,7 @@ test('each block of producer IDs is allocated once', () => {
   const firsts = [1, 2, 1].map((id) => {
     const broker = present(clerk.image().brokers.get(nodeId(id)), 'a broker')
     const request = { brokerId: broker.id, brokerEpoch: broker.epoch }
-    const outcome = clerk.ask('allocate-producer-ids', request)
+    const outcome = clerk.request('allocate-producer-ids', request)
     return outcome.ok ? outcome.value : outcome.code
   })
   expect(firsts).toEqual([
@@ -25,7 +25,7 @@ test('an unregistered broker or a stale broker epoch gets no producer IDs', () =
   const clerk = new Clerk()
   clerk.bringUp(1)
   const ask = (id: number): unknown =>
-    clerk.ask('allocate-producer-ids', { brokerId: nodeId(id), brokerEpoch: brokerEpoch(9999) })
+    clerk.request('allocate-producer-ids', { brokerId: nodeId(id), brokerEpoch: brokerEpoch(9999) })
   expect(ask(1)).toMatchObject({ code: 'STALE_BROKER_EPOCH' })
   expect(ask(7)).toMatchObject({ code: 'BROKER_ID_NOT_REGISTERED' })
 })

@@ -21,7 +21,7 @@ test('old replicas stay until all new ones are in sync, then one record complete
   expect(codeOf(clerk.move('t', 0, [4, 2, 3]))).toBe('ok')
   const moving = { replicas: [1, 4, 2, 3], addingReplicas: [4], removingReplicas: [1] }
   expect(clerk.partition('t', 0)).toMatchObject({ ...moving, leader: 1, leaderEpoch: 0 })
-  expect(clerk.ask('list-reassignments', {})).toMatchObject({
+  expect(clerk.request('list-reassignments', {})).toMatchObject({
     value: { partitions: [{ topic: 't', partition: 0, ...moving }] },
   })
   clerk.alter('t', 0, { isr: [1, 2, 3, 4] })
@@ -36,7 +36,7 @@ test('old replicas stay until all new ones are in sync, then one record complete
     leaderEpoch: 1,
   })
   expect(clerk.partition('t', 0).directories).toHaveLength(3)
-  expect(clerk.ask('list-reassignments', {})).toEqual({ ok: true, value: { partitions: [] } })
+  expect(clerk.request('list-reassignments', {})).toEqual({ ok: true, value: { partitions: [] } })
 })
 
 test('removing a replica starts a new leader epoch even if the leader stays', () => {
@@ -131,7 +131,7 @@ test('new partitions of a topic being reassigned get the target replication fact
   const clerk = withTopic([1, 2], 1, 2, 3, 4)
   clerk.move('t', 0, [3, 4])
   const topics = [{ name: 't', partitionCount: 2 }]
-  clerk.ask('create-partitions', { topics, validateOnly: false })
+  clerk.request('create-partitions', { topics, validateOnly: false })
   expect(clerk.partition('t', 1).replicas).toHaveLength(2)
 })
 

@@ -27,9 +27,9 @@ function requestOf(changes: Partial<RegisterBrokerRequest>): RegisterBrokerReque
 
 test('the broker epoch is the offset of the registration, and a retry gets the same epoch', () => {
   const clerk = new Clerk()
-  const first = clerk.ask('register-broker', requestOf({}))
+  const first = clerk.request('register-broker', requestOf({}))
   expect(first).toEqual({ ok: true, value: { brokerEpoch: 1 } })
-  const retry = clerk.ask('register-broker', requestOf({}))
+  const retry = clerk.request('register-broker', requestOf({}))
   expect(retry).toEqual(first)
   expect(clerk.records()).toEqual([])
 })
@@ -37,7 +37,7 @@ test('the broker epoch is the offset of the registration, and a retry gets the s
 test('a wrong cluster ID, missing directories or listeners, and an unsupported version are rejected', () => {
   const clerk = new Clerk()
   const codeOf = (changes: Partial<RegisterBrokerRequest>): string => {
-    const outcome = clerk.ask('register-broker', requestOf(changes))
+    const outcome = clerk.request('register-broker', requestOf(changes))
     return outcome.ok ? 'ok' : outcome.code
   }
   expect(codeOf({ clusterId: clusterId(idOf('other')) })).toBe('INCONSISTENT_CLUSTER_ID')
@@ -53,7 +53,7 @@ test('a heartbeat with a stale broker epoch is rejected', () => {
   clerk.bringUp(1)
   const before = clerk.image().brokers.get(nodeId(1))
   clerk.register(1)
-  const heartbeat = clerk.ask('broker-heartbeat', {
+  const heartbeat = clerk.request('broker-heartbeat', {
     brokerId: nodeId(1),
     brokerEpoch: before?.epoch ?? (0 as never),
     metadataOffset: clerk.image().offset,

@@ -20,31 +20,33 @@ const credential = { salt: bytes, storedKey: bytes, serverKey: bytes, iterations
 
 function levelTo(clerk: Clerk, level: number): unknown {
   const updates = [{ name: 'metadata.version', level, mayLower: true }]
-  return clerk.ask('update-features', { updates, validateOnly: false })
+  return clerk.request('update-features', { updates, validateOnly: false })
 }
 
 test('ACLs are stored once, and are described and deleted by filter', () => {
   const clerk = new Clerk(guarded)
   const write: Acl = { ...acl, operation: 'write' }
   const wrong: Acl = { ...acl, principal: 'ann' }
-  const made = clerk.ask('create-acls', { acls: [acl, acl, wrong, write] })
+  const made = clerk.request('create-acls', { acls: [acl, acl, wrong, write] })
   expect(made).toMatchObject({ value: { results: [{}, {}, { error: {} }, {}] } })
   expect(clerk.records()).toHaveLength(2)
-  expect(clerk.ask('create-acls', { acls: [acl] })).toMatchObject({ ok: true })
+  expect(clerk.request('create-acls', { acls: [acl] })).toMatchObject({ ok: true })
   expect(clerk.records()).toHaveLength(0)
   const filter = { resourceType: 'topic', patternType: 'match', name: 'orders' } as const
-  const found = clerk.ask('describe-acls', { filter })
+  const found = clerk.request('describe-acls', { filter })
   expect(found).toMatchObject({ value: { acls: { length: 2 } } })
   const removal = { filters: [{ operation: 'read' }, { principal: 'User:ann' }] } as const
-  const removed = clerk.ask('delete-acls', removal)
+  const removed = clerk.request('delete-acls', removal)
   expect(removed).toMatchObject({ value: { results: [{ deleted: [acl] }, { deleted: [write] }] } })
   expect(clerk.image().acls.size).toBe(0)
 })
 
 test('ACL requests are rejected while authorization is disabled', () => {
   const clerk = new Clerk()
-  expect(clerk.ask('create-acls', { acls: [acl] })).toMatchObject({ code: 'SECURITY_DISABLED' })
-  expect(clerk.ask('describe-acls', { filter: {} })).toMatchObject({ code: 'SECURITY_DISABLED' })
+  expect(clerk.request('create-acls', { acls: [acl] })).toMatchObject({ code: 'SECURITY_DISABLED' })
+  expect(clerk.request('describe-acls', { filter: {} })).toMatchObject({
+    code: 'SECURITY_DISABLED',
+  })
 })
 
 test('the credential changes of one user are atomic', () => {
@@ -52,14 +54,14 @@ test('the credential changes of one user are atomic', () => {
   const ann = { name: 'ann', mechanism: 'SCRAM-SHA-256' } as const
   const other = { name: 'ann', mechanism: 'SCRAM-SHA-512' } as const
   const alter = (...changes: readonly object[]): unknown =>
-    clerk.ask('alter-users', { changes: changes as never })
+    clerk.request('alter-users', { changes: changes as never })
   const weak = { ...other, credential: { ...credential, iterations: 1 } }
   expect(alter({ ...ann, credential }, weak)).toMatchObject({
     value: { users: [{ name: 'ann', error: { code: 'UNACCEPTABLE_CREDENTIAL' } }] },
   })
   expect(clerk.image().users.size).toBe(0)
   alter({ ...ann, credential }, { ...other, credential })
-  expect(clerk.ask('describe-users', {})).toMatchObject({
+  expect(clerk.request('describe-users', {})).toMatchObject({
     value: { users: [{ name: 'ann', mechanisms: { length: 2 } }] },
   })
   expect(alter(ann, ann)).toMatchObject({
@@ -76,11 +78,13 @@ test('users and ACLs require metadata.version 3 and block a downgrade', () => {
   const clerk = new Clerk(guarded)
   clerk.bringUp(1)
   levelTo(clerk, 2)
-  expect(clerk.ask('create-acls', { acls: [acl] })).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
+  expect(clerk.request('create-acls', { acls: [acl] })).toMatchObject({
+    code: 'UNSUPPORTED_VERSION',
+  })
   const changes = [{ name: 'ann', mechanism: 'SCRAM-SHA-256', credential }] as const
-  expect(clerk.ask('alter-users', { changes })).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
+  expect(clerk.request('alter-users', { changes })).toMatchObject({ code: 'UNSUPPORTED_VERSION' })
   levelTo(clerk, 3)
-  expect(clerk.ask('alter-users', { changes })).toMatchObject({ ok: true })
+  expect(clerk.request('alter-users', { changes })).toMatchObject({ ok: true })
   expect(levelTo(clerk, 2)).toMatchObject({
     message: expect.stringMatching(/^Older nodes do not support users/) as unknown,
   })

@@ -12,7 +12,7 @@ function cluster(brokerCount = 3): Clerk {
 }
 
 function codeOf(clerk: Clerk, topic: Partial<NewTopic>): string {
-  const outcome = clerk.ask('create-topics', {
+  const outcome = clerk.request('create-topics', {
     topics: [{ name: 't', configs: {}, ...topic }],
     validateOnly: false,
   })
@@ -43,7 +43,7 @@ test('no topic is deleted while delete.topic.enable is false', () => {
   const clerk = new Clerk({ 'delete.topic.enable': false })
   clerk.bringUp(1)
   clerk.create('t')
-  const outcome = clerk.ask('delete-topics', { names: ['t'] })
+  const outcome = clerk.request('delete-topics', { names: ['t'] })
   expect(outcome).toMatchObject({
     value: { topics: [{ name: 't', error: { code: 'TOPIC_DELETION_DISABLED' } }] },
   })
@@ -115,7 +115,7 @@ test('an invalid config is rejected, and the closest known key is suggested', ()
 test('validateOnly changes nothing', () => {
   const clerk = cluster()
   const topic = { name: 't', partitionCount: 3, replicationFactor: 3, configs: {} }
-  const outcome = clerk.ask('create-topics', { topics: [topic], validateOnly: true })
+  const outcome = clerk.request('create-topics', { topics: [topic], validateOnly: true })
   expect(outcome).toMatchObject({ value: { topics: [{ partitionCount: 3 }] } })
   expect(clerk.image().topics.size).toBe(0)
 })
@@ -124,12 +124,12 @@ test('deleting a topic removes its configs, and recreating it assigns a new ID',
   const clerk = cluster()
   clerk.create('t', { configs: { flush: 'interval' } })
   const before = clerk.image().topicIds.get('t')
-  clerk.ask('delete-topics', { names: ['t', 'other'] })
+  clerk.request('delete-topics', { names: ['t', 'other'] })
   expect(clerk.image().topics.size).toBe(0)
   clerk.create('t')
   expect(clerk.image().topicIds.get('t')).not.toBe(before)
   expect(clerk.image().configs.size).toBe(0)
-  expect(clerk.ask('delete-topics', { names: ['other'] })).toMatchObject({
+  expect(clerk.request('delete-topics', { names: ['other'] })).toMatchObject({
     value: { topics: [{ name: 'other', error: { code: 'UNKNOWN_TOPIC_OR_PARTITION' } }] },
   })
 })
@@ -138,7 +138,7 @@ test('the partition count can only increase, and existing partitions are unchang
   const clerk = cluster()
   clerk.create('t', { partitions: 2, replication: 2 })
   const grow = (partitionCount: number): string => {
-    const outcome = clerk.ask('create-partitions', {
+    const outcome = clerk.request('create-partitions', {
       topics: [{ name: 't', partitionCount }],
       validateOnly: false,
     })

@@ -13,7 +13,7 @@ import { groupSettings } from './group-clerk.ts'
 class Stage {
   readonly group: ClassicGroup
   readonly responses = new Map<string, string>()
-  readonly #askers: string[] = []
+  readonly #requesters: string[] = []
   isStoreHeld = false
   nowMs = 0
 
@@ -34,14 +34,14 @@ class Stage {
       ...change,
     }
     this.responses.delete(name)
-    const ticket = this.#askers.push(name) - 1
+    const ticket = this.#requesters.push(name) - 1
     const joining = { request, clientId: 'c', host: 'h', ticket }
     this.group.join(joining, `id-${name}`, this.nowMs)
     this.settle()
   }
 
   sync(name: string, generation: number, assignments: Readonly<Record<string, string>> = {}): void {
-    const ticket = this.#askers.push(name) - 1
+    const ticket = this.#requesters.push(name) - 1
     this.responses.delete(name)
     const request = {
       groupId: 'g',
@@ -66,11 +66,11 @@ class Stage {
     for (const [ticket, outcome] of joins) {
       const { generation = 0, leaderId = '', members = [] } = outcome.ok ? outcome.value : {}
       const text = `generation ${generation} of ${leaderId}, ${members.length} members`
-      this.responses.set(this.#askers[ticket] ?? '', outcome.ok ? text : outcome.code)
+      this.responses.set(this.#requesters[ticket] ?? '', outcome.ok ? text : outcome.code)
     }
     for (const [ticket, outcome] of syncs) {
       const text = outcome.ok ? new TextDecoder().decode(outcome.value.assignment) : outcome.code
-      this.responses.set(this.#askers[ticket] ?? '', text)
+      this.responses.set(this.#requesters[ticket] ?? '', text)
     }
     if (this.isStoreHeld || stores.length === 0) return
     for (const { id } of stores) {

@@ -89,8 +89,8 @@ function classicGroup(
   clerk.classic.set('g', group)
   const times = { sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 60_000 }
   const protocols = [{ name: 'range', metadata }]
-  const asked = { groupId: 'g', memberId: '', protocolType: 'consumer', protocols, ...times }
-  const request = { ...asked, isMemberIdRequired: false, canSkipAssignment: false }
+  const fields = { groupId: 'g', memberId: '', protocolType: 'consumer', protocols, ...times }
+  const request = { ...fields, isMemberIdRequired: false, canSkipAssignment: false }
   group.join({ request, clientId: 'c', host: 'h', ticket: 0 }, 'first', 0)
   group.take()
   if (phase === 'syncing') return clerk

@@ -108,7 +108,7 @@ export function fetchRequest(
 }
 
 /** Delivers a request and returns the immediate response, if any. */
-export function ask(
+export function deliver(
   raft: Raft,
   request: RaftRequest,
   nowMs: number,
@@ -118,9 +118,9 @@ export function ask(
 
 /** Makes the node the leader of epoch 1 at 127 ms, and syncs its LeaderChange record at offset 1. */
 export function elect(raft: Raft): void {
-  const grantAll = (asked: Ready, sent: number, nowMs: number): Ready => {
+  const grantAll = (requested: Ready, sent: number, nowMs: number): Ready => {
     const response = { api: 'vote' as const, leader: { epoch: epoch(sent) }, isGranted: true }
-    const granted = asked.sends.map(({ requestId }) =>
+    const granted = requested.sends.map(({ requestId }) =>
       raft.step({ type: 'response', requestId, response }, nowMs),
     )
     return granted.reduce(mergeReady, nothingReady)

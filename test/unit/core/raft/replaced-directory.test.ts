@@ -1,7 +1,7 @@
 /** Tests `add-voter 3` while the leader still remembers an earlier directory of node 3. */
 import { expect, test } from 'vitest'
 import { directoryId } from '../../../../src/base/id.ts'
-import { ask, elect, fetchRequest, key, startNode } from './quorum-under-test.ts'
+import { deliver, elect, fetchRequest, key, startNode } from './quorum-under-test.ts'
 
 const endpoint = { listener: 'CONTROLLER', host: 'node3', port: 7093 }
 const directories = { old: key(3).directoryId, new: directoryId('newnewnewnewnewnewnewA') }
@@ -17,13 +17,13 @@ const times = {
 function addVoter(fetches: string, nowMs: number): string {
   const raft = startNode(1, { voterCount: 2, times })
   elect(raft)
-  ask(raft, fetchRequest({ from: 2, at: 2, epoch: 1 }), 130)
+  deliver(raft, fetchRequest({ from: 2, at: 2, epoch: 1 }), 130)
   for (const fetch of fetches.split(' ')) {
     const [name, atMs, behind] = fetch.split(/[@:]/)
     const position = behind === undefined ? { at: 2 } : { at: 1, lastEpoch: 0 }
     const replica = { ...key(3), directoryId: directories[name as keyof typeof directories] }
     const request = { ...fetchRequest({ from: 3, epoch: 1, ...position }), replica, endpoint }
-    ask(raft, request, Number(atMs))
+    deliver(raft, request, Number(atMs))
   }
   const change = { api: 'add-voter', nodeId: key(3).nodeId } as const
   const ready = raft.step({ type: 'change-voters', requestId: 9, change }, nowMs)

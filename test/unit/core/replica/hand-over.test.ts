@@ -17,11 +17,11 @@ function alone({ elr = [2, 3], minIsr = 2 } = {}): Stage {
 /** Checks for a transfer now, and again after `ms`. */
 function handsOverAfter(stage: Stage, ms = stage.lagMsMax / 2): boolean {
   const { facts, lagMsMax } = stage
-  const ask = (): boolean =>
+  const decide = (): boolean =>
     stage.leader().decideHandOver({ brokers: (id) => facts.get(id), nowMs: stage.nowMs, lagMsMax })
-  if (ask()) return true
+  if (decide()) return true
   stage.nowMs += ms
-  return ask()
+  return decide()
 }
 
 test('an isolated leader transfers leadership after half of replica.lag.time.max.ms', () => {

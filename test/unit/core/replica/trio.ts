@@ -160,7 +160,7 @@ export class Trio {
       })
     if (proposal === undefined) return 'asks for nothing'
     const { newIsr } = proposal
-    const asked = newIsr.map(({ brokerId }) => brokerId)
+    const proposed = newIsr.map(({ brokerId }) => brokerId)
     if (proposal.partitionEpoch !== this.registration.partitionEpoch) return 'asked too late'
     const isFit = newIsr.every(
       (member) =>
@@ -169,10 +169,10 @@ export class Trio {
     )
     if (!isFit) {
       leader.proposalRefused(proposal)
-      return `refused [${asked.join(',')}]`
+      return `refused [${proposed.join(',')}]`
     }
-    this.#commit({ isr: asked })
-    return `granted [${asked.join(',')}]`
+    this.#commit({ isr: proposed })
+    return `granted [${proposed.join(',')}]`
   }
 
   /** Fences a broker: removes it from the ISR unless it is the last member, and elects a new leader if it led. */

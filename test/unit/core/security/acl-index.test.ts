@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { seededRandom } from '../../../../src/base/random.ts'
 import {
   type Acl,
-  type AskedOperation,
+  type RequestOperation,
   operationNames,
   type Resource,
 } from '../../../../src/core/security/acl.ts'
@@ -22,7 +22,7 @@ const ann = { principal: 'User:ann', host: '10.0.0.1' }
 const bob = { principal: 'User:bob', host: '10.0.0.1' }
 const orders: Resource = { type: 'topic', name: 'orders' }
 
-function decide(acls: readonly Acl[], operation: AskedOperation, caller: Caller = ann): Verdict {
+function decide(acls: readonly Acl[], operation: RequestOperation, caller: Caller = ann): Verdict {
   return new AclIndex(acls).decide(caller, operation, orders)
 }
 
@@ -64,7 +64,7 @@ test('an operation is allowed on some topic unless deny ACLs cover every allowed
 function decideNaively(
   acls: readonly Acl[],
   caller: Caller,
-  operation: AskedOperation,
+  operation: RequestOperation,
   resource: Resource,
 ): Verdict {
   const about = acls.filter(
@@ -108,11 +108,11 @@ test('the index agrees with the naive model on random ACLs', () => {
       permission: one(['allow', 'allow', 'deny']),
     }))
     const caller = { principal: one(['User:ann', 'User:bob']), host: one(['10.0.0.1', '::1']) }
-    const asked = { type: one(['topic', 'group'] as const), name: one(names) }
+    const resource = { type: one(['topic', 'group'] as const), name: one(names) }
     const operation = one(operations)
-    const verdict = new AclIndex(acls).decide(caller, operation, asked)
-    expect(verdict, JSON.stringify({ acls, caller, operation, asked })).toBe(
-      decideNaively(acls, caller, operation, asked),
+    const verdict = new AclIndex(acls).decide(caller, operation, resource)
+    expect(verdict, JSON.stringify({ acls, caller, operation, asked: resource })).toBe(
+      decideNaively(acls, caller, operation, resource),
     )
     verdicts.set(verdict, (verdicts.get(verdict) ?? 0) + 1)
   }

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { authorizedOperations } from '../../../../src/core/wire/apis/authorized-operations.ts'
 import { describeCluster, metadata } from '../../../../src/core/wire/apis/cluster.ts'
-import { type AskedOperation } from '../../../../src/core/security/acl.ts'
+import { type RequestOperation } from '../../../../src/core/security/acl.ts'
 import { planned } from './planned.ts'
 
 /** Returns the operation codes that are set in a bit field. */
@@ -25,15 +25,18 @@ test('authorized operations are returned only if the client requests them', () =
   const names = {
     idOf: () => undefined,
     nameOf: () => undefined,
-    rejectionTo: (operation: AskedOperation) =>
+    rejectionTo: (operation: RequestOperation) =>
       operation === 'read' || operation === 'describe'
         ? undefined
         : ({ code: 'TOPIC_AUTHORIZATION_FAILED', message: '' } as const),
   }
   const value = { brokers: [], clusterId: 'c', topics: [{ name: 't', partitions: [] }] }
-  const told = (isAsked: boolean): unknown => {
-    const asked = { topics: [{ name: 't' }], includeTopicAuthorizedOperations: isAsked }
-    return planned(metadata, asked, { ok: true, value }, { topics: names }).at(-1)
+  const told = (isRequested: boolean): unknown => {
+    const metadataRequest = {
+      topics: [{ name: 't' }],
+      includeTopicAuthorizedOperations: isRequested,
+    }
+    return planned(metadata, metadataRequest, { ok: true, value }, { topics: names }).at(-1)
   }
   const operations = (1 << 3) | (1 << 8)
   expect(told(true)).toMatchObject({

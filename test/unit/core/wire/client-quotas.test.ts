@@ -30,8 +30,8 @@ test('an entity is a user, a client ID, both, or an IP address, and an invalid e
   const error = { code: 'INVALID_CONFIG', message: 'no' } as const
   const outcome = { ok: true, value: { resources: [{}, { error }, {}] } } as const
   const request = { entries: [...entries, twice], validateOnly: true }
-  const [asked, response] = planned(alterClientQuotas, request, outcome)
-  expect(asked).toMatchObject({
+  const [operation, response] = planned(alterClientQuotas, request, outcome)
+  expect(operation).toMatchObject({
     validateOnly: true,
     resources: [
       { resource: { type: 'user', name: '', clientId: 'c' } },

@@ -181,15 +181,15 @@ test('CreateTopics returns the same configs as DescribeConfigs', () => {
     ok: true,
     value: { resources: [{ resource: { type: 'broker', name: '1' }, entries }] },
   } as const
-  const asked = { name: 't', configs: configs['topic/t'] }
-  const told = createdConfigs(asked, { name: 't', replicationFactor: 3 }, ofBroker).configs ?? []
+  const newTopic = { name: 't', configs: configs['topic/t'] }
+  const told = createdConfigs(newTopic, { name: 't', replicationFactor: 3 }, ofBroker).configs ?? []
   const row = ({ name, value }: { readonly name: string; readonly value: string | null }) => [
     name,
     value,
   ]
   expect(told.map(row)).toEqual(described(configs).map(row))
   const rejected = { ok: false, code: 'CLUSTER_AUTHORIZATION_FAILED', message: '' } as const
-  expect(createdConfigs(asked, { name: 't' }, rejected)).toEqual({
+  expect(createdConfigs(newTopic, { name: 't' }, rejected)).toEqual({
     configs: null,
     topicConfigErrorCode: 29,
   })

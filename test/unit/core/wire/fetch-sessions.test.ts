@@ -41,7 +41,7 @@ function partitionOf(partition: number) {
 }
 
 function partitionsOf(opened: OpenedFetch | number): readonly number[] {
-  return typeof opened === 'number' ? [] : opened.wanted.map(({ asked }) => asked.partition)
+  return typeof opened === 'number' ? [] : opened.wanted.map(({ request }) => request.partition)
 }
 
 test('a session keeps its partitions, and applies added and forgotten ones', () => {

@@ -29,9 +29,9 @@ test('an empty fetch returns the log start offset, the high watermark and the la
   }
   const topics = { idOf: topicIdOf, nameOf: () => 'a' }
   const nothing = { ok: true, value: { partitions: [] } } as const
-  const [, asked] = planned(fetch, request, nothing, { topics })
+  const [, step] = planned(fetch, request, nothing, { topics })
   const ends = [3, 5].map((offset) => ({ offset, highWatermark: 7 }))
-  const { next } = asked as { readonly next: (outcome: Outcome<unknown>) => unknown }
+  const { next } = step as { readonly next: (outcome: Outcome<unknown>) => unknown }
   expect(next({ ok: true, value: { partitions: ends } })).toMatchObject({
     response: {
       responses: [

@@ -33,10 +33,10 @@ function committed(committedOffset: number, retentionTimeMs: number): GroupClerk
     retentionTimeMs,
     topics: [{ name: 'a', topicId: 'A'.repeat(22), partitions }],
   }
-  const [asked] = planned(offsetCommit, request, nothing, { topics })
+  const [operation] = planned(offsetCommit, request, nothing, { topics })
   const clerk = new GroupClerk()
   clerk.setTopic('a', 1)
-  const decision = decideCommitOffsets(clerk.view(), asked as CommitOffsetsRequest)
+  const decision = decideCommitOffsets(clerk.view(), operation as CommitOffsetsRequest)
   for (const record of decision.ok ? decision.records : []) {
     const read = groupRecordCodec.decode(groupRecordCodec.encode(record))
     if (read !== undefined) clerk.groups.replay(read)
@@ -57,8 +57,8 @@ test.each([
     requireStable: false,
     topics: [{ name: 'a', partitionIndexes: [0] }],
   }
-  const [asked] = planned(offsetFetch, request, nothing, { topics })
-  const found = clerk.do((view) => decideFetchOffsets(view, asked as FetchOffsetsRequest))
+  const [operation] = planned(offsetFetch, request, nothing, { topics })
+  const found = clerk.do((view) => decideFetchOffsets(view, operation as FetchOffsetsRequest))
   expect(planned(offsetFetch, request, found, { topics })[1]).toMatchObject({
     response: { topics: [{ partitions: [{ committedOffset: read, errorCode: 0 }] }] },
   })

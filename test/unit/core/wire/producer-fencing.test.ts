@@ -35,22 +35,28 @@ function withOpenTransaction(version: number) {
     for (const ending of machine.ending()) apply(machine.decideComplete(ending, 0))
     return { ok: true, value } as const
   }
-  const ask = (
+  const send = (
     api: KafkaApi,
     request: object,
-    decide: (asked: never) => Decision<TransactionRecord, unknown>,
+    decide: (operation: never) => Decision<TransactionRecord, unknown>,
   ) => {
-    const [asked] = planned(api, request, reject('NOT_READY', ''), { version })
-    const full = { ...(asked as object), timeoutMs: 1000, newProducerId: ++lastProducerId } as never
+    const [operation] = planned(api, request, reject('NOT_READY', ''), { version })
+    const full = {
+      ...(operation as object),
+      timeoutMs: 1000,
+      newProducerId: ++lastProducerId,
+    } as never
     let outcome = apply(decide(full))
     if (outcome.ok && outcome.value === 'aborting') outcome = apply(decide(full))
     return (planned(api, request, outcome, { version })[1] as { response: Response }).response
   }
   const init = (from: ProducerIdentity) =>
-    ask(initProducerId, { ...from, transactionalId }, (asked) => machine.decideInit(asked, 0))
+    send(initProducerId, { ...from, transactionalId }, (operation) =>
+      machine.decideInit(operation, 0),
+    )
   const abort = (from: ProducerIdentity) =>
-    ask(endTxn, { ...from, transactionalId, committed: false }, (asked) =>
-      machine.decideEnd(asked, 0),
+    send(endTxn, { ...from, transactionalId, committed: false }, (operation) =>
+      machine.decideEnd(operation, 0),
     )
   const add = (from: ProducerIdentity): boolean => {
     const topics = [{ topic: 'orders', partitions: [partitionIndex(0)] }]

@@ -28,8 +28,8 @@ const every = {
 test('DescribeAcls groups ACLs by resource, and translates ANY and MATCH filters', () => {
   const write = { ...acl, operation: 'write' } as const
   const outcome = { ok: true, value: { acls: [acl, write] } } as const
-  const [asked, response] = planned(describeAcls, every, outcome)
-  expect(asked).toEqual({ filter: {} })
+  const [operation, response] = planned(describeAcls, every, outcome)
+  expect(operation).toEqual({ filter: {} })
   const resource = { resourceType: 2, resourceName: 'or', patternType: 4 }
   expect(response).toMatchObject({
     response: { errorCode: 0, resources: [{ ...resource, acls: [entry, { operation: 4 }] }] },
@@ -45,8 +45,8 @@ test('ACLs on unsupported resource types are rejected, and the others are create
   const creation = { ...entry, resourceType: 2, resourceName: 'or', resourcePatternType: 4 }
   const token = { ...creation, resourceType: 6 }
   const outcome = { ok: true, value: { results: [{}] } } as const
-  const [asked, response] = planned(createAcls, { creations: [token, creation] }, outcome)
-  expect(asked).toEqual({ acls: [acl], takesAnyOperation: true })
+  const [operation, response] = planned(createAcls, { creations: [token, creation] }, outcome)
+  expect(operation).toEqual({ acls: [acl], takesAnyOperation: true })
   expect(response).toMatchObject({ response: { results: [{ errorCode: 42 }, { errorCode: 0 }] } })
   const deleted = { ok: true, value: { results: [{ deleted: [acl] }] } } as const
   expect(planned(deleteAcls, { filters: [every] }, deleted)[1]).toMatchObject({
@@ -65,14 +65,14 @@ test('a salted password is converted to a SCRAM credential and is not forwarded'
   }
   const error = { code: 'RESOURCE_NOT_FOUND', message: 'no' } as const
   const outcome = { ok: true, value: { users: [{ name: 'bob', error }, { name: 'ann' }] } } as const
-  const [asked, response] = planned(alterUserScramCredentials, request, outcome)
-  expect(asked).toMatchObject({
+  const [operation, response] = planned(alterUserScramCredentials, request, outcome)
+  expect(operation).toMatchObject({
     changes: [
       { name: 'bob', mechanism: 'SCRAM-SHA-512' },
       { name: 'ann', mechanism: 'SCRAM-SHA-256', credential: { iterations: 4096 } },
     ],
   })
-  expect(JSON.stringify(asked)).not.toContain('saltedPassword')
+  expect(JSON.stringify(operation)).not.toContain('saltedPassword')
   expect(response).toMatchObject({
     response: {
       results: [

@@ -72,14 +72,14 @@ test('acknowledgements are merged into runs of one type, and a late one gets INV
     { firstOffset: 7, lastOffset: 9, acknowledgeTypes: [4] },
   ]
   const late = { topicId, partition: 0, ...nothing, lost: [{ first: 7, last: 7 }] }
-  const [asked, response] = send(shareAcknowledge, 1, naming(batches, 0), [late])
+  const [operation, response] = send(shareAcknowledge, 1, naming(batches, 0), [late])
   const acknowledgements = [
     { first: 0, last: 1, type: 'accept' },
     { first: 2, last: 2, type: 'release' },
     { first: 3, last: 3, type: 'reject' },
     { first: 7, last: 9, type: 'renew' },
   ]
-  expect(asked).toMatchObject({ partitions: [{ acknowledgements }] })
+  expect(operation).toMatchObject({ partitions: [{ acknowledgements }] })
   expect(response).toMatchObject({ responses: [{ partitions: [{ errorCode: 121 }] }] })
   const odd = naming([{ firstOffset: 0, lastOffset: 2, acknowledgeTypes: [1, 1] }], 0)
   expect(send(shareAcknowledge, 2, odd).at(-1)).toMatchObject({
@@ -98,6 +98,6 @@ test('every retriable partition error maps to a code that Kafka’s share consum
 })
 
 test('a request with maxBytes 0 acquires no records, as in Kafka', () => {
-  const [asked] = connection()(shareFetch, 0, { ...naming([], 0), maxBytes: 0 })
-  expect(asked).toMatchObject({ recordCountMax: 0 })
+  const [operation] = connection()(shareFetch, 0, { ...naming([], 0), maxBytes: 0 })
+  expect(operation).toMatchObject({ recordCountMax: 0 })
 })

@@ -9,7 +9,7 @@ import {
   type StreamsGroupHeartbeatRequest,
   type TaskSets,
 } from '../../../../src/core/api/streams-groups.ts'
-import { type Asks, type Step } from '../../../../src/core/wire/apis/step.ts'
+import { type OperationSteps, type Step } from '../../../../src/core/wire/apis/step.ts'
 import { streamsGroupHeartbeat } from '../../../../src/core/wire/apis/streams-groups.ts'
 
 const topic = { partitions: 0, replicationFactor: 0, topicConfigs: [] }
@@ -49,12 +49,12 @@ const joining = {
 }
 
 /** Asserts that the step requests this operation, and returns it. */
-function asked<A extends 'streams-group-heartbeat' | 'describe-groups'>(
+function expectOperation<A extends 'streams-group-heartbeat' | 'describe-groups'>(
   step: Step<unknown>,
   api: A,
-): Asks<unknown>[A] {
+): OperationSteps<unknown>[A] {
   if (!('operation' in step) || step.operation !== api) throw new Error(`no ${api}`)
-  return step as Asks<unknown>[A]
+  return step as OperationSteps<unknown>[A]
 }
 
 const tasks: TaskSets = {
@@ -95,14 +95,17 @@ const group: DescribedGroup = {
 }
 
 /** Returns the first step of the plan for a joining member. */
-function join(): Asks<unknown>['streams-group-heartbeat'] {
-  return asked(streamsGroupHeartbeat.plan(joining as never, {} as never), 'streams-group-heartbeat')
+function join(): OperationSteps<unknown>['streams-group-heartbeat'] {
+  return expectOperation(
+    streamsGroupHeartbeat.plan(joining as never, {} as never),
+    'streams-group-heartbeat',
+  )
 }
 
 /** Returns the response to a member that joins an empty group and is assigned `tasks`. */
 function joinResponse(): Step<unknown> {
   const heartbeat = join()
-  const describing = asked(
+  const describing = expectOperation(
     heartbeat.next({
       ok: true,
       value: {

@@ -62,8 +62,12 @@ test('the next request reaches a restarted server without backoff', async () => 
 test('a timeout that exceeds 32 bits of milliseconds does not fail the call', async () => {
   const handlers = { metadata: async () => Promise.resolve(reject('NOT_READY', 'starting')) }
   await using both = await pair(handlers)
-  const asked = both.channel.request('metadata', { topics: 'all' }, { timeoutMs: 2 ** 31 + 1000 })
-  expect(await asked).toMatchObject({ code: 'NOT_READY' })
+  const requested = both.channel.request(
+    'metadata',
+    { topics: 'all' },
+    { timeoutMs: 2 ** 31 + 1000 },
+  )
+  expect(await requested).toMatchObject({ code: 'NOT_READY' })
 })
 
 test('an unresolvable host name fails with unresolved', async () => {

@@ -373,11 +373,11 @@ test('a Publish request counts against the pool until it completes', async () =>
     settle = resolve
   })
   const sizes: number[] = []
-  let askedCount = 0
+  let requestCount = 0
   const listener = await serve(
     {
       metadata: async () => {
-        askedCount += 1
+        requestCount += 1
         await held
         return { ok: true, value: metadataWithout('flights') }
       },
@@ -392,7 +392,7 @@ test('a Publish request counts against the pool until it completes', async () =>
   const plain = new Client(`127.0.0.1:${port}`, credentials.createInsecure())
   const published = publish(plain, 900 * kib)
   await vi.waitFor(() => {
-    expect(askedCount).toBe(1)
+    expect(requestCount).toBe(1)
   }, patienceMs)
   const [first, second] = [connect(port), connect(port)]
   const large = first.request('produce', produceOf(950 * kib), soon)
@@ -446,10 +446,10 @@ async function stalls<A extends 'fetch' | 'replica-fetch'>(
   request: Apis[A]['request'],
   response: Outcome<Apis[A]['response']>,
 ): Promise<void> {
-  let askedCount = 0
+  let requestCount = 0
   const listener = await serve({
     [api]: async () => {
-      askedCount += 1
+      requestCount += 1
       return Promise.resolve(response)
     },
   })
@@ -466,7 +466,7 @@ async function stalls<A extends 'fetch' | 'replica-fetch'>(
       stream.write(framed(frame))
     }
   }
-  const heldCount = await atRest(() => askedCount, listener.endpoint.port)
+  const heldCount = await atRest(() => requestCount, listener.endpoint.port)
   expect(heldCount).toBeGreaterThanOrEqual(20)
   // The connection's 32 MiB, plus what fits in its windows, plus one request of read-ahead per stream.
   expect(heldCount).toBeLessThanOrEqual(32 + 20 + 2)

@@ -65,8 +65,8 @@ async function open(
     clock: { ...clock, nowMs: () => clock.nowMs() + passedMs.client },
     login,
   })
-  const resultOf = async (asked: Promise<{ ok: boolean; code?: string }>): Promise<string> =>
-    asked.then(
+  const resultOf = async (requested: Promise<{ ok: boolean; code?: string }>): Promise<string> =>
+    requested.then(
       ({ ok, code = '' }) => (ok ? 'done' : code),
       (fault: unknown) => (fault as { readonly code: string }).code,
     )

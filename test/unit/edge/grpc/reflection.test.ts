@@ -159,7 +159,7 @@ test('every service, message, field, enum and value in the .proto files has a co
   }
 })
 
-async function reflect(listener: Listener, version: string, question: object): Promise<Reflected> {
+async function reflect(listener: Listener, version: string, query: object): Promise<Reflected> {
   const client = clientOf(listener)
   const request = codecOf<object, unknown>(
     reflectionFile,
@@ -178,7 +178,7 @@ async function reflect(listener: Listener, version: string, question: object): P
     call.on('data', resolve)
     call.on('error', reject)
   })
-  call.write(question)
+  call.write(query)
   call.end()
   try {
     return await result

@@ -12,8 +12,8 @@ test('concurrent large responses arrive intact, and their read buffers are freed
   const bytesMax = 900_000
   const reads: Uint8Array[] = []
   await using both = await pair({
-    fetch: async ({ partitions: [asked] }) => {
-      const read = new Uint8Array(bytesMax).fill(asked?.fetchOffset ?? 0)
+    fetch: async ({ partitions: [requested] }) => {
+      const read = new Uint8Array(bytesMax).fill(requested?.fetchOffset ?? 0)
       lend(read.buffer, [read])
       reads.push(read)
       const partitions = [{ ...place, ...ends, records: [read] }]

@@ -61,7 +61,7 @@ test.each(cases)(
     }
     const listener = await serve({ fetch: async () => Promise.resolve(response) }, { clock })
     const session = connectHttp2(`http://127.0.0.1:${listener.endpoint.port}`)
-    const open = (): { readonly ask: (id: number) => void; readonly stream: typeof stream } => {
+    const open = (): { readonly send: (id: number) => void; readonly stream: typeof stream } => {
       const { service, method } = mappings.fetch
       const stream = session.request({
         ':method': 'POST',
@@ -71,19 +71,19 @@ test.each(cases)(
       })
       stream.on('error', () => undefined)
       stream.write(framed(helloFrame('log', clientHello)))
-      const ask = (correlationId: number): void => {
+      const send = (correlationId: number): void => {
         stream.write(framed(requestFrame(mappings.fetch, { correlationId, timeoutMs: 0, request })))
       }
-      return { ask, stream }
+      return { send, stream }
     }
     const [deaf, reader] = [open(), open()]
     let read = 0
     reader.stream.on('data', (chunk: Buffer) => {
       read += chunk.length
     })
-    for (let id = 1; id <= 4; id++) deaf.ask(id)
+    for (let id = 1; id <= 4; id++) deaf.send(id)
     if (isDone === true) deaf.stream.end()
-    reader.ask(1)
+    reader.send(1)
     await vi.waitFor(() => {
       expect(read).toBeGreaterThan(mib)
     }, patienceMs)
@@ -95,7 +95,7 @@ test.each(cases)(
     await vi.waitFor(() => {
       expect(deaf.stream.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM)
     }, patienceMs)
-    reader.ask(2)
+    reader.send(2)
     await vi.waitFor(() => {
       expect(read).toBeGreaterThan(2 * mib)
     }, patienceMs)

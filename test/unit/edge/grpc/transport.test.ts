@@ -152,8 +152,8 @@ test('a request without a response fails with timeout, and its handler is aborte
   await using both = await pair(hanging(aborted.resolve, () => (startedCount += 1)))
   // On a busy host the timeout may expire before the connection is established, in which case no handler runs.
   for (let timeoutMs = 50; startedCount === 0; timeoutMs *= 2) {
-    const asked = both.channel.request('metadata', { topics: 'all' }, { timeoutMs })
-    expect(await faultCodeOf(asked)).toBe('timeout')
+    const requested = both.channel.request('metadata', { topics: 'all' }, { timeoutMs })
+    expect(await faultCodeOf(requested)).toBe('timeout')
   }
   expect(await aborted.promise).toBe('metadata')
 })

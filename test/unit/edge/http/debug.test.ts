@@ -33,7 +33,7 @@ const { port, close } = await openHealthServer({
   port: 0,
   whyNotReady: () => undefined,
   metrics: async () => Promise.resolve([]),
-  handler: async (asked, response) => server.handle(asked, response),
+  handler: async (outgoing, response) => server.handle(outgoing, response),
 })
 
 afterAll(close)
@@ -66,12 +66,12 @@ test.each([
   ['/debug/profile', { via: '1.1 proxy', authorization: 'Key printed' }, 403],
 ])('%s with %j gets %d', async (path, headers, status) => {
   const actualStatus = await new Promise((resolve, reject) => {
-    const asked = request({ port, host: '127.0.0.1', path, headers })
-    asked.on('error', reject).on('response', (response) => {
+    const outgoing = request({ port, host: '127.0.0.1', path, headers })
+    outgoing.on('error', reject).on('response', (response) => {
       response.resume()
       resolve(response.statusCode)
     })
-    asked.end()
+    outgoing.end()
   })
   expect(actualStatus).toBe(status)
 })

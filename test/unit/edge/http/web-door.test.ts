@@ -19,7 +19,7 @@ import { type ServerTls } from '../../../../src/edge/tls/entrance.ts'
 import { type Logins } from '../../../../src/engine/ports/logins.ts'
 import { Authority } from '../../../processes/certificates.ts'
 
-interface Asked {
+interface TestRequest {
   readonly method?: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: string
@@ -39,8 +39,8 @@ interface Served extends AsyncDisposable {
   /** Each function completes one pending password check of the user `slow`. */
   readonly slowChecks: readonly (() => void)[]
   readonly logins: WebLogins
-  readonly open: (path: string, asked?: Asked) => Promise<IncomingMessage>
-  readonly ask: (path: string, asked?: Asked) => Promise<TestResponse>
+  readonly open: (path: string, testRequest?: TestRequest) => Promise<IncomingMessage>
+  readonly call: (path: string, testRequest?: TestRequest) => Promise<TestResponse>
 }
 
 const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
@@ -131,7 +131,7 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
     port: 0,
     whyNotReady: () => undefined,
     metrics: async () => Promise.resolve([]),
-    handler: async (asked, response) => server.handle(asked, response),
+    handler: async (testRequest, response) => server.handle(testRequest, response),
     tls: () => tls,
   })
   const open: Served['open'] = async (path, { body, ...options } = {}) =>
@@ -141,18 +141,18 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
         .on('error', reject)
         .end(body)
     })
-  const ask: Served['ask'] = async (path, asked) => {
-    const response = await open(path, asked)
+  const call: Served['call'] = async (path, testRequest) => {
+    const response = await open(path, testRequest)
     const { statusCode: status = 0, headers } = response
     return { status, headers, text: (await text(response)).trim() }
   }
-  return { port, passwords, slowChecks, logins, open, ask, [Symbol.asyncDispose]: close }
+  return { port, passwords, slowChecks, logins, open, call, [Symbol.asyncDispose]: close }
 }
 
 test('a route receives its decoded path parameters and body, and errors use the format of its family', async () => {
   await using server = await serve()
   const post = async (path: string, body: string, headers = {}): Promise<string> => {
-    const response = await server.ask(path, { method: 'POST', body, headers })
+    const response = await server.call(path, { method: 'POST', body, headers })
     return `${response.status} ${response.headers['content-type']} ${response.text}`
   }
   expect(await post('/near/a%2Fb%20c', '\uFEFF{"n":1}')).toBe(
@@ -192,13 +192,13 @@ test.each([
   ['/metrics', elsewhere, 200],
 ])('without authentication, %s with %j gets %d', async (path, headers, status) => {
   await using server = await serve()
-  expect((await server.ask(path, { headers })).status).toBe(status)
+  expect((await server.call(path, { headers })).status).toBe(status)
 })
 
 test('the printed key works once, and its session lasts until it is ended', async () => {
   await using server = await serve()
   const statusWith = async (authorization: string): Promise<number> =>
-    (await server.ask('/near', { headers: { ...elsewhere, authorization } })).status
+    (await server.call('/near', { headers: { ...elsewhere, authorization } })).status
   expect(await statusWith('Key the-key')).toBe(200)
   expect(await statusWith('Key the-key')).toBe(403)
   const session = `Session ${server.logins.begin('Key the-key')}`
@@ -215,30 +215,30 @@ test('with authentication, API routes require credentials, remote clients requir
   await using server = await serve({ needsLogin: true }, tls)
   const ann = { authorization: basic('ann:a:b') }
 
-  const stranger = await server.ask('/all')
+  const stranger = await server.call('/all')
   expect(stranger).toMatchObject({ status: 401, text: '{"all":"LOGIN_REQUIRED"}' })
   expect(stranger.headers['www-authenticate']).toMatch(/^Basic/)
-  expect((await server.ask('/near', { headers: { authorization: basic('ann:a') } })).status).toBe(
+  expect((await server.call('/near', { headers: { authorization: basic('ann:a') } })).status).toBe(
     401,
   )
-  expect((await server.ask('/near', { headers: { authorization: 'Key the-key' } })).status).toBe(
+  expect((await server.call('/near', { headers: { authorization: 'Key the-key' } })).status).toBe(
     401,
   )
-  expect((await server.ask('/near', { headers: ann })).text).toBe('"User:ann"')
+  expect((await server.call('/near', { headers: ann })).text).toBe('"User:ann"')
   const headers = { ...ann, ...elsewhere }
-  expect((await server.ask('/near', { headers })).text).toBe('{"near":"TLS_REQUIRED"}')
-  expect((await server.ask('/near', { headers, ca: authority.text })).text).toBe('"User:ann"')
+  expect((await server.call('/near', { headers })).text).toBe('{"near":"TLS_REQUIRED"}')
+  expect((await server.call('/near', { headers, ca: authority.text })).text).toBe('"User:ann"')
 
   const session = { authorization: `Session ${server.logins.begin(ann.authorization)}` }
-  expect((await server.ask('/near', { headers: session })).text).toBe('"User:ann"')
+  expect((await server.call('/near', { headers: session })).text).toBe('"User:ann"')
   server.passwords.set('ann', 'another')
-  expect((await server.ask('/near', { headers: session })).status).toBe(401)
+  expect((await server.call('/near', { headers: session })).status).toBe(401)
 })
 
 test('if the cluster requires client certificates, local clients need one too', async () => {
   await using server = await serve({ needsCertificate: true })
-  expect((await server.ask('/all')).text).toBe('{"all":"CERTIFICATE_REQUIRED"}')
-  expect((await server.ask('/livez')).status).toBe(200)
+  expect((await server.call('/all')).text).toBe('{"all":"CERTIFICATE_REQUIRED"}')
+  expect((await server.call('/livez')).status).toBe(200)
 })
 
 test('/livez responds despite many streams and idle connections, and the streams stay open', async () => {
@@ -253,8 +253,8 @@ test('/livez responds despite many streams and idle connections, and the streams
     await once(socket, 'connect')
   }
 
-  expect((await server.ask('/livez')).text).toBe('live')
-  expect((await server.ask('/near')).status).toBe(200)
+  expect((await server.call('/livez')).text).toBe('live')
+  expect((await server.call('/near')).status).toBe(200)
   expect(String(streams[0]?.read())).toBe('event: first\nid: 7\ndata: "a\\nb"\n\n')
   expect(streams[0]?.destroyed).toBe(false)
   for (const each of [...idle, ...streams]) each.destroy()
@@ -263,11 +263,11 @@ test('/livez responds despite many streams and idle connections, and the streams
 test('pending password checks and page requests with a missing body do not occupy request slots', async () => {
   await using server = await serve({ needsLogin: true })
   const headers = { authorization: basic('slow:wrong') }
-  const wrong = Array.from({ length: 130 }, async () => server.ask('/near', { headers }))
+  const wrong = Array.from({ length: 130 }, async () => server.call('/near', { headers }))
   await vi.waitUntil(() => server.slowChecks.length === wrong.length, { timeout: 20_000 })
-  expect((await server.ask('/page', { headers: { 'content-length': '10' } })).status).toBe(200)
+  expect((await server.call('/page', { headers: { 'content-length': '10' } })).status).toBe(200)
   const ann = { authorization: basic('ann:a:b') }
-  expect((await server.ask('/near', { headers: ann })).status).toBe(200)
+  expect((await server.call('/near', { headers: ann })).status).toBe(200)
   for (const end of server.slowChecks) end()
   expect(new Set((await Promise.all(wrong)).map(({ status }) => status))).toEqual(new Set([401]))
 })

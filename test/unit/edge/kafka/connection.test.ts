@@ -210,42 +210,42 @@ test('a request may be 100 MiB, as in Kafka, and a larger one closes the connect
 })
 
 test('a fetch may return several MiB, but only 1 MiB while the node has many connections', async () => {
-  const asked: number[] = []
+  const requested: number[] = []
   const handlers: Handlers = {
     fetch: async ({ bytesMax }) => {
-      asked.push(bytesMax / 1024 ** 2)
+      requested.push(bytesMax / 1024 ** 2)
       return Promise.resolve(reject('INVALID_REQUEST', 'a test'))
     },
   }
   const listener = await serve(handlers, { topics, heldBytesMax: 48 * 1024 ** 2 })
   const peers: KafkaPeer[] = []
   const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1024 ** 2 }]
-  const ask = async (maxBytes: number): Promise<void> => {
+  const fetchWith = async (maxBytes: number): Promise<void> => {
     const peer = await KafkaPeer.connect(listener.endpoint.port)
     peers.push(peer)
-    const topicsAsked = [{ topic: 'orders', topicId: 'A'.repeat(22), partitions }]
+    const fetchTopics = [{ topic: 'orders', topicId: 'A'.repeat(22), partitions }]
     peer.send(fetchApi, 12, 1, {
       maxWaitMs: 0,
       minBytes: 1,
       maxBytes,
-      topics: topicsAsked,
+      topics: fetchTopics,
       forgottenTopicsData: [],
     })
     await peer.next()
   }
-  await ask(50 * 1024 ** 2)
-  await ask(2 * 1024 ** 2)
-  for (let count = 0; count < 18; count++) await ask(50 * 1024 ** 2)
-  expect([asked[0], asked[1], asked.at(-1)]).toEqual([8, 2, 1])
+  await fetchWith(50 * 1024 ** 2)
+  await fetchWith(2 * 1024 ** 2)
+  for (let count = 0; count < 18; count++) await fetchWith(50 * 1024 ** 2)
+  expect([requested[0], requested[1], requested.at(-1)]).toEqual([8, 2, 1])
   for (const peer of peers) await peer[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })
 })
 
 test('an empty topic list means all topics in Metadata v0, and none in v1', async () => {
-  const asked: unknown[] = []
+  const requested: unknown[] = []
   const { listener, peer } = await open({
     metadata: async ({ topics: named }) => {
-      asked.push(named)
+      requested.push(named)
       return Promise.resolve(reject('NOT_READY', 'starting'))
     },
   })
@@ -254,7 +254,7 @@ test('an empty topic list means all topics in Metadata v0, and none in v1', asyn
   const newer = await KafkaPeer.connect(listener.endpoint.port)
   newer.send(metadataApi, 1, 1, { topics: [], includeTopicAuthorizedOperations: false })
   await once(newer.socket, 'close')
-  expect(asked).toEqual(['all', 'none'])
+  expect(requested).toEqual(['all', 'none'])
   await listener.close({ graceMs: 0 })
 })
 

@@ -19,10 +19,10 @@ async function keyOf(kid: string): Promise<{ readonly published: object; readonl
 test('cached keys stay valid while the issuer is down, and a new key is accepted once it is back', async () => {
   const [old, fresh] = [await keyOf('old'), await keyOf('fresh')]
   let keys: readonly object[] | undefined = [old.published]
-  let askedCount = 0
+  let fetchCount = 0
   let nowMs = 0
   await using issuer = createServer((_, response) => {
-    askedCount += 1
+    fetchCount += 1
     response.writeHead(keys === undefined ? 503 : 200).end(JSON.stringify({ keys }))
   }).listen(0, '127.0.0.1')
   await once(issuer, 'listening')
@@ -40,7 +40,7 @@ test('cached keys stay valid while the issuer is down, and a new key is accepted
     'ann',
     'SASL_AUTHENTICATION_FAILED',
   ])
-  expect(askedCount).toBe(1)
+  expect(fetchCount).toBe(1)
 
   keys = undefined
   nowMs += 60_000
@@ -49,7 +49,7 @@ test('cached keys stay valid while the issuer is down, and a new key is accepted
     'ann',
     'NOT_READY',
   ])
-  expect(askedCount).toBe(2)
+  expect(fetchCount).toBe(2)
   nowMs += 2 * 3_600_000
   expect([await check(old), await check(fresh)]).toEqual(['ann', 'NOT_READY'])
 

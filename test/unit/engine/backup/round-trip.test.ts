@@ -71,13 +71,13 @@ async function commit(
     { topicId, partition: partitionIndex(partition), offset: offset(at), ...rest },
   ]
   const { calls, deadline } = coordinatorOf(stage, groupId)
-  expect((await calls.ask('commit-offsets', { groupId, partitions }, deadline)).ok).toBe(true)
+  expect((await calls.request('commit-offsets', { groupId, partitions }, deadline)).ok).toBe(true)
 }
 
 async function commitsOf(stage: TieredStage, groupId: string) {
   const { calls, deadline } = coordinatorOf(stage, groupId)
   const request = { groupId, partitions: 'all', isStableRequired: false } as const
-  const fetched = await calls.ask('fetch-offsets', request, deadline)
+  const fetched = await calls.request('fetch-offsets', request, deadline)
   if (!fetched.ok) throw new Error(fetched.message)
   return fetched.value.partitions.map(({ partition, committed }) => ({ partition, ...committed }))
 }

@@ -290,7 +290,7 @@ for (const how of [
           const home = log(1)?.home().path
           const path = home === '/data' ? '/more' : '/data'
           const moves = [{ topic: 't', partition: partitionIndex(0), path }]
-          await stage.ask(1, 'alter-replica-log-dirs', { moves })
+          await stage.request(1, 'alter-replica-log-dirs', { moves })
           await stage.until(() => log(1)?.home().path === path)
         } else {
           stage.cluster.start(stage.node(3))

@@ -73,14 +73,14 @@ test('a timestamp lookup that hits a corrupt batch body fails over to the next l
       const other = await stage.topic('u', [1])
       await fill(stage, id)
       damage(stage, 1, 'body')
-      const question = { type: 'at-time', timestampMs: 1 } as const
+      const query = { type: 'at-time', timestampMs: 1 } as const
       const list = async (from: number): Promise<readonly ListedOffset[]> => {
         const partitions = [id, other].map((topicId) => ({
           topicId,
           partition: partitionIndex(0),
-          question,
+          question: query,
         }))
-        const outcome = await stage.ask(from, 'list-offsets', { partitions })
+        const outcome = await stage.request(from, 'list-offsets', { partitions })
         return outcome.ok ? outcome.value.partitions : []
       }
       const [damaged, sound] = await list(1)
@@ -181,7 +181,7 @@ test('a log directory move detects a corrupt batch body and completes after the 
       await fill(stage, await stage.topic('t', [1, 2, 3]))
       damage(stage, 2, 'body')
       const moves = [{ topic: 't', partition: partitionIndex(0), path: '/more' }]
-      await stage.ask(2, 'alter-replica-log-dirs', { moves })
+      await stage.request(2, 'alter-replica-log-dirs', { moves })
       await stage.sleep(12_000)
       expect(stage.replica(2, 't')?.log.home().path).toBe('/more')
       expect(await isReadable(stage.replica(2, 't'))).toBe(true)

@@ -83,7 +83,7 @@ async function skipAbort(stage: BrokerStage, replicas: number[], beforeRot?: () 
   return async (id: number, from = 0): Promise<string> => {
     const entry = { topicId, partition: partitionIndex(0), fetchOffset: offset(from), bytesMax: 1 }
     const how = { waitMsMax: 0, bytesMin: 1, bytesMax: 1000, isolation: 'committed' } as const
-    const outcome = await stage.ask(id, 'fetch', { ...how, partitions: [entry] })
+    const outcome = await stage.request(id, 'fetch', { ...how, partitions: [entry] })
     const fetched = present(outcome.ok ? outcome.value.partitions[0] : undefined, 'a response')
     if (fetched.error !== undefined) return fetched.error.code
     return /aborted|committed/.exec(Buffer.concat(fetched.records).toString())?.[0] ?? 'hidden'
@@ -177,7 +177,7 @@ test('a transaction with a corrupt marker does not block read_committed consumer
           bytesMax: 1,
         }
         const how = { waitMsMax: 0, bytesMin: 1, bytesMax: 1000, isolation: 'committed' } as const
-        const outcome = await stage.ask(1, 'fetch', { ...how, partitions: [entry] })
+        const outcome = await stage.request(1, 'fetch', { ...how, partitions: [entry] })
         const fetched = outcome.ok ? outcome.value.partitions[0] : undefined
         const text = Buffer.concat(fetched?.records ?? []).toString()
         return fetched?.error?.code ?? /aborted|plain/.exec(text)?.[0]

@@ -11,7 +11,7 @@ async function deleted(
 ): Promise<DeletedRecords | undefined> {
   const { before, on = 1, waitMsMax = 5000 } = how
   const partitions = [{ topicId, partition: partitionIndex(0), before }]
-  const outcome = await stage.ask(on, 'delete-records', { partitions, waitMsMax })
+  const outcome = await stage.request(on, 'delete-records', { partitions, waitMsMax })
   if (!outcome.ok) throw new Error(outcome.message)
   return outcome.value.partitions[0]
 }

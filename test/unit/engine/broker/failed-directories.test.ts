@@ -54,7 +54,7 @@ test('a node survives a full disk while it has unclean logs', async () => {
     })
     await stage.produce(1, u, { timeoutMs: 2000 })
     await stage.until(() => stateOf(stage, 1) === 'full')
-    await stage.ask(3, 'delete-topics', { names: ['t'] })
+    await stage.request(3, 'delete-topics', { names: ['t'] })
     await stage.sleep(5000)
     expect(failures(stage)).toEqual([])
   })
@@ -126,7 +126,7 @@ test('a topic that is deleted on a full disk frees its space once the disk accep
     disk.faults.inject({ ...fault, on: 'write' })
     await stage.produce(1, other, { timeoutMs: 2000 })
     await stage.until(() => stateOf(stage, 1) === 'full')
-    await stage.ask(1, 'delete-topics', { names: ['old'] })
+    await stage.request(1, 'delete-topics', { names: ['old'] })
     await stage.sleep(3000)
     disk.faults.clear()
     await stage.until(() => stateOf(stage, 1) === 'online')
@@ -153,7 +153,7 @@ test('a replica that is reassigned back to a broker gets a new log in a healthy 
         [1, 2, 3],
       ]) {
         const wish = { topic: 't', partition: partitionIndex(0), replicas: replicas.map(nodeId) }
-        const outcome = await stage.ask(1, 'alter-reassignments', { partitions: [wish] })
+        const outcome = await stage.request(1, 'alter-reassignments', { partitions: [wish] })
         expect(outcome).toMatchObject({ ok: true })
         await stage.until(
           () => stage.replica(1, 't')?.state.registration()?.isr.length === replicas.length,

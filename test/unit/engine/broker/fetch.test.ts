@@ -50,7 +50,7 @@ test('a response has records for the partitions that fit, and only offsets for t
         bytesMax: partBytesMax,
       }))
       const how = { waitMsMax: 0, bytesMin: 1, isolation: 'uncommitted' as const }
-      const outcome = await stage.ask(1, 'fetch', { ...how, bytesMax, partitions })
+      const outcome = await stage.request(1, 'fetch', { ...how, bytesMax, partitions })
       return (
         outcome.ok && outcome.value.partitions.map((one) => [one.highWatermark, offsetsOf(one)])
       )
@@ -84,8 +84,8 @@ test('a fetch is rejected by a follower and for an unknown leader epoch', async 
   await onBrokers(2, async (stage) => {
     const id = await stage.topic('t', [1, 2])
     const { leaderEpoch } = await stage.describe('t')
-    const codeOf = async (at: number, asked?: number): Promise<string | undefined> =>
-      (await stage.fetch(at, id, asked === undefined ? {} : { leaderEpoch: asked }))?.error?.code
+    const codeOf = async (at: number, entry?: number): Promise<string | undefined> =>
+      (await stage.fetch(at, id, entry === undefined ? {} : { leaderEpoch: entry }))?.error?.code
     expect(await codeOf(1, leaderEpoch + 1)).toBe('UNKNOWN_LEADER_EPOCH')
     expect(await codeOf(1, leaderEpoch)).toBeUndefined()
     expect(await codeOf(2)).toBe('NOT_LEADER_OR_FOLLOWER')
@@ -111,11 +111,11 @@ test('ListOffsets returns the earliest offset, the latest offset and offsets by 
     const id = await stage.topic('t', [1])
     await stage.produce(1, id, { values: ['a', 'b'] })
     await stage.produce(1, id)
-    const list = async (question: OffsetQuestion, leaderEpoch?: number): Promise<unknown> => {
-      const asked = { topicId: id, partition: partitionIndex(0), question }
+    const list = async (query: OffsetQuestion, leaderEpoch?: number): Promise<unknown> => {
+      const entry = { topicId: id, partition: partitionIndex(0), question: query }
       const fenced =
-        leaderEpoch === undefined ? asked : { ...asked, leaderEpoch: epoch(leaderEpoch) }
-      const outcome = await stage.ask(1, 'list-offsets', { partitions: [fenced] })
+        leaderEpoch === undefined ? entry : { ...entry, leaderEpoch: epoch(leaderEpoch) }
+      const outcome = await stage.request(1, 'list-offsets', { partitions: [fenced] })
       const [result] = outcome.ok ? outcome.value.partitions : []
       return result?.error?.code ?? result?.offset
     }
@@ -130,14 +130,14 @@ test('ListOffsets returns the earliest offset, the latest offset and offsets by 
 test('ListOffsets succeeds immediately after a topic is created', async () => {
   await onBrokers(1, async (stage) => {
     const topics = [{ name: 't', partitionCount: 50, configs: {} }]
-    const created = await stage.ask(1, 'create-topics', { topics, validateOnly: false })
+    const created = await stage.request(1, 'create-topics', { topics, validateOnly: false })
     const topicId = present(created.ok ? created.value.topics[0]?.topicId : undefined, 'the topic')
     const partitions = Array.from({ length: 50 }, (_, index) => ({
       topicId,
       partition: partitionIndex(49 - index),
       question: { type: 'latest' } as const,
     }))
-    const outcome = await stage.ask(1, 'list-offsets', { partitions })
+    const outcome = await stage.request(1, 'list-offsets', { partitions })
     const told = outcome.ok && outcome.value.partitions.map((one) => one.error?.code ?? one.offset)
     expect(told).toEqual(partitions.map(() => 0))
   })
@@ -156,9 +156,9 @@ test('a timestamp lookup searches inside compressed batches and respects the log
       const records = await compressor.compress('lz4', plain.subarray(batchHeaderBytes))
       await stage.produce(1, id, { bytes: repackBatch(plain, 0, { codec: 'lz4', records }) })
     }
-    const list = async (question: OffsetQuestion): Promise<unknown> => {
-      const asked = { topicId: id, partition: partitionIndex(0), question }
-      const outcome = await stage.ask(1, 'list-offsets', { partitions: [asked] })
+    const list = async (query: OffsetQuestion): Promise<unknown> => {
+      const entry = { topicId: id, partition: partitionIndex(0), question: query }
+      const outcome = await stage.request(1, 'list-offsets', { partitions: [entry] })
       const [result] = outcome.ok ? outcome.value.partitions : []
       return [result?.offset, result?.timestampMs]
     }
@@ -179,9 +179,9 @@ test('a timestamp lookup stops at a batch that cannot be decoded', async () => {
     const records = new Uint8Array([1, 2, 3])
     const bytes = repackBatch(batchOf(['x', 'y']), 0, { codec: 'lz4', records })
     await stage.produce(1, id, { bytes })
-    const ask = async (question: OffsetQuestion): Promise<unknown> => {
-      const asked = { topicId: id, partition: partitionIndex(0), question }
-      const outcome = await stage.ask(1, 'list-offsets', { partitions: [asked] })
+    const ask = async (query: OffsetQuestion): Promise<unknown> => {
+      const entry = { topicId: id, partition: partitionIndex(0), question: query }
+      const outcome = await stage.request(1, 'list-offsets', { partitions: [entry] })
       return outcome.ok ? outcome.value.partitions[0]?.offset : outcome
     }
     expect(await ask({ type: 'at-time', timestampMs: 1 })).toBe(0)
@@ -194,13 +194,13 @@ test('any broker serves metadata and admin requests', async () => {
   await onBrokers(3, async (stage) => {
     await stage.topic('t', [2, 3])
     for (const id of [1, 2, 3]) {
-      const outcome = await stage.ask(id, 'metadata', { topics: ['t', 'nothing'] })
+      const outcome = await stage.request(id, 'metadata', { topics: ['t', 'nothing'] })
       expect(outcome.ok && outcome.value.brokers.length).toBe(3)
       expect(outcome.ok && outcome.value.topics[1]?.error?.code).toBe('UNKNOWN_TOPIC_OR_PARTITION')
-      const quorum = await stage.ask(id, 'describe-quorum', {})
+      const quorum = await stage.request(id, 'describe-quorum', {})
       expect(quorum.ok && quorum.value.voters.length).toBe(3)
     }
-    const described = await stage.ask(1, 'describe-configs', {
+    const described = await stage.request(1, 'describe-configs', {
       resources: [
         { type: 'topic', name: 't' },
         { type: 'broker', name: '1' },
@@ -216,7 +216,7 @@ test('any broker serves metadata and admin requests', async () => {
 
 test('a replica fetch is accepted only on a connection that identified itself as that broker', async () => {
   await onBrokers(2, async (stage) => {
-    const outcome = await stage.ask(1, 'replica-fetch', {
+    const outcome = await stage.request(1, 'replica-fetch', {
       replicaId: stage.node(2).planned.id as never,
       brokerEpoch: 1 as never,
       sessionId: 9,

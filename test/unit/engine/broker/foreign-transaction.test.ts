@@ -15,13 +15,13 @@ async function begin(
   stage: BrokerStage,
   name = transactionalId,
 ): Promise<{ readonly id: number; readonly epoch: number }> {
-  const question = { type: 'transaction', keys: [name] } as const
-  await stage.ask(1, 'find-coordinator', question)
+  const query = { type: 'transaction', keys: [name] } as const
+  await stage.request(1, 'find-coordinator', query)
   await stage.sleep(1000)
-  const found = await stage.ask(1, 'find-coordinator', question)
+  const found = await stage.request(1, 'find-coordinator', query)
   const coordinator = (found.ok ? found.value.coordinators[0]?.nodeId : undefined) ?? 1
-  const asked = { transactionalId: name, transactionTimeoutMs: 60_000 }
-  const begun = await stage.ask(coordinator, 'init-producer-id', asked)
+  const requested = { transactionalId: name, transactionTimeoutMs: 60_000 }
+  const begun = await stage.request(coordinator, 'init-producer-id', requested)
   const { producerId, producerEpoch } = present(begun.ok ? begun.value : undefined, 'a producer')
   return { id: producerId, epoch: producerEpoch }
 }
@@ -47,7 +47,7 @@ test('records join an open transaction only with its transactional ID', async ()
     const place = { topicId, partition: partitionIndex(0) }
     const first = [{ ...place, records: batchOf(producer, 0) }]
     const done = { value: { partitions: [{ baseOffset: 0 }] } }
-    const produced = await stage.ask(1, 'produce', {
+    const produced = await stage.request(1, 'produce', {
       acks: 'all',
       transactionalId,
       partitions: first,
@@ -81,7 +81,7 @@ test('permission for one transactional ID does not allow writing to the transact
         const records = batchOf(producer, sequence)
         const partitions = [{ topicId, partition: partitionIndex(0), records }]
         const request = { acks: 'all', transactionalId: as, partitions } as const
-        const outcome = await stage.ask(await stage.leaderOf('t'), 'produce', request)
+        const outcome = await stage.request(await stage.leaderOf('t'), 'produce', request)
         return outcome.ok ? outcome.value.partitions[0]?.error?.code : outcome.code
       }
       expect(await write(transactionalId, 0)).toBeUndefined()
@@ -89,7 +89,7 @@ test('permission for one transactional ID does not allow writing to the transact
       expect(await write(transactionalId, 1)).toBeUndefined()
       // The next leader learns of the transaction from its log, which does not contain the transactional ID.
       const moved = [{ topic: 't', partition: partitionIndex(0), replicas: [nodeId(2)] }]
-      await stage.ask(1, 'alter-reassignments', { partitions: moved })
+      await stage.request(1, 'alter-reassignments', { partitions: moved })
       await stage.until(() => stage.replica(2, 't')?.state.leader() !== undefined)
       expect(await write('other', 2)).toBe('INVALID_PRODUCER_ID_MAPPING')
       expect(await write(transactionalId, 2)).toBeUndefined()
@@ -107,10 +107,10 @@ test('non-transactional records cannot consume the sequence numbers of a future 
       const plain = await stage.produce(1, topicId, { bytes: batchOf(producer, 0, false) })
       expect(plain).toHaveProperty('error.code', 'INVALID_TXN_STATE')
       const partitions = [{ topicId, partition: partitionIndex(0), records: batchOf(producer, 0) }]
-      const own = await stage.ask(1, 'produce', { acks: 'all', transactionalId, partitions })
+      const own = await stage.request(1, 'produce', { acks: 'all', transactionalId, partitions })
       expect(own).toMatchObject({ value: { partitions: [{ baseOffset }] } })
       const of = { transactionalId, producerId: producer.id, producerEpoch: producer.epoch }
-      await stage.ask(1, 'end-transaction', { ...of, isCommit: true, raisesEpoch: true })
+      await stage.request(1, 'end-transaction', { ...of, isCommit: true, raisesEpoch: true })
       await stage.until(() => stage.replica(1, 't')?.lastStableOffset() === baseOffset + 2)
       producer = { ...producer, epoch: producer.epoch + 1 }
     }
@@ -132,7 +132,7 @@ test('ListTransactions filters by ID pattern and rejects an invalid pattern', as
   await onBrokers(1, async (stage) => {
     await begin(stage)
     const listed = async (idPattern: string): Promise<unknown> =>
-      stage.ask(1, 'list-transactions', { idPattern })
+      stage.request(1, 'list-transactions', { idPattern })
     expect(await listed('trans.*')).toMatchObject({
       value: { transactions: [{ transactionalId }] },
     })
@@ -148,10 +148,10 @@ test('DescribeProducers shows the producer of an open transaction', async () => 
     const place = { topicId, partition: partitionIndex(0) }
     await stage.produce(1, topicId)
     const partitions = [{ ...place, records: batchOf(producer, 0) }]
-    await stage.ask(1, 'produce', { acks: 'all', transactionalId, partitions })
+    await stage.request(1, 'produce', { acks: 'all', transactionalId, partitions })
     await stage.sleep(2000)
     const other = { topicId, partition: partitionIndex(1) }
-    const described = await stage.ask(1, 'describe-producers', { partitions: [place, other] })
+    const described = await stage.request(1, 'describe-producers', { partitions: [place, other] })
     const { id: producerId, epoch: producerEpoch } = producer
     const idleMs = expect.closeTo(2000, -3) as number
     expect(described).toMatchObject({
@@ -179,7 +179,7 @@ async function abortAt(
   const { id: producerId, epoch: producerEpoch } = producer
   const topics = [{ topic, partitions: [partitionIndex(0)] }]
   const markers = [{ producerId, producerEpoch, isCommit, coordinatorEpoch: 0, topics }]
-  const outcome = await stage.ask(1, 'write-transaction-markers', { markers })
+  const outcome = await stage.request(1, 'write-transaction-markers', { markers })
   return outcome.ok ? outcome.value.failed[0]?.error.code : outcome.code
 }
 
@@ -190,7 +190,7 @@ test('an operator’s abort in one partition aborts the whole transaction', asyn
     const partitions = topicIds.map((topicId) => {
       return { topicId, partition: partitionIndex(0), records: batchOf(producer, 0) }
     })
-    await stage.ask(1, 'produce', { acks: 'all', transactionalId, partitions })
+    await stage.request(1, 'produce', { acks: 'all', transactionalId, partitions })
     expect(await abortAt(stage, 't', producer, true)).toBe('CLUSTER_AUTHORIZATION_FAILED')
     expect(await abortAt(stage, 't', { ...producer, epoch: 9 })).toBe('INVALID_PRODUCER_EPOCH')
     expect(await abortAt(stage, 't', { ...producer, id: 99 })).toBe('INVALID_TXN_STATE')
@@ -199,7 +199,7 @@ test('an operator’s abort in one partition aborts the whole transaction', asyn
     for (const topicId of topicIds)
       expect(await stage.fetch(1, topicId)).toMatchObject({ lastStableOffset: 2 })
     const of = { transactionalId, producerId: producer.id, producerEpoch: producer.epoch }
-    const commit = await stage.ask(1, 'end-transaction', {
+    const commit = await stage.request(1, 'end-transaction', {
       ...of,
       isCommit: true,
       raisesEpoch: false,
@@ -214,7 +214,7 @@ test('a hanging transaction is aborted in its partition once all coordinators ha
     3,
     async (stage) => {
       const topicId = await stage.topic('t', [1])
-      await stage.ask(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
+      await stage.request(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
       const stray = { id: 777, epoch: 0 }
       await present(stage.replica(1, 't'), 'the leader').lead(batchOf(stray, 0), stage.nowMs())
       await stage.produce(1, topicId)

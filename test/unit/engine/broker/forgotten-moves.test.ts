@@ -11,7 +11,7 @@ const slow = {
 
 async function reassign(stage: BrokerStage, ids: readonly number[]): Promise<void> {
   const partitions = [{ ...place, replicas: ids.map((id) => nodeId(id)) }]
-  await stage.ask(1, 'alter-reassignments', { partitions })
+  await stage.request(1, 'alter-reassignments', { partitions })
   await stage.until(
     () => stage.replica(1, 't')?.state.registration()?.replicas.join() === ids.join(),
   )
@@ -25,7 +25,7 @@ test('a move whose future log was deleted as a stray does not restart when the r
     for (let count = 0; count < 20; count++)
       await stage.produce(1, id, { values: ['v'.repeat(6000)] })
     const path = stage.replica(3, 't')?.log.home().path === '/data' ? '/more' : '/data'
-    await stage.ask(3, 'alter-replica-log-dirs', { moves: [{ ...place, path }] })
+    await stage.request(3, 'alter-replica-log-dirs', { moves: [{ ...place, path }] })
     await stage.sleep(1000)
     cluster.stop(node, 'kill')
     await reassign(stage, [1])

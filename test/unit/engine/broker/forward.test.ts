@@ -7,15 +7,15 @@ test('a forwarded read is retried on the next controller if the first one crashe
     const { nodes } = stage.cluster
     const controller = nodes.find(({ node }) => node?.status().isActiveController === true)
     const others = nodes.filter((node) => node !== controller)
-    const asked = others.flatMap(({ planned: { id } }) =>
+    const requested = others.flatMap(({ planned: { id } }) =>
       Array.from({ length: 40 }, async (_, turn) => {
         await stage.sleep(turn / 4)
-        return stage.ask(id, 'list-reassignments', {})
+        return stage.request(id, 'list-reassignments', {})
       }),
     )
     await stage.sleep(5)
     if (controller !== undefined) stage.cluster.stop(controller, 'kill')
-    const outcomes = await Promise.all(asked)
+    const outcomes = await Promise.all(requested)
     expect(outcomes.filter(({ ok }) => !ok)).toEqual([])
   })
 })

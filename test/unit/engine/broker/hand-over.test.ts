@@ -14,7 +14,7 @@ const settings = {
  * followers.
  */
 async function cutOffLeader(stage: BrokerStage) {
-  const described = await stage.ask(1, 'describe-quorum', {})
+  const described = await stage.request(1, 'describe-quorum', {})
   const controller = described.ok ? described.value.leaderId : undefined
   const replicas = [1, 2, 3, 4].filter((id) => id !== controller)
   expect(replicas).toHaveLength(3)
@@ -63,7 +63,7 @@ test.each([0, 1] as const)(
 test('an isolated leader stays below metadata.version 4, where a controller may not support transfers', async () => {
   const work = async (stage: BrokerStage): Promise<void> => {
     const updates = [{ name: 'metadata.version', level: 3, mayLower: true }]
-    const lowered = await stage.ask(1, 'update-features', { updates, validateOnly: false })
+    const lowered = await stage.request(1, 'update-features', { updates, validateOnly: false })
     expect(lowered.ok).toBe(true)
     const { id, leader } = await cutOffLeader(stage)
     await stage.produce(leader, id, { timeoutMs: 3 * lagMsMax })

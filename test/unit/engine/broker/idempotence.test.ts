@@ -27,7 +27,7 @@ test('producer IDs are unique across brokers', async () => {
   await onBrokers(3, async (stage) => {
     const ids: number[] = []
     for (const id of [1, 2, 3, 1, 2]) {
-      const outcome = await stage.ask(id, 'init-producer-id', {})
+      const outcome = await stage.request(id, 'init-producer-id', {})
       expect(outcome).toMatchObject({ ok: true, value: { producerEpoch: 0 } })
       if (outcome.ok) ids.push(outcome.value.producerId)
     }
@@ -148,7 +148,9 @@ for (const [before, how] of [
       const id = await stage.topic('t', [1])
       for (const sequence of [0, 1, 2]) await stage.produce(1, id, { bytes: numbered(sequence) })
       const partitions = [{ topicId: id, partition: partitionIndex(0), before: offset(before) }]
-      expect(await stage.ask(1, 'delete-records', { partitions, waitMsMax: 5000 })).toMatchObject({
+      expect(
+        await stage.request(1, 'delete-records', { partitions, waitMsMax: 5000 }),
+      ).toMatchObject({
         value: { partitions: [{ lowWatermark: before }] },
       })
       stage.cluster.stop(stage.node(1), how)
@@ -226,7 +228,7 @@ test.each([2, 3])(
       expect(await stage.produce(2, id, { values: ['a', 'b'] })).toMatchObject({ baseOffset: 0 })
       const partition = partitionIndex(0)
       const partitions = [{ topicId: id, partition, before: offset(2) }]
-      await stage.ask(2, 'delete-records', { partitions, waitMsMax: 5000 })
+      await stage.request(2, 'delete-records', { partitions, waitMsMax: 5000 })
       cluster.start(stage.node(1))
       while ((await stage.describe('t')).isr.length < 3) await stage.sleep(10)
       cluster.stop(stage.node(2), 'kill')

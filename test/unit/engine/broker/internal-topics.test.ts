@@ -8,7 +8,7 @@ test('clients can neither produce to nor delete a coordinator’s topic', async 
     const name = '__consumer_offsets'
     const id = await stage.topic(name, [1])
     expect(await stage.produce(1, id)).toMatchObject({ error: { code: 'INVALID_TOPIC_EXCEPTION' } })
-    expect(await stage.ask(1, 'delete-topics', { names: [name] })).toMatchObject({
+    expect(await stage.request(1, 'delete-topics', { names: [name] })).toMatchObject({
       value: { topics: [{ name, error: { code: 'INVALID_TOPIC_EXCEPTION' } }] },
     })
   })
@@ -17,12 +17,14 @@ test('clients can neither produce to nor delete a coordinator’s topic', async 
 test('AddOffsetsToTxn succeeds before __consumer_offsets exists', async () => {
   await onBrokers(1, async (stage) => {
     const transactionalId = 'transfers'
-    await stage.ask(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
+    await stage.request(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
     await stage.sleep(1000)
     const begin = { transactionalId, transactionTimeoutMs: 60_000 }
-    const begun = await stage.ask(1, 'init-producer-id', begin)
+    const begun = await stage.request(1, 'init-producer-id', begin)
     const producer = present(begun.ok ? begun.value : undefined, 'a producer')
     const request = { transactionalId, ...producer, groupId: 'billing' }
-    expect(await stage.ask(1, 'add-offsets-to-transaction', request)).toMatchObject({ ok: true })
+    expect(await stage.request(1, 'add-offsets-to-transaction', request)).toMatchObject({
+      ok: true,
+    })
   })
 })

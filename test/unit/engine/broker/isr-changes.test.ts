@@ -29,10 +29,10 @@ test.each([
 
 // Simulator seed 179826479372010, scenario `queues`.
 test('a late response to one resignation does not complete the partition’s next resignation', async () => {
-  const askedEpochs: number[] = []
+  const requestedEpochs: number[] = []
   const responseGate = new Notifier()
   const request = async (_api: string, { partitions }: AlterPartitionRequest): Promise<unknown> => {
-    askedEpochs.push(...partitions.map(({ leaderEpoch }) => leaderEpoch))
+    requestedEpochs.push(...partitions.map(({ leaderEpoch }) => leaderEpoch))
     await responseGate.wait()
     return { ok: true, value: { partitions } }
   }
@@ -53,7 +53,7 @@ test('a late response to one resignation does not complete the partition’s nex
   }
   responseGate.notify()
   await nextTurn()
-  expect(askedEpochs).toEqual([1, 2])
+  expect(requestedEpochs).toEqual([1, 2])
   stop.abort()
   responseGate.notify()
   await running

@@ -15,7 +15,7 @@ function isRegistration(served: ServedRequest): served is Registration {
 test('a delayed registration of an earlier incarnation does not mark the current logs as unclean', async () => {
   await onBrokers(3, async (stage) => {
     const { cluster } = stage
-    const quorum = await stage.ask(1, 'describe-quorum', {})
+    const quorum = await stage.request(1, 'describe-quorum', {})
     const controllerId = present(quorum.ok ? quorum.value.leaderId : undefined, 'a controller')
     const id = controllerId === 3 ? 2 : 3
     const node = stage.node(id)

@@ -20,12 +20,12 @@ async function fill(stage: BrokerStage, topic: Topic, batchCount: number): Promi
 
 async function move(stage: BrokerStage, id: number, topic: string, path: string): Promise<unknown> {
   const moves = [{ topic, partition: partitionIndex(0), path }]
-  const outcome = await stage.ask(id, 'alter-replica-log-dirs', { moves })
+  const outcome = await stage.request(id, 'alter-replica-log-dirs', { moves })
   return outcome.ok ? (outcome.value.moves[0]?.error?.code ?? 'accepted') : outcome.code
 }
 
 async function describe(stage: BrokerStage, id: number): Promise<readonly DescribedLogDir[]> {
-  const outcome = await stage.ask(id, 'describe-log-dirs', {})
+  const outcome = await stage.request(id, 'describe-log-dirs', {})
   return outcome.ok ? outcome.value.directories : []
 }
 
@@ -190,7 +190,7 @@ test.each([
       3,
       async (stage) => {
         const { cluster } = stage
-        const leader = await stage.ask(1, 'describe-quorum', {})
+        const leader = await stage.request(1, 'describe-quorum', {})
         const id = leader.ok && leader.value.leaderId === 3 ? 2 : 3
         const node = stage.node(id)
         const topic = await stage.topic('t', [id])
@@ -375,7 +375,7 @@ test('a move of a deleted topic does not block the next move', async () => {
       await fill(stage, second, 1)
       await move(stage, 1, 'first', otherThan(homeOf(stage, 1, 'first')))
       await stage.sleep(1000)
-      await stage.ask(1, 'delete-topics', { names: ['first'] })
+      await stage.request(1, 'delete-topics', { names: ['first'] })
       await stage.until(() => stage.replica(1, 'first') === undefined)
       const to = otherThan(homeOf(stage, 1, 'second'))
       expect(await move(stage, 1, 'second', to)).toBe('accepted')
@@ -399,7 +399,7 @@ test('a future log is deleted at the next start if its topic was deleted while i
       const node = stage.node(1)
       node.machine.disk.faults.inject({ on: 'write', code: 'io', afterCount: 0, pathPrefix: to })
       await stage.sleep(3000)
-      await stage.ask(1, 'delete-topics', { names: ['t'] })
+      await stage.request(1, 'delete-topics', { names: ['t'] })
       await stage.sleep(1000)
       stage.cluster.stop(node, 'kill')
       stage.cluster.start(node)
@@ -421,7 +421,7 @@ test('a node survives the deletion of a topic during a move', async () => {
         expect(await move(stage, 1, topic, otherThan(homeOf(stage, 1, topic)))).toBe('accepted')
         const producing = stage.produce(1, id, { values: ['v'.repeat(3000)] })
         await stage.sleep(round * 0.25)
-        await stage.ask(1, 'delete-topics', { names: [topic] })
+        await stage.request(1, 'delete-topics', { names: [topic] })
         await producing
         await stage.sleep(50)
         const lines = stage.cluster.telemetry.lines()

@@ -7,7 +7,7 @@ const partitionCount = 40
 async function wideTopic(stage: BrokerStage): Promise<void> {
   const assignments = Array.from({ length: partitionCount }, () => [1, 2]) as never
   const topics = [{ name: 'wide', assignments, configs: {} }]
-  await stage.ask(1, 'create-topics', { topics, validateOnly: false })
+  await stage.request(1, 'create-topics', { topics, validateOnly: false })
   await stage.until(() => stage.replica(2, 'wide', partitionCount - 1) !== undefined)
   await stage.sleep(3000)
 }

@@ -15,7 +15,7 @@ async function movesBackAfterFault(afterCount: number): Promise<boolean> {
     const home = (): string => stage.replica(3, 't')?.log.home().path ?? ''
     const move = async (path: string): Promise<void> => {
       const moves = [{ topic: 't', partition: partitionIndex(0), path }]
-      const outcome = await stage.ask(3, 'alter-replica-log-dirs', { moves })
+      const outcome = await stage.request(3, 'alter-replica-log-dirs', { moves })
       expect(outcome.ok && outcome.value.moves.map(({ error }) => error)).toEqual([undefined])
     }
     // A future log syncs every append. After the switch, one more write applies the topic's flush mode.

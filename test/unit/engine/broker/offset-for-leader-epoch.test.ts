@@ -9,12 +9,12 @@ async function endsOf(
   of: { readonly on: number; readonly topicId: TopicId; readonly epochs: readonly number[] },
 ): Promise<readonly (LeaderEpochEnd['end'] | string)[]> {
   const { topicId, epochs } = of
-  const partitions = epochs.map((asked) => ({
+  const partitions = epochs.map((requested) => ({
     topicId,
     partition: partitionIndex(0),
-    epoch: epoch(asked),
+    epoch: epoch(requested),
   }))
-  const outcome = await stage.ask(of.on, 'offset-for-leader-epoch', { partitions })
+  const outcome = await stage.request(of.on, 'offset-for-leader-epoch', { partitions })
   if (!outcome.ok) throw new Error(outcome.message)
   return outcome.value.partitions.map(({ error, end }) => error?.code ?? end)
 }

@@ -31,7 +31,7 @@ test('the entries and batches of one request get consecutive offsets', async () 
       partition: partitionIndex(0),
       records,
     })
-    const outcome = await stage.ask(1, 'produce', {
+    const outcome = await stage.request(1, 'produce', {
       acks: 1,
       partitions: [
         entry(concatBytes([batchOf(['a', 'b']), batchOf(['c'])])),
@@ -155,7 +155,7 @@ test('a delayed produce completes when its topic is deleted', async () => {
     stage.cluster.network.links.cut(stage.node(other).host, stage.node(1).host)
     const producing = stage.produce(1, id)
     await stage.sleep(100)
-    await stage.ask(1, 'delete-topics', { names: ['t'] })
+    await stage.request(1, 'delete-topics', { names: ['t'] })
     const startMs = stage.nowMs()
     expect(await producing).toMatchObject({ error: { code: 'UNKNOWN_OUTCOME' } })
     expect(stage.nowMs() - startMs).toBeLessThan(100)

@@ -9,14 +9,18 @@ import { alter, type BrokerStage, offsetsOf, onBrokers } from './stage.ts'
 
 const dropCountMax = 10
 
-async function ask(stage: BrokerStage, on: number, replicas: readonly number[]): Promise<void> {
+async function startReassignment(
+  stage: BrokerStage,
+  on: number,
+  replicas: readonly number[],
+): Promise<void> {
   const wish = { topic: 't', partition: partitionIndex(0), replicas: replicas.map(nodeId) }
-  const outcome = await stage.ask(on, 'alter-reassignments', { partitions: [wish] })
+  const outcome = await stage.request(on, 'alter-reassignments', { partitions: [wish] })
   expect(outcome).toMatchObject({ ok: true })
 }
 
 async function move(stage: BrokerStage, replicas: readonly number[]): Promise<void> {
-  await ask(stage, 2, replicas)
+  await startReassignment(stage, 2, replicas)
   const isThere = (): boolean => {
     const { replicas: now, isr } = stage.replica(2, 't')?.state.registration() ?? {}
     return now?.join() === replicas.join() && isr?.length === replicas.length
@@ -57,12 +61,12 @@ async function fillMetadata(stage: BrokerStage, letter: string): Promise<void> {
     resource: { type: 'client' as const, name: `${index}`.padEnd(30_000, letter) },
     changes,
   }))
-  const outcome = await stage.ask(2, 'alter-configs', { resources, validateOnly: false })
+  const outcome = await stage.request(2, 'alter-configs', { resources, validateOnly: false })
   expect(outcome).toMatchObject({ ok: true })
 }
 
 async function logsOn(stage: BrokerStage, id: number): Promise<readonly DescribedLog[]> {
-  const outcome = await stage.ask(id, 'describe-log-dirs', { topics: ['t'] })
+  const outcome = await stage.request(id, 'describe-log-dirs', { topics: ['t'] })
   return outcome.ok ? outcome.value.directories.flatMap(({ logs }) => logs) : []
 }
 
@@ -91,7 +95,7 @@ test('reassigning the leader away during produces keeps all records and deletes 
  */
 async function comesBackUnheard(policy: string, isFailed: boolean): Promise<void> {
   const work = async (stage: BrokerStage): Promise<void> => {
-    const quorum = await stage.ask(1, 'describe-quorum', {})
+    const quorum = await stage.request(1, 'describe-quorum', {})
     const controller = quorum.ok ? Number(quorum.value.leaderId) : 0
     const [leader = 0, other = 0, away = 0] = [1, 2, 3, 4].filter((id) => id !== controller)
     const replicas = [leader, other, away]
@@ -113,12 +117,12 @@ async function comesBackUnheard(policy: string, isFailed: boolean): Promise<void
     const { links } = stage.cluster.network
     const [from, to] = [stage.node(controller).host, stage.node(away).host]
     links.cut(from, to)
-    await ask(stage, leader, [leader, other])
+    await startReassignment(stage, leader, [leader, other])
     const isRemoved = (): boolean =>
       stage.replica(leader, 't')?.state.leader()?.follower(nodeId(away)) === undefined
     await stage.until(isRemoved)
     if (!isFailed) await alter(stage, leader, 't', { key: 'cleanup.policy', value: 'compact' })
-    await ask(stage, leader, replicas)
+    await startReassignment(stage, leader, replicas)
     await stage.sleep(100)
     const dropCount = countDrops()
     links.heal(from, to)
@@ -171,7 +175,7 @@ test('a leader never relies on a compacted log that is left over from an earlier
     // The node registers before it sees the reassignments, and sees its own registration much later.
     await fillMetadata(stage, 'a')
     await move(stage, [1, 2])
-    await ask(stage, 2, [1, 2, 3])
+    await startReassignment(stage, 2, [1, 2, 3])
     for (const letter of 'bcdef') await fillMetadata(stage, letter)
     const ends: number[] = []
     stage.cluster.scheduler.afterEachEvent(() => {
@@ -201,10 +205,10 @@ test('a broker keeps running when a compacted replica returns and its old log is
       stage.node(3).machine.disk.faults.inject({ ...fault, on: 'write', pathPrefix })
       await produce('two')
       await stage.until(() => home?.state() === 'offline')
-      await ask(stage, 1, [1, 2])
+      await startReassignment(stage, 1, [1, 2])
       await stage.until(() => stage.replica(3, 't') === undefined)
       const dropCount = countDrops()
-      await ask(stage, 1, [1, 2, 3])
+      await startReassignment(stage, 1, [1, 2, 3])
       await stage.sleep(1000)
       expect(dropCount(), 'log deletions').toBeLessThan(dropCountMax)
       await stage.until(() => stage.replica(3, 't') !== undefined)

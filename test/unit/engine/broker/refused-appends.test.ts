@@ -52,7 +52,7 @@ test('a marker that the log rejected is not reported as written', async () => {
     }
     const hello = { protocolMin: 1, protocolMax: 1, clientId: 'coordinator', features: [], broker }
     expect(
-      await stage.ask(1, 'write-transaction-markers', { markers: [marker] }, { hello }),
+      await stage.request(1, 'write-transaction-markers', { markers: [marker] }, { hello }),
     ).toMatchObject({ value: { failed: [{ topic: 't', error: { code: 'REQUEST_TIMED_OUT' } }] } })
   })
 })
@@ -65,7 +65,7 @@ test.each([
   await onFailedLeader({ [restoreKey]: 'backup' }, async (stage) => {
     const { topicId } = present(stage.replica(1, 't'), 'a replica')
     const request = { topicId, partition, reached: offset(0), ...what }
-    expect(await stage.ask(1, 'restore-records', request)).toMatchObject({
+    expect(await stage.request(1, 'restore-records', request)).toMatchObject({
       code: 'UNKNOWN_OUTCOME',
     })
   })

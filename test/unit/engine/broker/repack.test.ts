@@ -36,7 +36,7 @@ async function send(
 ): Promise<readonly PartitionProduced[]> {
   const partition = partitionIndex(0)
   const partitions = entries.map((records) => ({ topicId, partition, records }))
-  const outcome = await stage.ask(1, 'produce', { acks: 'all', partitions })
+  const outcome = await stage.request(1, 'produce', { acks: 'all', partitions })
   return outcome.ok ? outcome.value.partitions : []
 }
 

@@ -38,7 +38,7 @@ async function deleteBefore(
   before: number,
 ): Promise<void> {
   const partitions = [{ topicId, partition: partitionIndex(0), before: offset(before) }]
-  await stage.ask(leaderId, 'delete-records', { partitions, waitMsMax: 100 })
+  await stage.request(leaderId, 'delete-records', { partitions, waitMsMax: 100 })
   expect(stage.replica(leaderId, 't')?.log.startOffset()).toBe(before)
 }
 
@@ -50,7 +50,7 @@ test('the last stable offset never falls below the log start offset', async () =
     const question = { type: 'latest' } as const
     const partitions = [{ topicId, partition: partitionIndex(0), question }]
     expect(
-      await stage.ask(1, 'list-offsets', { partitions, isolation: 'committed' }),
+      await stage.request(1, 'list-offsets', { partitions, isolation: 'committed' }),
     ).toMatchObject({
       value: { partitions: [{ offset: 1 }] },
     })

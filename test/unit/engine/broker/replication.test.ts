@@ -100,7 +100,7 @@ test('a broker that becomes leader with writes in flight commits them without a 
       const sending = stage.produce(await stage.leaderOf('t'), id)
       await stage.until(() => stage.replica(1, 't')?.log.endOffset() === 2)
       disk.slowness = 1
-      await stage.ask(2, 'elect-leaders', {})
+      await stage.request(2, 'elect-leaders', {})
       await stage.until(() => stage.replica(1, 't')?.state.leader() !== undefined)
       expect(stage.replica(1, 't')?.log.durableOffset()).toBe(1)
       await sending
@@ -128,7 +128,7 @@ test('a deleted topic is removed from the broker, and a recreated one starts emp
   await onBrokers(1, async (stage) => {
     const first = await stage.topic('t', [1])
     await stage.produce(1, first)
-    await stage.ask(1, 'delete-topics', { names: ['t'] })
+    await stage.request(1, 'delete-topics', { names: ['t'] })
     await stage.until(() => stage.replica(1, 't') === undefined)
     const second = await stage.topic('t', [1])
     expect(second).not.toBe(first)

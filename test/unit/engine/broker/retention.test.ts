@@ -32,7 +32,7 @@ test('a change to a topic’s retention applies without a restart', async () => 
       const resource = { type: 'topic', name: 't' } as const
       const changes = [{ key: 'retention.bytes', value: '0' }]
       const request = { resources: [{ resource, changes }], validateOnly: false }
-      expect(await stage.ask(1, 'alter-configs', request)).toMatchObject({ ok: true })
+      expect(await stage.request(1, 'alter-configs', request)).toMatchObject({ ok: true })
       await stage.until(() => logs.every((log) => log?.startOffset() === 5))
     },
     { 'log.retention.check.interval.ms': '200' },
@@ -93,7 +93,7 @@ test('deleting a topic frees its disk space on every replica', async () => {
     await stage.sleep(1000) // Wait for the checkpoint.
     expect(segments().every((count, at) => count > (before[at] ?? 0))).toBe(true)
     const used = disks.map((disk) => disk.usedBytes())
-    expect(await stage.ask(1, 'delete-topics', { names: ['t'] })).toMatchObject({ ok: true })
+    expect(await stage.request(1, 'delete-topics', { names: ['t'] })).toMatchObject({ ok: true })
     await stage.until(() => segments().every((count, at) => count <= (before[at] ?? 0)))
     for (const [at, disk] of disks.entries())
       expect((used[at] ?? 0) - disk.usedBytes()).toBeGreaterThan(1_900_000)

@@ -102,7 +102,7 @@ export class BrokerStage {
   }
 
   /** Sends a request to one broker. A transport failure is returned as `BROKER_NOT_AVAILABLE`. */
-  async ask<A extends ApiName>(
+  async request<A extends ApiName>(
     id: number,
     api: A,
     request: Apis[A]['request'],
@@ -124,7 +124,7 @@ export class BrokerStage {
     configs: Readonly<Record<string, string>> = {},
   ): Promise<TopicId> {
     const assignments = [replicas.map((id) => this.node(id).planned.id)] as never
-    const outcome = await this.ask(this.anyRunning(), 'create-topics', {
+    const outcome = await this.request(this.anyRunning(), 'create-topics', {
       topics: [{ name, assignments, configs }],
       validateOnly: false,
     })
@@ -137,10 +137,10 @@ export class BrokerStage {
   /** Returns the latest state of partition 0 across all brokers, because a partitioned broker has stale metadata. */
   async describe(name: string): Promise<PartitionDescription> {
     const running = this.cluster.nodes.filter((node) => this.isRunning(node))
-    const asked = running.map(async ({ planned }) =>
-      this.ask(planned.id, 'metadata', { topics: [name] }),
+    const requests = running.map(async ({ planned }) =>
+      this.request(planned.id, 'metadata', { topics: [name] }),
     )
-    const responses = (await Promise.all(asked)).flatMap((outcome) =>
+    const responses = (await Promise.all(requests)).flatMap((outcome) =>
       outcome.ok ? [outcome.value] : [],
     )
     const newest = responses.sort((left, right) => right.metadataOffset - left.metadataOffset)[0]
@@ -167,7 +167,9 @@ export class BrokerStage {
       acks: what.acks ?? ('all' as const),
       partitions: [{ topicId, partition: partitionIndex(0), records }],
     }
-    const outcome = await this.ask(id, 'produce', request, { timeoutMs: what.timeoutMs ?? 30_000 })
+    const outcome = await this.request(id, 'produce', request, {
+      timeoutMs: what.timeoutMs ?? 30_000,
+    })
     if (!outcome.ok) return { error: { code: outcome.code } }
     return present(outcome.value.partitions[0], 'a partition response')
   }
@@ -185,7 +187,7 @@ export class BrokerStage {
     } = {},
   ): Promise<PartitionFetched | undefined> {
     const { leaderEpoch, isSuspect } = what
-    const outcome = await this.ask(id, 'fetch', {
+    const outcome = await this.request(id, 'fetch', {
       waitMsMax: what.waitMs ?? 0,
       bytesMin: what.bytesMin ?? 1,
       bytesMax: 1_000_000,
@@ -262,6 +264,6 @@ export async function alter(
 ): Promise<void> {
   const { key, value, type = 'topic' } = change
   const resources = [{ resource: { type, name } as const, changes: [{ key, value }] }]
-  const outcome = await stage.ask(on, 'alter-configs', { resources, validateOnly: false })
+  const outcome = await stage.request(on, 'alter-configs', { resources, validateOnly: false })
   if (!outcome.ok) throw new Error(outcome.message)
 }

@@ -25,7 +25,9 @@ test.each(['kill', 'shutdown'])(
       await stage.until(() => stage.replica(1, 'kept')?.state.leader() !== undefined)
       expect(offsetsOf(await stage.fetch(1, kept))).toEqual([0])
       expect((await stage.produce(1, kept)).error?.code).toBe('STORAGE_FULL')
-      expect(await stage.ask(1, 'delete-topics', { names: ['junk'] })).toMatchObject({ ok: true })
+      expect(await stage.request(1, 'delete-topics', { names: ['junk'] })).toMatchObject({
+        ok: true,
+      })
       await stage.until(() => stateOf(stage) === 'online')
       expect(await stage.produce(1, kept)).toMatchObject({ baseOffset: 1 })
     }
@@ -44,7 +46,7 @@ test('a directory that rejects new logs is logged once, not for each partition a
       pathPrefix: '/data',
     })
     const topics = [{ name: 't', partitionCount: 20, replicationFactor: 1, configs: {} }]
-    await stage.ask(1, 'create-topics', { topics, validateOnly: false })
+    await stage.request(1, 'create-topics', { topics, validateOnly: false })
     await stage.sleep(5000)
     const lines = stage.cluster.telemetry.lines()
     expect(lines.filter(({ event }) => event === 'log-not-created')).toHaveLength(1)

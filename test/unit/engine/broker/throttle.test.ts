@@ -28,7 +28,7 @@ async function fill(
 
 async function start(stage: BrokerStage, replicas: readonly number[]): Promise<void> {
   const wish = { topic: 't', partition: partitionIndex(0), replicas: replicas.map(nodeId) }
-  const outcome = await stage.ask(2, 'alter-reassignments', { partitions: [wish] })
+  const outcome = await stage.request(2, 'alter-reassignments', { partitions: [wish] })
   expect(outcome).toMatchObject({ ok: true })
 }
 

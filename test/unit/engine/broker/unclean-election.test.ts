@@ -29,7 +29,7 @@ test.each([8, 10])(
       const id = await ledAlone(stage)
       for (let count = 0; count < 5; count++) await stage.produce(1, id)
       const all = { topicId: id, partition: partitionIndex(0), before: offset(start) }
-      await stage.ask(1, 'delete-records', { waitMsMax: 100, partitions: [all] }) // Retention would have the same effect.
+      await stage.request(1, 'delete-records', { waitMsMax: 100, partitions: [all] }) // Retention would have the same effect.
       expect(stage.replica(1, 't')?.log.startOffset()).toBe(start)
       stage.cluster.stop(stage.node(1), 'kill')
       stage.cluster.start(stage.node(2))
@@ -61,7 +61,7 @@ test('a diverged follower catches up when its log ends at the leader’s log sta
     stage.cluster.stop(stage.node(2), 'kill')
     stage.cluster.start(stage.node(1))
     await led(stage, 1)
-    const deleted = await stage.ask(1, 'delete-records', {
+    const deleted = await stage.request(1, 'delete-records', {
       waitMsMax: 100,
       partitions: [{ topicId: id, partition: partitionIndex(0), before: offset(10) }],
     })
@@ -84,13 +84,13 @@ test('an empty log with the leader’s start offset drops the producer state of 
       stage.produce(1, id, { bytes: writer.bytes.slice(0, length) })
     const partitions = [{ topicId: id, partition: partitionIndex(0), before: offset(6) }]
     expect(await send()).toMatchObject({ baseOffset: 5 })
-    await stage.ask(1, 'delete-records', { waitMsMax: 100, partitions })
+    await stage.request(1, 'delete-records', { waitMsMax: 100, partitions })
     await stage.sleep(500)
     stage.cluster.stop(stage.node(1), 'kill')
     stage.cluster.start(stage.node(2))
     await led(stage, 2)
     expect(await stage.produce(2, id)).toMatchObject({ baseOffset: 5 })
-    await stage.ask(2, 'delete-records', { waitMsMax: 100, partitions })
+    await stage.request(2, 'delete-records', { waitMsMax: 100, partitions })
     stage.cluster.start(stage.node(1))
     while ((await stage.describe('t')).isr.length !== 2) await stage.sleep(10)
     stage.cluster.stop(stage.node(2), 'kill')
@@ -168,7 +168,7 @@ test('the winner of an unclean election keeps its compacted log when it becomes 
       stage.cluster.scheduler.afterEachEvent(() => {
         least = Math.min(least, endOf(leader))
       })
-      await stage.ask(leader, 'elect-leaders', {})
+      await stage.request(leader, 'elect-leaders', {})
       await led(stage, 1)
       expect(await put(1)).toMatchObject({ baseOffset: end })
       expect(least).toBe(end)

@@ -58,7 +58,7 @@ test('a delayed heartbeat does not reassign a log to a directory that it has lef
   const play = async (stage: BrokerStage): Promise<void> => {
     await stage.produce(3, await stage.topic('t', [3, 2], { 'min.insync.replicas': '2' }))
     for (const path of homeOf(stage) === '/data' ? ['/more', '/data'] : ['/data', '/more']) {
-      await stage.ask(3, 'alter-replica-log-dirs', { moves: [{ ...place, path }] })
+      await stage.request(3, 'alter-replica-log-dirs', { moves: [{ ...place, path }] })
       await stage.until(() => homeOf(stage) === path)
       await stage.sleep(2000)
     }
@@ -75,13 +75,13 @@ test('a replica that returns to a broker does not use its old log in another dir
   const play = async (stage: BrokerStage): Promise<void> => {
     const reassign = async (ids: readonly number[]): Promise<void> => {
       const partitions = [{ ...place, replicas: ids.map((id) => nodeId(id)) }]
-      await stage.ask(1, 'alter-reassignments', { partitions })
+      await stage.request(1, 'alter-reassignments', { partitions })
     }
     // Makes the first directory the emptier one by the time the replica returns.
     await stage.topic('deleted', [3])
     await stage.produce(2, await stage.topic('t', [2, 3], { 'min.insync.replicas': '2' }))
     expect(homeOf(stage)).toBe('/more')
-    await stage.ask(1, 'delete-topics', { names: ['deleted'] })
+    await stage.request(1, 'delete-topics', { names: ['deleted'] })
     stage.cluster.stop(stage.node(3), 'kill')
     await reassign([2])
     await reassign([2, 3])

@@ -154,9 +154,9 @@ test.each(['before it happened', 'after it happened'] as const)(
     for (const [index, [name, change]] of Object.entries(changes).entries()) {
       await prepare(cluster, change, name)
       let isLost = false
-      await using client = clientBehind(cluster, async (api, ask) => {
-        if (api !== change.api || isLost) return ask()
-        if (when === 'after it happened') await ask()
+      await using client = clientBehind(cluster, async (api, forward) => {
+        if (api !== change.api || isLost) return forward()
+        if (when === 'after it happened') await forward()
         isLost = true
         if (index % 2 === 0) return reject('UNKNOWN_OUTCOME', 'The controller is another one.')
         throw new TransportFault('disconnected', 'the broker is gone')
@@ -197,10 +197,10 @@ test.each(['before it happened', 'after it happened'] as const)(
       for (const name of ['a', 'b', 'c']) stage.fill(stage.log(name), 1)
       let isLost = false
       const ports = stage.brokers.cluster.clientPorts()
-      const transport = transportBehind(ports.transport, async (api, ask) => {
-        if (isLost || (api !== 'start-mirror' && api !== 'alter-mirror')) return ask()
+      const transport = transportBehind(ports.transport, async (api, forward) => {
+        if (isLost || (api !== 'start-mirror' && api !== 'alter-mirror')) return forward()
         isLost = true
-        if (when === 'after it happened') await ask()
+        if (when === 'after it happened') await forward()
         throw new TransportFault('disconnected', 'the broker is gone')
       })
       const bootstrap = stage.brokers.cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)

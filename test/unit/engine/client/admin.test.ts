@@ -74,13 +74,13 @@ test('offsets are listed by earliest, latest and timestamp', async () => {
   for (const timestampMs of [1000, 2000, 3000]) {
     await producer.send('timed', { value: utf8('x'), timestampMs })
   }
-  const ask = async (
-    question: Parameters<typeof client.admin.listOffsets>[1],
-  ): Promise<number | undefined> => (await client.admin.listOffsets('timed', question))[0]?.offset
-  expect(await ask({ type: 'earliest' })).toBe(0)
-  expect(await ask({ type: 'latest' })).toBe(3)
-  expect(await ask({ type: 'at-time', timestampMs: 1500 })).toBe(1)
-  expect(await ask({ type: 'at-time', timestampMs: 9000 })).toBeUndefined()
+  const offsetFor = async (
+    query: Parameters<typeof client.admin.listOffsets>[1],
+  ): Promise<number | undefined> => (await client.admin.listOffsets('timed', query))[0]?.offset
+  expect(await offsetFor({ type: 'earliest' })).toBe(0)
+  expect(await offsetFor({ type: 'latest' })).toBe(3)
+  expect(await offsetFor({ type: 'at-time', timestampMs: 1500 })).toBe(1)
+  expect(await offsetFor({ type: 'at-time', timestampMs: 9000 })).toBeUndefined()
   expect(await client.admin.listOffsets('timed', { type: 'max-timestamp' })).toEqual([
     { partition: 0, offset: 2, timestampMs: 3000 },
   ])

@@ -111,10 +111,10 @@ function rejecting(value: string, code: ErrorCode): Between {
     })
     return isFound
   }
-  return async (api, ask, request) => {
+  return async (api, forward, request) => {
     const { partitions } = request as Partial<ProduceRequest>
     const entry = api === 'produce' ? partitions?.find(({ records }) => isBad(records)) : undefined
-    if (entry === undefined) return ask()
+    if (entry === undefined) return forward()
     const { topicId, partition } = entry
     const error = { code, message: 'a batch is not as it should be' }
     const place = { baseOffset: offset(0), logStartOffset: offset(0) }

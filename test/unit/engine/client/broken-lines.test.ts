@@ -130,10 +130,10 @@ test.each(['partition', 'key'] as const)(
     await using client = standingStill(
       cluster,
       () => stoodStillMs,
-      async (api, ask) => {
+      async (api, forward) => {
         const isOut =
           api === 'consumer-group-heartbeat' && stoodStillMs > 6000 && events.length === 0
-        return isOut ? reject('UNKNOWN_MEMBER_ID', 'its session has ended') : ask()
+        return isOut ? reject('UNKNOWN_MEMBER_ID', 'its session has ended') : forward()
       },
     )
     const events: string[] = []
@@ -167,9 +167,9 @@ test('a record that arrives while others wait for a heartbeat response waits too
   await using client = standingStill(
     cluster,
     () => line.stoodStillMs,
-    async (api, ask) => {
+    async (api, forward) => {
       if (api === 'consumer-group-heartbeat') await line.isBack.until(() => !line.isHeld)
-      return ask()
+      return forward()
     },
   )
   const consumer = client.consumer({ group: 'g', from: 'earliest' })
@@ -227,8 +227,8 @@ async function goOnToOtherTopic(
   await using cluster = await startCluster(1)
   let isOut = false
   const heard = new Notifier()
-  const client = clientBehind(cluster, async (api, ask) => {
-    if (!isOut || (api !== 'commit-offsets' && api !== 'consumer-group-heartbeat')) return ask()
+  const client = clientBehind(cluster, async (api, forward) => {
+    if (!isOut || (api !== 'commit-offsets' && api !== 'consumer-group-heartbeat')) return forward()
     if (api === 'consumer-group-heartbeat') await heard.wait()
     return reject('UNKNOWN_MEMBER_ID', 'its session has ended')
   })

@@ -38,11 +38,11 @@ const member = { groupId: 'g', memberId: 'ann', memberEpoch: 0, rebalanceTimeout
 /** For each group type, a function that joins a member to the group `g`. The member then stays silent. */
 const joins: Readonly<Record<string, (client: ClusterClient) => Promise<unknown>>> = {
   consumer: async (client) =>
-    askGroup(client, 'consumer-group-heartbeat', { ...member, topicNames: ['orders'] }),
+    requestCoordinator(client, 'consumer-group-heartbeat', { ...member, topicNames: ['orders'] }),
   share: async (client) =>
-    askGroup(client, 'share-group-heartbeat', { ...member, topicNames: ['orders'] }),
+    requestCoordinator(client, 'share-group-heartbeat', { ...member, topicNames: ['orders'] }),
   streams: async (client) =>
-    askGroup(client, 'streams-group-heartbeat', {
+    requestCoordinator(client, 'streams-group-heartbeat', {
       ...member,
       owned: { active: [], standby: [], warmup: [] },
       topology: {
@@ -61,7 +61,7 @@ const joins: Readonly<Record<string, (client: ClusterClient) => Promise<unknown>
       },
     }),
   classic: async (client) => {
-    const { memberId, generation } = await askGroup(client, 'join-group', {
+    const { memberId, generation } = await requestCoordinator(client, 'join-group', {
       groupId: 'g',
       memberId: '',
       sessionTimeoutMs: 10_000,
@@ -71,7 +71,12 @@ const joins: Readonly<Record<string, (client: ClusterClient) => Promise<unknown>
       isMemberIdRequired: false,
       canSkipAssignment: false,
     })
-    return askGroup(client, 'sync-group', { groupId: 'g', memberId, generation, assignments: [] })
+    return requestCoordinator(client, 'sync-group', {
+      groupId: 'g',
+      memberId,
+      generation,
+      assignments: [],
+    })
   },
 }
 
@@ -289,14 +294,16 @@ const waits: readonly Wait[] = [
 ]
 
 /** Sends a request to the coordinator of the group `g`, and throws if it is rejected. */
-async function askGroup<A extends HandledBy<'group-coordinator'>>(
+async function requestCoordinator<A extends HandledBy<'group-coordinator'>>(
   client: ClusterClient,
   api: A,
   request: Apis[A]['request'],
 ): Promise<Apis[A]['response']> {
   const cluster = client.connection()
   const calls = new CoordinatorCalls(cluster, { type: 'group', key: 'g' })
-  const outcome = await calls.ask(api, request, { atMs: cluster.ports.clock.nowMs() + minuteMs })
+  const outcome = await calls.request(api, request, {
+    atMs: cluster.ports.clock.nowMs() + minuteMs,
+  })
   if (!outcome.ok) throw new Error(outcome.message)
   return outcome.value
 }

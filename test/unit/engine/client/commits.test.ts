@@ -204,9 +204,9 @@ test.each(Object.entries(endings))(
     const property = fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
       const group = `g${groupCount++}`
       let isCut = false
-      await using own = clientBehind(cluster, async (_, ask) => {
+      await using own = clientBehind(cluster, async (_, forward) => {
         if (isCut) await cluster.waitUntil(() => !isCut)
-        return ask()
+        return forward()
       })
       const options = { group, from: 'earliest', rebalanceTimeoutMs: 0, commitIntervalMs } as const
       const consumer = own.consumer(options)

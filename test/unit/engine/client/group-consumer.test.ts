@@ -49,9 +49,9 @@ test('a member that crashes loses its partitions, and only its uncommitted recor
   await using cluster = await startCluster(1)
   const client = cluster.client()
   const line = { isCut: false }
-  const doomed = clientBehind(cluster, async (_api, ask) => {
+  const doomed = clientBehind(cluster, async (_api, forward) => {
     if (line.isCut) throw new TransportFault('disconnected', 'the network is down')
-    return ask()
+    return forward()
   })
   await client.admin.createTopic('shared', { partitions: 4 })
   await fill(client, 'shared', numbers)
@@ -76,9 +76,9 @@ test("a silent member keeps its partitions for its group's session timeout, not 
   await using cluster = await startCluster(1)
   const client = cluster.client()
   const line = { isCut: false }
-  const doomed = clientBehind(cluster, async (_api, ask) => {
+  const doomed = clientBehind(cluster, async (_api, forward) => {
     if (line.isCut) throw new TransportFault('disconnected', 'the network is down')
-    return ask()
+    return forward()
   })
   await client.admin.createTopic('shared', { partitions: 4 })
   const session = { 'consumer.session.timeout.ms': '40000' }
@@ -111,11 +111,11 @@ test('a member that dies while its join is being committed keeps no partition', 
   const coordinator = await cluster.leaderOf('__consumer_offsets', 1)
   const others = [1, 2, 3].filter((id) => id !== coordinator)
   let isDead = false
-  const doomed = clientBehind(cluster, async (api, ask) => {
+  const doomed = clientBehind(cluster, async (api, forward) => {
     if (isDead) throw new TransportFault('disconnected', 'the network is down')
-    if (api !== 'consumer-group-heartbeat') return ask()
+    if (api !== 'consumer-group-heartbeat') return forward()
     for (const id of others) cluster.pause(id)
-    return ask().finally(() => {
+    return forward().finally(() => {
       isDead = true
     })
   })

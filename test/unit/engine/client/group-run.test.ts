@@ -145,8 +145,8 @@ test('a record that is waiting for a handler when its partition is lost is left 
     await producer.send(jobs, { partition, key: 'k', value: `of ${partition}` })
   await producer.close()
   let isOut = false
-  const robbed = clientBehind(cluster, async (api, ask) => {
-    if (!isOut || api !== 'consumer-group-heartbeat') return ask()
+  const robbed = clientBehind(cluster, async (api, forward) => {
+    if (!isOut || api !== 'consumer-group-heartbeat') return forward()
     isOut = false
     return { ok: false, code: 'UNKNOWN_MEMBER_ID', message: 'the session has ended' }
   })
@@ -183,12 +183,12 @@ test('a record that is waiting for a handler when its partition is lost is left 
 
 test('run works with an older cluster that does not support permission checks', async () => {
   await using cluster = await startCluster(1)
-  const asked: string[] = []
-  await using client = clientBehind(cluster, async (api, ask) => {
-    asked.push(api)
+  const requested: string[] = []
+  await using client = clientBehind(cluster, async (api, forward) => {
+    requested.push(api)
     return api === 'check-rights'
       ? { ok: false, code: 'UNSUPPORTED_VERSION', message: 'An older broker.' }
-      : ask()
+      : forward()
   })
   await client.admin.createTopic('jobs', { partitions: 1 })
   await fill(client, ['a'])
@@ -199,5 +199,5 @@ test('run works with an older cluster that does not support permission checks', 
     await consumer.close()
   })
   expect(seen).toEqual(['a'])
-  expect(asked.filter((api) => api === 'check-rights')).toHaveLength(1)
+  expect(requested.filter((api) => api === 'check-rights')).toHaveLength(1)
 })

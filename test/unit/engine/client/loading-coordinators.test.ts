@@ -6,14 +6,14 @@ import { type Between, clientBehind, startCluster } from './start-cluster.ts'
 function firstWhileLoading(): Between {
   const met = new Set<string>()
   const error = { code: 'COORDINATOR_LOAD_IN_PROGRESS', message: 'being loaded' }
-  return async (api, ask) => {
+  return async (api, forward) => {
     const isFirst = !met.has(api)
     met.add(api)
     if (isFirst && api === 'describe-transactions')
       return { ok: true, value: { transactions: [{ transactionalId: 't', error }] } }
     if (isFirst && (api === 'describe-groups' || api === 'delete-groups'))
       return { ok: true, value: { groups: [{ groupId: 'g', error }] } }
-    return ask()
+    return forward()
   }
 }
 

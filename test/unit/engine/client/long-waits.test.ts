@@ -21,8 +21,8 @@ function listener(): { readonly logger: Logger; readonly said: string[] } {
 
 /** Returns an interceptor that rewrites metadata responses. */
 function withMetadata(change: (response: MetadataResponse) => MetadataResponse): Between {
-  return async (api, ask) => {
-    const outcome = await ask()
+  return async (api, forward) => {
+    const outcome = await forward()
     if (api !== 'metadata' || !outcome.ok) return outcome
     return { ok: true, value: change(outcome.value as MetadataResponse) }
   }
@@ -82,10 +82,10 @@ test('when a cluster is recreated at the same addresses, every call fails with I
     ...response,
     clusterId: clusterId('AAAAAAAAAAAAAAAAAAAAAA'),
   }))
-  await using client = clientBehind(cluster, async (api, ask, request) => {
-    if (!isAnew) return ask()
+  await using client = clientBehind(cluster, async (api, forward, request) => {
+    if (!isAnew) return forward()
     if (api !== 'metadata') throw new TransportFault('rejected', 'another cluster')
-    return other(api, ask, request)
+    return other(api, forward, request)
   })
   await client.admin.createTopic('t', { partitions: 1 })
   const producer = client.producer()
@@ -166,17 +166,17 @@ test.each(['refused', 'timeout'] as const)(
   async (code) => {
     await using cluster = await startCluster(1)
     const startMs = cluster.nowMs()
-    const notYet: Between = async (_api, ask) => {
+    const notYet: Between = async (_api, forward) => {
       if (cluster.nowMs() - startMs < 8000) throw new TransportFault(code, 'not now')
-      return ask()
+      return forward()
     }
     const limits = { connectTimeoutMs: 15_000, refusedTimeoutMs: 3000 }
     await using client = clientBehind(cluster, notYet, limits)
-    const asked = client.admin.listTopics().then(
+    const result = client.admin.listTopics().then(
       () => 'answered',
       (cause: unknown) => (cause instanceof SluiceError ? cause.code : ''),
     )
-    expect(await asked).toBe(code === 'refused' ? 'BROKER_UNREACHABLE' : 'answered')
+    expect(await result).toBe(code === 'refused' ? 'BROKER_UNREACHABLE' : 'answered')
     expect(cluster.nowMs() - startMs).toBeLessThan(code === 'refused' ? 4000 : 12_000)
   },
 )

@@ -8,8 +8,8 @@ import { type Between, clientBehind, startCluster } from './start-cluster.ts'
 
 /** Drops the first response that carries an assignment for a member that has already joined. */
 function losesNews(lost: string[]): Between {
-  return async (api, ask, request) => {
-    const outcome = await ask()
+  return async (api, forward, request) => {
+    const outcome = await forward()
     const isLater = (request as { readonly memberEpoch?: number }).memberEpoch !== 0
     if (api !== 'consumer-group-heartbeat' || !outcome.ok || !isLater) return outcome
     const { assignment } = outcome.value as ConsumerGroupHeartbeatResponse
@@ -48,10 +48,10 @@ test('a heartbeat that was overtaken by a newer one releases no partition', asyn
   await admin.admin.createTopic('shared', { partitions: 4 })
   const heartbeats: Parameters<Between>[1][] = []
   const line = { isDeaf: false, hasNews: false, isBack: new Notifier() }
-  const first = clientBehind(cluster, async (api, ask) => {
-    if (api !== 'consumer-group-heartbeat') return ask()
-    heartbeats.push(ask)
-    const outcome = await ask()
+  const first = clientBehind(cluster, async (api, forward) => {
+    if (api !== 'consumer-group-heartbeat') return forward()
+    heartbeats.push(forward)
+    const outcome = await forward()
     const response = outcome.ok ? (outcome.value as ConsumerGroupHeartbeatResponse) : undefined
     if (!line.isDeaf || response?.assignment?.[0]?.partitions.length !== 2) return outcome
     line.hasNews = true
@@ -84,11 +84,11 @@ test('a late heartbeat that is the first to reach a new coordinator releases no 
   const heartbeats: Parameters<Between>[1][] = []
   const events: GroupEvent[] = []
   const line = { isHeld: false, isBack: new Notifier() }
-  const first = clientBehind(cluster, async (api, ask) => {
-    if (api !== 'consumer-group-heartbeat') return ask()
-    heartbeats.push(ask)
+  const first = clientBehind(cluster, async (api, forward) => {
+    if (api !== 'consumer-group-heartbeat') return forward()
+    heartbeats.push(forward)
     if (line.isHeld) await line.isBack.wait({})
-    return ask()
+    return forward()
   }).consumer({ group: 'g', instanceId: 'one', onEvent: (event) => events.push(event) })
   const reading = [first.run('shared', () => undefined)]
   await cluster.waitUntil(() => first.assignment().length === 4 && heartbeats.length > 1)
@@ -115,8 +115,8 @@ test.each([0, 2])(
   async (to) => {
     await using cluster = await startCluster(1)
     let isDeaf = false
-    await using client = clientBehind(cluster, async (api, ask) => {
-      const outcome = await ask()
+    await using client = clientBehind(cluster, async (api, forward) => {
+      const outcome = await forward()
       if (isDeaf && api === 'commit-offsets') throw new TransportFault('timeout', 'it is lost')
       return outcome
     })
@@ -146,9 +146,9 @@ test.each([
 ])('a commit that arrives after newer ones $name', async ({ late, last }) => {
   await using cluster = await startCluster(1)
   const commits: Parameters<Between>[1][] = []
-  await using client = clientBehind(cluster, async (api, ask) => {
-    if (api === 'commit-offsets') commits.push(ask)
-    return ask()
+  await using client = clientBehind(cluster, async (api, forward) => {
+    if (api === 'commit-offsets') commits.push(forward)
+    return forward()
   })
   await client.admin.createTopic('t', { partitions: 1 })
   await client.producer().sendMany('t', [{ value: '0' }, { value: '1' }, { value: '2' }])

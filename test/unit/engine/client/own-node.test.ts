@@ -9,10 +9,10 @@ import { type Channel, type Transport } from '../../../../src/engine/ports/trans
 const scheduledId = topicId(`${'A'.repeat(21)}g`)
 
 test('a request forwarded to another broker is authorized locally, with the ACLs of the original caller', async () => {
-  const asked: string[] = []
+  const requested: string[] = []
   const channel = {
     request: async (api: string) => {
-      asked.push(api)
+      requested.push(api)
       return Promise.resolve(reject('NOT_READY', 'reached'))
     },
   } as unknown as Channel
@@ -45,7 +45,7 @@ test('a request forwarded to another broker is authorized locally, with the ACLs
       caller: { principal, clientId: '', peer: '' },
     })
   expect(await from('User:bob')).toMatchObject({ code: 'TOPIC_AUTHORIZATION_FAILED' })
-  expect(asked).toEqual([])
+  expect(requested).toEqual([])
   expect(await from('User:ann')).toMatchObject({ code: 'NOT_READY' })
   // The leader would authorize the target topics of scheduled records with this node's ACLs, not the caller's.
   const entry = { topicId: scheduledId, partition: partitionIndex(0), records: new Uint8Array(0) }
@@ -56,5 +56,5 @@ test('a request forwarded to another broker is authorized locally, with the ACLs
     { timeoutMs: 1, caller },
   )
   expect(await later).toMatchObject({ code: 'INVALID_TOPIC_EXCEPTION' })
-  expect(asked).toEqual(['produce'])
+  expect(requested).toEqual(['produce'])
 })

@@ -137,11 +137,11 @@ describe.each(Object.entries(copiers))('%s', (_name, copy) => {
       for (const step of steps) await actions[step]()
       phase = 'after'
     }
-    await using zombie = clientBehind(cluster, async (api, ask, request) => {
+    await using zombie = clientBehind(cluster, async (api, forward, request) => {
       const isOfCoordinator = api === 'init-producer-id' || api === 'end-transaction'
       if (isOfCoordinator) transactionalId ||= (request as typeof options).transactionalId
       if (api === at && phase === 'armed') await interrupt()
-      const outcome = await ask()
+      const outcome = await forward()
       if (isOfCoordinator && cluster.nowMs() < loseUntilMs)
         throw new TransportFault('timeout', 'the response is lost')
       return outcome
@@ -208,9 +208,9 @@ test('an operator’s abort does not count as a failed attempt of the record', a
 test('a delayed duplicate of a producer’s first request does not fence that producer', async () => {
   await using cluster = await startWithTopics(1)
   let repeat: (() => Promise<unknown>) | undefined
-  await using client = clientBehind(cluster, async (api, ask) => {
-    if (api === 'init-producer-id') repeat ??= ask
-    return ask()
+  await using client = clientBehind(cluster, async (api, forward) => {
+    if (api === 'init-producer-id') repeat ??= forward
+    return forward()
   })
   const producer = client.producer(options)
   await producer.transaction(async (tx) => {
@@ -222,9 +222,9 @@ test('a delayed duplicate of a producer’s first request does not fence that pr
 
 test('a producer recovers from an abort at a coordinator of release 0.1.0, which accepts only the newest epoch', async () => {
   await using cluster = await startWithTopics(1)
-  await using client = clientBehind(cluster, async (api, ask, request) => {
+  await using client = clientBehind(cluster, async (api, forward, request) => {
     const { current } = request as { current?: { producerEpoch: number } }
-    if (api !== 'init-producer-id' || current?.producerEpoch !== 0) return ask()
+    if (api !== 'init-producer-id' || current?.producerEpoch !== 0) return forward()
     const message = 'The open transaction of “copier” was aborted, and its producer shut out. It took longer' // prettier-ignore
     return reject('PRODUCER_FENCED', message)
   })

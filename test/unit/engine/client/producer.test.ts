@@ -131,7 +131,7 @@ test('a send to an unknown topic fails within seconds, and the producer stays us
 
 test('an unreachable bootstrap address is named in the error', async () => {
   await using cluster = await startCluster(1)
-  await using client = clientBehind(cluster, async (_api, ask) => ask(), {
+  await using client = clientBehind(cluster, async (_api, forward) => forward(), {
     bootstrap: 'node-1:1',
     connectTimeoutMs: 2000,
   })
@@ -437,8 +437,8 @@ test('an argument that is not a record, or not an array of records, is rejected 
 test('a producer that is closed with a timeout of zero sends nothing more', async () => {
   await using cluster = await startCluster(1)
   const line = { sentCount: 0, cut: new AbortController() }
-  const client = clientBehind(cluster, async (api, ask) => {
-    if (api !== 'produce' || line.sentCount++ === 0) return ask()
+  const client = clientBehind(cluster, async (api, forward) => {
+    if (api !== 'produce' || line.sentCount++ === 0) return forward()
     await once(line.cut.signal, 'abort')
     throw new TransportFault('disconnected', 'the network is down')
   })

@@ -223,10 +223,10 @@ async function endOf(
   })
   const client = clientBehind(
     cluster,
-    async (asked, ask) => {
-      if (asked !== api) return ask()
+    async (requestedApi, forward) => {
+      if (requestedApi !== api) return forward()
       rejectedAtMs ||= cluster.nowMs()
-      return isEach ? rejectEach(await ask(), code) : reject(code, words)
+      return isEach ? rejectEach(await forward(), code) : reject(code, words)
     },
     { logger },
   )
@@ -273,10 +273,10 @@ test('a failed offset fetch is retried, and no record is skipped', async () => {
   const producer = client.producer()
   for (const value of ['a', 'b']) await producer.send('t', { value })
   await client.admin.groups.resetOffsets('g', { offset: 1 }, { topic: 't' })
-  let askedCount = 0
-  const late = clientBehind(cluster, async (api, ask) => {
-    if (api !== 'fetch-offsets' || ++askedCount > 2) return ask()
-    return rejectEach(await ask(), askedCount === 1 ? 'KAFKA_STORAGE_ERROR' : 'NOT_READY')
+  let requestCount = 0
+  const late = clientBehind(cluster, async (api, forward) => {
+    if (api !== 'fetch-offsets' || ++requestCount > 2) return forward()
+    return rejectEach(await forward(), requestCount === 1 ? 'KAFKA_STORAGE_ERROR' : 'NOT_READY')
   })
   const reading = late.consumer({ group: 'g', from: 'latest' }).subscribe('t')
   expect(await reading.next()).toMatchObject({ value: { offset: 1 } })

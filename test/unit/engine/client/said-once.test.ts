@@ -51,8 +51,10 @@ test.each(Object.entries(waits))(
         if (event === 'still-waiting') said.push(String(reason))
       })
       const untilMs = cluster.nowMs() + 8000
-      const rejecting: Between = async (asked, ask) =>
-        asked === api && cluster.nowMs() < untilMs ? reject(code, 'the reason of this test') : ask()
+      const rejecting: Between = async (requestedApi, forward) =>
+        requestedApi === api && cluster.nowMs() < untilMs
+          ? reject(code, 'the reason of this test')
+          : forward()
       const client = clientBehind(cluster, rejecting, { logger })
       await wait(client)
       expect(said.filter((reason) => reason.includes('the reason of this test'))).toHaveLength(1)

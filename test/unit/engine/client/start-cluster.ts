@@ -72,7 +72,7 @@ export async function onTestCluster(
 /** Intercepts a request to a broker and returns its response. `forward` sends the request to the broker. */
 export type Between = (
   api: ApiName,
-  ask: () => Promise<Outcome<unknown>>,
+  forward: () => Promise<Outcome<unknown>>,
   request: unknown,
 ) => Promise<Outcome<unknown>>
 

@@ -113,9 +113,9 @@ const lookUps: readonly ApiName[] = ['metadata', 'fetch-offsets', 'list-offsets'
 /** Returns a client that calls `stop` while the first response to `api` is in flight. */
 function clientThatStops(cluster: TestCluster, api: string, stop: () => void): Client {
   let isStopped = false
-  return clientBehind(cluster, async (asked, ask) => {
-    const response = await ask()
-    if (asked !== api || isStopped) return response
+  return clientBehind(cluster, async (requestedApi, forward) => {
+    const response = await forward()
+    if (requestedApi !== api || isStopped) return response
     isStopped = true
     stop()
     return response

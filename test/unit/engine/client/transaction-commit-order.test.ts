@@ -4,7 +4,7 @@ import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offset
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type Between, clientBehind, startCluster } from './start-cluster.ts'
 
-type Ask = Parameters<Between>[1]
+type Forward = Parameters<Between>[1]
 
 /**
  * Creates a group at offset 3 of both partitions. Its member has rewound the first partition to offset 1, without
@@ -13,8 +13,8 @@ type Ask = Parameters<Between>[1]
 async function afterSeekBack(between: Between) {
   const cluster = await startCluster(1)
   let isStaged = false
-  const client = clientBehind(cluster, async (api, ask, request) =>
-    isStaged ? between(api, ask, request) : ask(),
+  const client = clientBehind(cluster, async (api, forward, request) =>
+    isStaged ? between(api, forward, request) : forward(),
   )
   await client.admin.createTopic('t', { partitions: 2 })
   const records = [0, 0, 0, 1, 1, 1].map((partition) => ({ partition, value: 'v' }))
@@ -66,11 +66,12 @@ function isPlainCommit(api: string, request: unknown): boolean {
 // Found by seed 179828510852265 of the `transactions` scenario: the responses to a commit were lost, and it was resent
 // after two transactions.
 test('a commit attempt that arrives after a transaction does not undo it', async () => {
-  const tries: Ask[] = []
-  await using stage = await afterSeekBack(async (api, ask, request) => {
-    if (!isPlainCommit(api, request)) return ask()
-    if (tries.push(ask) === 1) throw new TransportFault('disconnected', 'it is still on its way')
-    return ask()
+  const tries: Forward[] = []
+  await using stage = await afterSeekBack(async (api, forward, request) => {
+    if (!isPlainCommit(api, request)) return forward()
+    if (tries.push(forward) === 1)
+      throw new TransportFault('disconnected', 'it is still on its way')
+    return forward()
   })
   await stage.consumer.commit()
   await stage.transact()
@@ -80,11 +81,11 @@ test('a commit attempt that arrives after a transaction does not undo it', async
 
 test('a transaction sends its offsets only after a retried commit has completed', async () => {
   const order: string[] = []
-  await using stage = await afterSeekBack(async (api, ask, request) => {
-    if (api !== 'commit-offsets') return ask()
+  await using stage = await afterSeekBack(async (api, forward, request) => {
+    if (api !== 'commit-offsets') return forward()
     const kind = isPlainCommit(api, request) ? 'plain' : 'transaction'
     if (order.push(kind) < 5 && kind === 'plain') throw new TransportFault('timeout', 'it is lost')
-    return ask()
+    return forward()
   })
   await Promise.all([stage.consumer.commit(), stage.transact()])
   expect(order.at(-1)).toBe('transaction') // a new coordinator would not know the commit sequence numbers
@@ -93,8 +94,8 @@ test('a transaction sends its offsets only after a retried commit has completed'
 
 test('a commit that starts while a transaction ends does not undo it', async () => {
   let ending = async (): Promise<void> => Promise.resolve()
-  await using stage = await afterSeekBack(async (api, ask) => {
-    const outcome = await ask()
+  await using stage = await afterSeekBack(async (api, forward) => {
+    const outcome = await forward()
     if (api === 'end-transaction') await ending()
     return outcome
   })

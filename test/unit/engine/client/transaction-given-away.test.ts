@@ -7,7 +7,7 @@ import { type CommitOffsetsRequest } from '../../../../src/core/api/group-offset
 import { TransportFault } from '../../../../src/engine/ports/fault.ts'
 import { type Between, clientBehind, startCluster } from './start-cluster.ts'
 
-type Ask = Parameters<Between>[1]
+type Forward = Parameters<Between>[1]
 
 /**
  * Creates a member that has received one record each from the topics `kept` and `given`. Records of the topics in
@@ -16,16 +16,16 @@ type Ask = Parameters<Between>[1]
  */
 async function memberOfBoth(done: readonly string[]) {
   const cluster = await startCluster(1)
-  let firstTry: ((ask: Ask) => ReturnType<Ask>) | undefined
+  let firstTry: ((forward: Forward) => ReturnType<Forward>) | undefined
   /** The number of partitions in each attempt to commit a transaction's offsets. */
   const tries: number[] = []
-  const client = clientBehind(cluster, async (api, ask, request) => {
-    if (api !== 'commit-offsets') return ask()
+  const client = clientBehind(cluster, async (api, forward, request) => {
+    if (api !== 'commit-offsets') return forward()
     const { transaction, partitions } = request as CommitOffsetsRequest
     const isFirst = transaction !== undefined && tries.push(partitions.length) === 1
-    return isFirst && firstTry !== undefined ? firstTry(ask) : ask()
+    return isFirst && firstTry !== undefined ? firstTry(forward) : forward()
   })
-  const others = clientBehind(cluster, async (_api, ask) => ask())
+  const others = clientBehind(cluster, async (_api, forward) => forward())
   for (const topic of ['kept', 'given', 'copies'])
     await others.admin.createTopic(topic, { partitions: 1 })
   for (const topic of ['kept', 'given']) await others.producer().send(topic, { value: 'v' })
@@ -88,9 +88,9 @@ async function memberOfBoth(done: readonly string[]) {
 
 test('a transaction commits at once without a revoked partition from which it has no record', async () => {
   await using stage = await memberOfBoth(['given'])
-  await stage.transact(async (ask) => {
+  await stage.transact(async (forward) => {
     await stage.giveAway()
-    return ask()
+    return forward()
   })
   expect(stage.tries).toEqual([2, 1])
   expect(await stage.committed()).toEqual({ kept: 1, given: 2 })
@@ -100,20 +100,20 @@ test('a transaction commits at once without a revoked partition from which it ha
 // and were then accepted.
 test('a transaction does not rewind a partition that was revoked and then assigned again', async () => {
   await using stage = await memberOfBoth(['given'])
-  await stage.transact(async (ask) => {
+  await stage.transact(async (forward) => {
     await stage.giveAway()
     await stage.getBack()
-    return ask()
+    return forward()
   })
   expect(await stage.committed()).toEqual({ kept: 1, given: 2 })
 })
 
 test('a transaction aborts when a partition with its records was revoked, even if it was assigned again', async () => {
   await using stage = await memberOfBoth([])
-  const ended = stage.transact(async (ask) => {
+  const ended = stage.transact(async (forward) => {
     await stage.giveAway()
     await stage.getBack()
-    return ask()
+    return forward()
   })
   await expect(ended).rejects.toMatchObject({ code: 'UNKNOWN_MEMBER_ID' })
   expect(await stage.committed()).toEqual({ kept: 0, given: 2 })
@@ -122,9 +122,9 @@ test('a transaction aborts when a partition with its records was revoked, even i
 test('a closing consumer waits for the transaction that commits its records', async () => {
   await using stage = await memberOfBoth(['given'])
   let closed: Promise<void> | undefined
-  await stage.transact(async (ask) => {
+  await stage.transact(async (forward) => {
     closed = stage.consumer.close()
-    return ask()
+    return forward()
   })
   await closed
   expect(await stage.committed()).toEqual({ kept: 1, given: 1 })
@@ -138,11 +138,11 @@ test.for([
   'a transaction whose partitions were all revoked is still ended, when its first attempt %s',
   async ([, isTaken]) => {
     await using stage = await memberOfBoth(['kept', 'given'])
-    const between = async (ask: Ask) => {
-      if (isTaken) await ask()
+    const between = async (forward: Forward) => {
+      if (isTaken) await forward()
       await stage.giveBothUp()
       if (isTaken) throw new TransportFault('disconnected', 'the response is lost')
-      return ask()
+      return forward()
     }
     await stage.transact(between, { isWriting: false })
     expect(await stage.state()).toMatch(/-commit$/)

@@ -16,7 +16,7 @@ test('an inactive controller rejects requests with NOT_CONTROLLER', async () => 
   await stage.play(
     async () => {
       expect(stage.controller.isActive()).toBe(false)
-      expect(await stage.ask('delete-topics', { names: [] })).toMatchObject({
+      expect(await stage.request('delete-topics', { names: [] })).toMatchObject({
         ok: false,
         code: 'NOT_CONTROLLER',
       })
@@ -51,9 +51,9 @@ test('the controller keeps working after a voter change takes an offset in the l
   await stage.play(async () => {
     await stage.broker(1)
     stage.log.changeVoters()
-    expect(await stage.ask('create-topics', topic('t'))).toMatchObject({ ok: true })
+    expect(await stage.request('create-topics', topic('t'))).toMatchObject({ ok: true })
     stage.log.changeVoters()
-    expect(await stage.ask('create-topics', topic('u'))).toMatchObject({ ok: true })
+    expect(await stage.request('create-topics', topic('u'))).toMatchObject({ ok: true })
     expect(stage.controller.isActive()).toBe(true)
     expect(stage.metadata.current().topicIds.size).toBe(2)
   })
@@ -65,9 +65,11 @@ test('no response is sent before the commit', async () => {
     await stage.broker(1)
     stage.log.isHeld = true
     const responses: string[] = []
-    const created = stage.ask('create-topics', topic('t')).then(() => responses.push('created'))
+    const created = stage.request('create-topics', topic('t')).then(() => responses.push('created'))
     // A rejection that is based on an uncommitted record also waits for its commit.
-    const rejected = stage.ask('create-topics', topic('t')).then(() => responses.push('refused'))
+    const rejected = stage
+      .request('create-topics', topic('t'))
+      .then(() => responses.push('refused'))
     await stage.pause(50)
     expect(responses).toEqual([])
     stage.log.isHeld = false
@@ -82,8 +84,8 @@ test('losing leadership fails an uncommitted change with UNKNOWN_OUTCOME and dis
   await stage.play(async () => {
     await stage.broker(1)
     stage.log.isHeld = true
-    const created = stage.ask('create-topics', topic('t'))
-    const repeated = stage.ask('create-topics', topic('t'))
+    const created = stage.request('create-topics', topic('t'))
+    const repeated = stage.request('create-topics', topic('t'))
     await stage.pause(5)
     stage.log.isHeld = false
     stage.log.lose()
@@ -91,7 +93,7 @@ test('losing leadership fails an uncommitted change with UNKNOWN_OUTCOME and dis
     expect(await repeated).toMatchObject({ ok: false, code: 'NOT_CONTROLLER' })
     stage.log.lead()
     await stage.pause(10)
-    const again = await stage.ask('create-topics', topic('t'))
+    const again = await stage.request('create-topics', topic('t'))
     expect(again).toMatchObject({ ok: true, value: { topics: [{ name: 't', partitionCount: 1 }] } })
   })
 })
@@ -101,7 +103,7 @@ test('a controller resigns if the outcome of its batch is unknown', async () => 
   await stage.play(async () => {
     await stage.broker(1)
     stage.log.isHeld = true
-    const created = stage.ask('create-topics', topic('t'))
+    const created = stage.request('create-topics', topic('t'))
     stage.log.fail()
     expect(await created).toMatchObject({ code: 'UNKNOWN_OUTCOME' })
     expect(stage.controller.isActive()).toBe(false)
@@ -116,7 +118,7 @@ test('requests are throttled without effect while the log has no capacity', asyn
     await stage.broker(1)
     stage.log.isFull = true
     const before = stage.metadata.current().offset
-    expect(await stage.ask('create-topics', topic('t'))).toMatchObject({ code: 'THROTTLED' })
+    expect(await stage.request('create-topics', topic('t'))).toMatchObject({ code: 'THROTTLED' })
     expect(stage.metadata.current().offset).toBe(before)
   })
 })
@@ -126,8 +128,8 @@ test('two concurrent requests do not create the same topic twice', async () => {
   await stage.play(async () => {
     await stage.broker(1)
     const responses = await Promise.all([
-      stage.ask('create-topics', topic('t')),
-      stage.ask('create-topics', topic('t')),
+      stage.request('create-topics', topic('t')),
+      stage.request('create-topics', topic('t')),
     ])
     expect(responses[0]).toMatchObject({ value: { topics: [{ name: 't', partitionCount: 1 }] } })
     expect(responses[1]).toMatchObject({
@@ -182,7 +184,7 @@ test('leadership returns to the preferred replica some time after it rejoins the
     const topicId = stage.metadata.current().topicIds.get('t')
     if (leader === undefined || topicId === undefined)
       throw new Error('the leader or the topic is missing')
-    await stage.ask('alter-partition', {
+    await stage.request('alter-partition', {
       ...leader,
       partitions: [
         {

@@ -83,7 +83,7 @@ export class Stage {
   }
 
   /** Sends a request with a 10 s deadline. */
-  async ask<A extends ControllerApi>(
+  async request<A extends ControllerApi>(
     api: A,
     request: Apis[A]['request'],
   ): Promise<Outcome<Apis[A]['response']>> {
@@ -100,7 +100,7 @@ export class Stage {
 
   /** Creates a topic with these replicas. */
   async create(name: string, replicas: readonly number[]): Promise<void> {
-    const outcome = await this.ask('create-topics', {
+    const outcome = await this.request('create-topics', {
       topics: [{ name, assignments: [replicas.map(nodeId)], configs: {} }],
       validateOnly: false,
     })
@@ -150,7 +150,7 @@ export class StageBroker {
         handle: async () => Promise.reject(new Error('nothing is served here')),
       },
     })
-    const registered = await stage.ask('register-broker', {
+    const registered = await stage.request('register-broker', {
       brokerId: nodeId(this.id),
       clusterId: cluster,
       incarnationId: incarnationId(idOf(`life${this.id}x${this.#lifeCount}`)),
@@ -179,7 +179,7 @@ export class StageBroker {
   }
 
   async beat(wantsShutdown = false): Promise<Outcome<Apis['broker-heartbeat']['response']>> {
-    return this.#stage.ask('broker-heartbeat', {
+    return this.#stage.request('broker-heartbeat', {
       brokerId: nodeId(this.id),
       brokerEpoch: this.#epoch,
       metadataOffset: this.#stage.metadata.current().offset,

@@ -17,16 +17,16 @@ test('a classic group can be deleted as soon as its last session has expired', a
         isMemberIdRequired: false,
         canSkipAssignment: false,
       }
-      await stage.ask(1, 'find-coordinator', { type: 'group', keys: [groupId] })
-      let joined = await stage.ask(1, 'join-group', joining)
+      await stage.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+      let joined = await stage.request(1, 'join-group', joining)
       while (!joined.ok) {
         await stage.sleep(50)
-        joined = await stage.ask(1, 'join-group', joining)
+        joined = await stage.request(1, 'join-group', joining)
       }
       const { memberId, generation } = joined.value
-      await stage.ask(1, 'sync-group', { groupId, memberId, generation, assignments: [] })
+      await stage.request(1, 'sync-group', { groupId, memberId, generation, assignments: [] })
       const deletion = async (): Promise<unknown> => {
-        const outcome = await stage.ask(1, 'delete-groups', { groupIds: [groupId] })
+        const outcome = await stage.request(1, 'delete-groups', { groupIds: [groupId] })
         return outcome.ok ? outcome.value.groups[0]?.error?.code : outcome.code
       }
       const endsAtMs = stage.nowMs() + sessionTimeoutMs

@@ -62,15 +62,15 @@ test('a replaced coordinator’s marker does not end the next transaction, for e
     1,
     async (stage) => {
       const topicId = await stage.topic('t', [1])
-      await stage.ask(1, 'find-coordinator', { type: 'group', keys: ['g'] })
-      await stage.ask(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
+      await stage.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+      await stage.request(1, 'find-coordinator', { type: 'transaction', keys: [transactionalId] })
       await restart(stage, 1)
       const { leaderEpoch } = present(stage.replica(1, transactionsTopic)?.state.registration(), 'a coordinator') // prettier-ignore
-      const begun = await stage.ask(1, 'init-producer-id', { transactionalId, transactionTimeoutMs: 600_000 }) // prettier-ignore
+      const begun = await stage.request(1, 'init-producer-id', { transactionalId, transactionTimeoutMs: 600_000 }) // prettier-ignore
       const identity = present(begun.ok ? begun.value : undefined, 'an identity')
       const producer = { transactionalId, ...identity }
       const write = async (baseSequence: number): Promise<void> => {
-        await stage.ask(1, 'add-partitions-to-transaction', { ...producer, topics })
+        await stage.request(1, 'add-partitions-to-transaction', { ...producer, topics })
         const records = encodeBatch({
           records: [{ timestampMs: 1 }],
           baseOffset: offset(0),
@@ -79,17 +79,21 @@ test('a replaced coordinator’s marker does not end the next transaction, for e
           isTransactional: true,
         })
         const place = { topicId, partition }
-        await stage.ask(1, 'produce', { acks: 'all', transactionalId, partitions: [{ ...place, records }] }) // prettier-ignore
+        await stage.request(1, 'produce', { acks: 'all', transactionalId, partitions: [{ ...place, records }] }) // prettier-ignore
         const partitions = [{ ...place, offset: offset(baseSequence + 1), metadata: '' }]
-        await stage.ask(1, 'commit-offsets', { groupId: 'g', transaction: producer, partitions })
+        await stage.request(1, 'commit-offsets', {
+          groupId: 'g',
+          transaction: producer,
+          partitions,
+        })
       }
       const end = async (isCommit: boolean): Promise<void> => {
-        await stage.ask(1, 'end-transaction', { ...producer, isCommit, raisesEpoch: false })
+        await stage.request(1, 'end-transaction', { ...producer, isCommit, raisesEpoch: false })
         await stage.sleep(500)
       }
       const state = async () => {
         const request = { groupId: 'g', partitions: 'all', isStableRequired: false } as const
-        const fetched = await stage.ask(1, 'fetch-offsets', request)
+        const fetched = await stage.request(1, 'fetch-offsets', request)
         const committed = fetched.ok && fetched.value.partitions[0]?.committed?.offset
         return {
           committed,
@@ -113,7 +117,7 @@ test('a replaced coordinator’s marker does not end the next transaction, for e
         features: [],
         broker,
       }
-      const outcome = await stage.ask(
+      const outcome = await stage.request(
         1,
         'write-transaction-markers',
         { markers: [marker] },

@@ -5,11 +5,11 @@ import { type BrokerStage, onBrokers } from '../broker/stage.ts'
 
 /** Creates the topic `shared`, and returns the coordinator of group `g`. */
 async function findCoordinator(stage: BrokerStage): Promise<number> {
-  await stage.ask(1, 'create-topics', {
+  await stage.request(1, 'create-topics', {
     topics: [{ name: 'shared', partitionCount: 2, replicationFactor: 1, configs: {} }],
     validateOnly: false,
   })
-  await stage.ask(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+  await stage.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
   await stage.sleep(500)
   return stage.leaderOf(offsetsTopic)
 }
@@ -23,7 +23,7 @@ async function join(
 ): Promise<unknown> {
   const wishes = { topicNames: ['shared'], owned: [], rebalanceTimeoutMs: 60_000 }
   const request = { groupId: 'g', memberId, memberEpoch: 0, reportNumber, ...wishes }
-  const outcome = await stage.ask(coordinator, 'consumer-group-heartbeat', request)
+  const outcome = await stage.request(coordinator, 'consumer-group-heartbeat', request)
   if (!outcome.ok) return outcome.code
   return outcome.value.assignment?.flatMap(({ partitions }) => partitions)
 }

@@ -30,7 +30,7 @@ async function openService(
     partition: partitionIndex(0),
     epoch: epoch(1),
     signal: background.signal,
-    ask: async (decide) => {
+    execute: async (decide) => {
       await Promise.resolve()
       return clerk.do(({ groups }) => {
         const decision = decide(groups)

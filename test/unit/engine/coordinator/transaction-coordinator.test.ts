@@ -30,18 +30,18 @@ async function onCoordinator(work: (play: Play) => Promise<void>): Promise<void>
     'offsets.topic.num.partitions': '1',
   }
   const play = async (stage: BrokerStage): Promise<void> => {
-    const described = await stage.ask(1, 'describe-quorum', {})
+    const described = await stage.request(1, 'describe-quorum', {})
     const controller = present(described.ok ? described.value.leaderId : undefined, 'a controller')
     const [other = 0, ...ids] = [1, 2, 3, 4, 5].filter((id) => id !== controller)
     const [coordinator = 0, ...followers] = ids
     const move: Play['move'] = async (to, topic = transactionsTopic) => {
       const replicas = to.map((id) => stage.node(id).planned.id) as never
       const partitions = [{ topic, partition, replicas }]
-      await stage.ask(controller, 'alter-reassignments', { partitions })
+      await stage.request(controller, 'alter-reassignments', { partitions })
       const stateOf = () => stage.replica(to[0] ?? 0, topic)
       await stage.until(() => stateOf()?.state.registration()?.replicas.join() === to.join())
     }
-    await stage.ask(controller, 'find-coordinator', {
+    await stage.request(controller, 'find-coordinator', {
       type: 'transaction',
       keys: [transactionalId],
     })
@@ -50,7 +50,7 @@ async function onCoordinator(work: (play: Play) => Promise<void>): Promise<void>
     await move(ids)
     await stage.sleep(200)
     const request = { transactionalId, transactionTimeoutMs: 60_000 }
-    const begun = await stage.ask(coordinator, 'init-producer-id', request)
+    const begun = await stage.request(coordinator, 'init-producer-id', request)
     const producer = { transactionalId, ...present(begun.ok ? begun.value : undefined, 'an id') }
     const lines: Play['lines'] = (how, from, to) => {
       for (const one of from)
@@ -70,9 +70,9 @@ test('no marker is written before its decision is committed, even when an earlie
     await stage.sleep(50)
     lines('cut', followers, [coordinator])
     const request = { ...producer, topics: topicsOf('debits') }
-    const adding = stage.ask(coordinator, 'add-partitions-to-transaction', request)
+    const adding = stage.request(coordinator, 'add-partitions-to-transaction', request)
     await stage.sleep(20)
-    const aborting = stage.ask(coordinator, 'abort-transaction', { transactionalId })
+    const aborting = stage.request(coordinator, 'abort-transaction', { transactionalId })
     await stage.sleep(20)
     lines('cut', [coordinator], followers)
     lines('heal', followers, [coordinator])
@@ -90,7 +90,7 @@ test('ListTransactions does not wait for unresponsive followers', async () => {
   await onCoordinator(async ({ stage, coordinator, followers, lines }) => {
     await stage.sleep(50)
     lines('cut', followers, [coordinator])
-    const listed = await stage.ask(coordinator, 'list-transactions', {}, { timeoutMs: 300 })
+    const listed = await stage.request(coordinator, 'list-transactions', {}, { timeoutMs: 300 })
     expect(listed).toMatchObject({ ok: true, value: { transactions: [{ transactionalId }] } })
   })
 })
@@ -102,13 +102,13 @@ test('a coordinator that was replaced without knowing it lets no transaction beg
     await stage.topic('debits', [other])
     await stage.sleep(50)
     const topics = topicsOf('debits')
-    await stage.ask(old, 'add-partitions-to-transaction', { ...producer, topics })
+    await stage.request(old, 'add-partitions-to-transaction', { ...producer, topics })
     lines('cut', [controller, other], [old])
     const end = { ...producer, isCommit: true, raisesEpoch: true }
-    const ended = await stage.ask(old, 'end-transaction', end)
+    const ended = await stage.request(old, 'end-transaction', end)
     await move(followers)
     const stateOf = async () => {
-      const told = await stage.ask(next, 'describe-transactions', { transactionalIds: [transactionalId] }) // prettier-ignore
+      const told = await stage.request(next, 'describe-transactions', { transactionalIds: [transactionalId] }) // prettier-ignore
       return told.ok ? told.value.transactions[0]?.transaction?.state : undefined
     }
     while ((await stateOf()) !== 'complete-commit') await stage.sleep(20)
@@ -117,7 +117,7 @@ test('a coordinator that was replaced without knowing it lets no transaction beg
     const request = { ...producer, ...(ended.ok && ended.value), topics }
     const tries = []
     for (let count = 0; count < 20; count++) {
-      tries.push(stage.ask(old, 'add-partitions-to-transaction', request, { timeoutMs: 300 }))
+      tries.push(stage.request(old, 'add-partitions-to-transaction', request, { timeoutMs: 300 }))
       await stage.sleep(25)
     }
     expect((await Promise.all(tries)).filter(({ ok }) => ok)).toEqual([])
@@ -130,10 +130,10 @@ test('a new coordinator probes partitions for a next transaction only after the 
     await stage.topic('debits', [other])
     await stage.sleep(50)
     const topics = topicsOf('debits')
-    await stage.ask(old, 'add-partitions-to-transaction', { ...producer, topics })
+    await stage.request(old, 'add-partitions-to-transaction', { ...producer, topics })
     lines('cut', [controller], [old])
     lines('cut', [old], [other])
-    await stage.ask(old, 'end-transaction', { ...producer, isCommit: true, raisesEpoch: true })
+    await stage.request(old, 'end-transaction', { ...producer, isCommit: true, raisesEpoch: true })
     const markerCount = () =>
       stage.served.filter(({ api }) => api === 'write-transaction-markers').length
     const moving = move(followers)
@@ -152,16 +152,16 @@ test('neither the new coordinator nor the old one ends the next transaction of a
     const { stage, controller, coordinator: old, followers, other, producer, lines, move } = play
     const [next = 0] = followers
     const topicId = await stage.topic('debits', [other])
-    await stage.ask(controller, 'find-coordinator', { type: 'group', keys: ['g'] })
+    await stage.request(controller, 'find-coordinator', { type: 'group', keys: ['g'] })
     await stage.sleep(200)
     await move([other], offsetsTopic)
     const adding = { ...producer, topics: topicsOf('debits', offsetsTopic) }
-    await stage.ask(old, 'add-partitions-to-transaction', adding)
+    await stage.request(old, 'add-partitions-to-transaction', adding)
     lines('cut', [controller], [old])
     lines('cut', [old], [other])
-    await stage.ask(old, 'end-transaction', { ...producer, isCommit: true, raisesEpoch: false })
+    await stage.request(old, 'end-transaction', { ...producer, isCommit: true, raisesEpoch: false })
     await move(followers)
-    while (!(await stage.ask(next, 'add-partitions-to-transaction', adding)).ok)
+    while (!(await stage.request(next, 'add-partitions-to-transaction', adding)).ok)
       await stage.sleep(20)
     const bytes = encodeBatch({
       records: [{ timestampMs: 1 }],
@@ -171,12 +171,16 @@ test('neither the new coordinator nor the old one ends the next transaction of a
       isTransactional: true,
     })
     const records = [{ topicId, partition, records: bytes }]
-    await stage.ask(other, 'produce', { acks: 'all', transactionalId, partitions: records })
+    await stage.request(other, 'produce', { acks: 'all', transactionalId, partitions: records })
     const partitions = [{ topicId, partition, offset: offset(1), metadata: '' }]
-    await stage.ask(other, 'commit-offsets', { groupId: 'g', transaction: producer, partitions })
+    await stage.request(other, 'commit-offsets', {
+      groupId: 'g',
+      transaction: producer,
+      partitions,
+    })
     const whatIsOpen = async () => {
       const request = { groupId: 'g', partitions: 'all', isStableRequired: true } as const
-      const fetched = await stage.ask(other, 'fetch-offsets', request)
+      const fetched = await stage.request(other, 'fetch-offsets', request)
       const [written] = stage.replica(other, 'debits')?.producers.describe() ?? []
       return {
         records: written?.transactionStart !== undefined,
@@ -194,7 +198,11 @@ test('neither the new coordinator nor the old one ends the next transaction of a
     lines('heal', [old], [other])
     await stage.until(() => markerCount() > countBefore)
     expect(await whatIsOpen(), 'after the old coordinator').toEqual(both)
-    await stage.ask(next, 'end-transaction', { ...producer, isCommit: false, raisesEpoch: false })
+    await stage.request(next, 'end-transaction', {
+      ...producer,
+      isCommit: false,
+      raisesEpoch: false,
+    })
     await stage.sleep(100)
     expect(await whatIsOpen()).toEqual({ records: false, offsets: false })
   })

@@ -32,7 +32,7 @@ test('Kafka clients see an aborted transaction only while its marker exists, so 
       const fetch = async () => {
         const partitions = [{ topicId, partition, fetchOffset: offset(0), bytesMax: 100_000 }]
         const request = { waitMsMax: 0, bytesMin: 0, bytesMax: 100_000, partitions }
-        const response = await stage.brokers.ask(1, 'fetch', {
+        const response = await stage.brokers.request(1, 'fetch', {
           ...request,
           isolation: 'committed',
           skipsAborted: true,

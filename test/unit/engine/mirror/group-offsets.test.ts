@@ -33,7 +33,7 @@ test('a redelivered mirror commit never changes an offset', async () => {
         )
         expect(ofMirror.length).toBeGreaterThan(0)
         for (const request of new Map(ofMirror.map((one) => [JSON.stringify(one), one])).values()) {
-          for (const id of [1, 2, 3]) await brokers.ask(id, 'commit-offsets', request)
+          for (const id of [1, 2, 3]) await brokers.request(id, 'commit-offsets', request)
           expect([request, await stage.offsetOf(request.groupId)]).toEqual([request, expected])
         }
       }

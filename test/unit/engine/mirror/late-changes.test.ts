@@ -136,7 +136,7 @@ const sourceChanges: Readonly<Record<string, Change>> = {
     isEqual: async ({ brokers }) => {
       const request = { groupId: 'annotated', partitions: 'all', isStableRequired: false } as const
       const responses = await Promise.all(
-        [1, 2, 3].map(async (id) => brokers.ask(id, 'fetch-offsets', request)),
+        [1, 2, 3].map(async (id) => brokers.request(id, 'fetch-offsets', request)),
       )
       return responses.some(
         (one) => one.ok && one.value.partitions[0]?.committed?.metadata === 'changed',
@@ -255,7 +255,7 @@ test.each(cases)(
         if (moment === 'after') {
           // The promotion cannot finish without the source.
           kafka.away.set(1, 'down').set(2, 'down')
-          await brokers.ask(1, 'alter-mirror', {
+          await brokers.request(1, 'alter-mirror', {
             sourceId: kafka.clusterId,
             action: 'promote',
             topics: [],

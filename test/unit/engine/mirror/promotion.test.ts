@@ -221,7 +221,9 @@ test('a mirror commit that arrives after the promotion does not rewind a group',
         brokers.cluster.nodes.find((node) => node.host === host),
         host,
       )
-      expect(await brokers.ask(to.planned.id, 'commit-offsets', late)).toMatchObject({ ok: true })
+      expect(await brokers.request(to.planned.id, 'commit-offsets', late)).toMatchObject({
+        ok: true,
+      })
       expect((await client.admin.groups.describe(late.groupId)).partitions[0]?.committed).toBe(10)
     },
     { 'offsets.topic.num.partitions': '3' },

@@ -124,7 +124,7 @@ export class MirrorStage {
     const image = this.brokers.node(1).node?.internals().metadata.current()
     const topicId = present(image?.topicIds.get(topic), topic)
     const request = { groupId: group, partitions: 'all', isStableRequired: false } as const
-    const response = await this.brokers.ask(1, 'fetch-offsets', request)
+    const response = await this.brokers.request(1, 'fetch-offsets', request)
     return response.ok
       ? response.value.partitions.find((one) => one.topicId === topicId)?.committed
       : undefined

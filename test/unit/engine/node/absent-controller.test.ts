@@ -21,13 +21,13 @@ test.each([
           voters.find(({ node }) => node?.status().quorum.isLeader === false),
           'a follower',
         )
-        const asked = isSplit ? present(cluster.nodes[0], 'the broker') : spared
-        await using client = newClient({ bootstrap: [`${asked.host}:7092`] })
+        const queried = isSplit ? present(cluster.nodes[0], 'the broker') : spared
+        await using client = newClient({ bootstrap: [`${queried.host}:7092`] })
         /** The controller ID as the JSON API, the metrics and the CLI report it. */
         const named = async (): Promise<readonly unknown[]> => {
-          const metrics = await asked.node?.metrics()
+          const metrics = await queried.node?.metrics()
           const gauge = metrics?.find(({ name }) => name.endsWith('raftmetrics_current_leader'))
-          const leaderId = asked.node?.status().quorum.leaderId ?? -1
+          const leaderId = queried.node?.status().quorum.leaderId ?? -1
           const { controllerId = -1 } = await client.admin.describeCluster()
           return [leaderId, gauge?.samples[0]?.value, controllerId]
         }

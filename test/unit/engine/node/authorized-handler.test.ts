@@ -27,7 +27,7 @@ const entry: Acl = {
 }
 
 class Stage {
-  readonly asked: unknown[] = []
+  readonly handled: unknown[] = []
   image: MetadataImage = emptyImage
   isReady = true
   readonly #responses: { readonly [A in ApiName]?: Apis[A]['response'] }
@@ -55,15 +55,15 @@ class Stage {
     }
   }
 
-  async ask<A extends ApiName>(
+  async request<A extends ApiName>(
     api: A,
     request: Apis[A]['request'],
     principal = 'User:ann',
   ): Promise<Outcome<Apis[A]['response']>> {
     const handler: RequestHandler = {
-      handle: async (asked, part) => {
-        this.asked.push(part)
-        return Promise.resolve({ ok: true, value: this.#responses[asked] as never })
+      handle: async (requested, part) => {
+        this.handled.push(part)
+        return Promise.resolve({ ok: true, value: this.#responses[requested] as never })
       },
     }
     const context: RequestContext = {
@@ -96,8 +96,8 @@ test('a produce writes to the authorized partitions, and returns an error for ea
   const stage = new Stage({ produce: { partitions: [written as never] } })
   stage.allow({})
   const entries = [place('bills'), place('orders'), place('bills')] as never
-  const outcome = await stage.ask('produce', { acks: 'all', partitions: entries })
-  expect(stage.asked).toEqual([{ acks: 'all', partitions: [place('orders')] }])
+  const outcome = await stage.request('produce', { acks: 'all', partitions: entries })
+  expect(stage.handled).toEqual([{ acks: 'all', partitions: [place('orders')] }])
   const message =
     'User:ann lacks the permission write on the topic bills. To grant it, run: sluice acl add --principal User:ann --operation write --topic bills'
   const rejected = { ...place('bills'), error: { code: 'TOPIC_AUTHORIZATION_FAILED', message } }
@@ -108,14 +108,14 @@ test('a revoked permission applies to the next request', async () => {
   const stage = new Stage({ fetch: { partitions: [] } })
   const fetch = { waitMsMax: 0, bytesMin: 1, bytesMax: 1, isolation: 'committed' } as const
   const read = async (): Promise<unknown> =>
-    stage.ask('fetch', { ...fetch, partitions: [place('orders')] as never })
+    stage.request('fetch', { ...fetch, partitions: [place('orders')] as never })
   stage.allow({ operation: 'read' })
   expect(await read()).toEqual({ ok: true, value: { partitions: [] } })
   stage.allow()
   expect(await read()).toMatchObject({
     value: { partitions: [{ error: { code: 'TOPIC_AUTHORIZATION_FAILED' } }] },
   })
-  expect(stage.asked).toHaveLength(1)
+  expect(stage.handled).toHaveLength(1)
 })
 
 test('topics that a caller may not describe are not listed', async () => {
@@ -124,11 +124,11 @@ test('topics that a caller may not describe are not listed', async () => {
   stage.allow({})
   const names = (outcome: Outcome<Apis['metadata']['response']>): unknown =>
     outcome.ok && outcome.value.topics.map(({ name, error }) => [name, error?.code])
-  expect(names(await stage.ask('metadata', { topics: 'all' }))).toEqual([['orders', undefined]])
-  expect(names(await stage.ask('metadata', { topics: 'all' }, 'User:admin'))).toHaveLength(2)
+  expect(names(await stage.request('metadata', { topics: 'all' }))).toEqual([['orders', undefined]])
+  expect(names(await stage.request('metadata', { topics: 'all' }, 'User:admin'))).toHaveLength(2)
   const named = new Stage({ metadata: { brokers: [], topics: [topics[0]] } as never })
   named.allow({})
-  expect(names(await named.ask('metadata', { topics: ['bills', 'orders'] }))).toEqual([
+  expect(names(await named.request('metadata', { topics: ['bills', 'orders'] }))).toEqual([
     ['bills', 'TOPIC_AUTHORIZATION_FAILED'],
     ['orders', undefined],
   ])
@@ -139,10 +139,10 @@ test('inter-node APIs need a permission that only super users have', async () =>
   stage.allow({ resourceType: 'cluster', name: 'kafka-cluster', operation: 'alter' })
   const apis = ['vote', 'quorum-fetch', 'register-broker', 'replica-fetch', 'alter-partition']
   for (const api of apis as readonly ApiName[]) {
-    expect(await stage.ask(api, {})).toMatchObject({
+    expect(await stage.request(api, {})).toMatchObject({
       code: 'CLUSTER_AUTHORIZATION_FAILED',
     })
-    expect(await stage.ask(api, {}, 'User:admin')).toMatchObject({ ok: true })
+    expect(await stage.request(api, {}, 'User:admin')).toMatchObject({ ok: true })
   }
 })
 
@@ -153,12 +153,12 @@ test('check-rights reports the caller’s missing permissions without calling th
   const read = { operation: 'read', resourceType: 'group', name: 'billing' } as const
   const message =
     'User:ann lacks the permission read on the group billing. To grant it, run: sluice acl add --principal User:ann --operation read --group billing'
-  expect(await stage.ask('check-rights', { rights: [read, write] })).toEqual({
+  expect(await stage.request('check-rights', { rights: [read, write] })).toEqual({
     ok: true,
     value: { results: [{ error: { code: 'GROUP_AUTHORIZATION_FAILED', message } }, {}] },
   })
-  expect(stage.asked).toEqual([])
-  expect(await stage.ask('check-rights', { rights: [read] }, 'User:admin')).toEqual({
+  expect(stage.handled).toEqual([])
+  expect(await stage.request('check-rights', { rights: [read] }, 'User:admin')).toEqual({
     ok: true,
     value: { results: [{}] },
   })
@@ -167,6 +167,6 @@ test('check-rights reports the caller’s missing permissions without calling th
 test('a starting node rejects all callers but super users until it has loaded the ACLs', async () => {
   const stage = new Stage()
   stage.isReady = false
-  expect(await stage.ask('describe-features', {})).toMatchObject({ code: 'NOT_READY' })
-  expect(await stage.ask('describe-features', {}, ownNode)).toMatchObject({ ok: true })
+  expect(await stage.request('describe-features', {})).toMatchObject({ code: 'NOT_READY' })
+  expect(await stage.request('describe-features', {}, ownNode)).toMatchObject({ ok: true })
 })

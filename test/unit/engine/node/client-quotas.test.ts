@@ -16,7 +16,7 @@ const user = (name: string, clientId?: string): ConfigResource => ({
 })
 const client = (name: string): ConfigResource => ({ type: 'client', name })
 
-type Asked = Partial<RequestContext> & { readonly costMs?: number }
+type RequestOverrides = Partial<RequestContext> & { readonly costMs?: number }
 
 /**
  * Sets up a node with client quotas. `pauses` records both the throttle times sent to clients and the response delays.
@@ -57,50 +57,57 @@ function quotas(...set: readonly (readonly [ConfigResource, string, string])[]) 
     viewer: { nodeId: 1, settings: settingsWith({ 'num.partitions': 3 }) },
     isTrusted: ({ principal }) => principal === 'User:node',
   }).limiting(handler)
-  const ask = async (
+  const send = async (
     api: ApiName,
-    { costMs: cost = 0, ...context }: Asked,
+    { costMs: cost = 0, ...context }: RequestOverrides,
     request: object = { partitions: [{ records: new Uint8Array(3000) }] },
   ): Promise<Outcome<unknown>> => {
     costMs = cost
     const known = { principal: 'User:ann', clientId: 'a', deadlineAtMs: time.nowMs + 60 * second }
     return limited.handle(api, request, { ...known, ...context } as RequestContext)
   }
-  return { time, pauses, change, handled, ask, pause: (ms: number) => ms > 0 && pauses.push(ms) }
+  return {
+    time,
+    pauses,
+    change,
+    handled,
+    ask: send,
+    pause: (ms: number) => ms > 0 && pauses.push(ms),
+  }
 }
 
 test('a producer over its quota is throttled until its bytes are paid off, and may burst one second of quota after idling', async () => {
-  const { ask, pauses, pause, time } = quotas([client('a'), 'producer_byte_rate', '1000'])
-  await ask('produce', { pause })
-  await ask('produce', { pause })
+  const { ask: send, pauses, pause, time } = quotas([client('a'), 'producer_byte_rate', '1000'])
+  await send('produce', { pause })
+  await send('produce', { pause })
   time.nowMs += 60 * second
-  await ask('produce', { pause })
+  await send('produce', { pause })
   expect(pauses).toEqual([2 * second, 5 * second, 2 * second])
 })
 
 test('a client that cannot be told to pause gets a delayed response, but before its deadline', async () => {
-  const { ask, pauses, time } = quotas([client(''), 'consumer_byte_rate', '100'])
-  await ask('fetch', { clientId: 'anybody' })
-  await ask('fetch', { clientId: 'anybody', deadlineAtMs: time.nowMs + 6 * second })
+  const { ask: send, pauses, time } = quotas([client(''), 'consumer_byte_rate', '100'])
+  await send('fetch', { clientId: 'anybody' })
+  await send('fetch', { clientId: 'anybody', deadlineAtMs: time.nowMs + 6 * second })
   expect(pauses).toEqual([5 * second, 3 * second])
 })
 
 test('a producer that evades throttling by reconnecting gets delayed responses once it is 15 s over its quota', async () => {
-  const { ask, pauses } = quotas([client('a'), 'producer_byte_rate', '500'])
+  const { ask: send, pauses } = quotas([client('a'), 'producer_byte_rate', '500'])
   const escape = (): void => undefined
-  for (let count = 0; count < 4; count++) await ask('produce', { pause: escape })
+  for (let count = 0; count < 4; count++) await send('produce', { pause: escape })
   expect(pauses).toEqual([2 * second, 8 * second])
 })
 
 test('a fetch returns at most one second of quota, and nothing while the consumer is over the debt limit', async () => {
-  const { ask, handled, pause, time } = quotas([client('a'), 'consumer_byte_rate', '10'])
+  const { ask: send, handled, pause, time } = quotas([client('a'), 'consumer_byte_rate', '10'])
   const request = { bytesMax: 1_000_000 }
-  await ask('fetch', {}, request) // a batch of 600 bytes is returned in full
-  expect(await ask('fetch', {}, request)).toMatchObject({ code: 'THROTTLED' })
-  expect(await ask('fetch', { pause }, request)).toEqual({ ok: true, value: { partitions: [] } })
+  await send('fetch', {}, request) // a batch of 600 bytes is returned in full
+  expect(await send('fetch', {}, request)).toMatchObject({ code: 'THROTTLED' })
+  expect(await send('fetch', { pause }, request)).toEqual({ ok: true, value: { partitions: [] } })
   expect(handled).toEqual([{ api: 'fetch', request: { bytesMax: 10 } }])
   time.nowMs += 50 * second
-  await ask('fetch', {}, request)
+  await send('fetch', {}, request)
   expect(handled).toHaveLength(2)
 })
 
@@ -108,9 +115,9 @@ test.each([
   ['produce', { partitions: [{ records: new Uint8Array(3000) }] }],
   ['restore-records', { records: [new Uint8Array(1000), new Uint8Array(2000)] }],
 ] as const)('parallel %s requests get at most 15 s of quota in advance', async (api, request) => {
-  const { ask, handled, time } = quotas([client('a'), 'producer_byte_rate', '1000'])
+  const { ask: send, handled, time } = quotas([client('a'), 'producer_byte_rate', '1000'])
   const flood = async () =>
-    Promise.all(Array.from({ length: 50 }, async () => ask(api, {}, request)))
+    Promise.all(Array.from({ length: 50 }, async () => send(api, {}, request)))
   expect((await flood()).at(-1)).toMatchObject({ code: 'THROTTLED' })
   expect(handled).toHaveLength(6)
   // A rejected request is not charged, so 30 s of quota pay for ten more.
@@ -122,10 +129,10 @@ test.each([
 })
 
 test('a share consumer that is far over its quota can acknowledge, but acquires no records', async () => {
-  const { ask, handled } = quotas([client('a'), 'consumer_byte_rate', '10'])
+  const { ask: send, handled } = quotas([client('a'), 'consumer_byte_rate', '10'])
   const request = { bytesMax: 1_000_000, recordCountMax: 500 }
-  await ask('share-fetch', {}, request)
-  await ask('share-fetch', {}, request)
+  await send('share-fetch', {}, request)
+  await send('share-fetch', {}, request)
   expect(handled).toMatchObject([
     { request: { bytesMax: 10, recordCountMax: 500 } },
     { request: { recordCountMax: 0 } },
@@ -133,41 +140,41 @@ test('a share consumer that is far over its quota can acknowledge, but acquires 
 })
 
 test('clients without a quota and brokers are never throttled, but a client that poses as a broker is', async () => {
-  const { ask, pauses } = quotas([client('a'), 'producer_byte_rate', '1'])
+  const { ask: send, pauses } = quotas([client('a'), 'producer_byte_rate', '1'])
   const broker = { brokerId: 2 } as unknown as NonNullable<RequestContext['broker']>
-  await ask('produce', { clientId: 'b' })
-  await ask('fetch', {})
-  await ask('produce', { broker, principal: 'User:node' })
+  await send('produce', { clientId: 'b' })
+  await send('fetch', {})
+  await send('produce', { broker, principal: 'User:node' })
   expect(pauses).toEqual([])
-  await ask('produce', { broker })
+  await send('produce', { broker })
   expect(pauses).toHaveLength(1)
 })
 
 test('a changed quota applies from the next request', async () => {
-  const { ask, pauses, change } = quotas()
-  await ask('produce', {})
+  const { ask: send, pauses, change } = quotas()
+  await send('produce', {})
   change(client('a'), 'producer_byte_rate', '1000')
-  await ask('produce', {})
+  await send('produce', {})
   change(client('a'), 'producer_byte_rate', '100000')
-  await ask('produce', {})
+  await send('produce', {})
   expect(pauses).toEqual([2 * second])
 })
 
 test('a user quota is shared by all its client IDs, and a user and client quota applies to each separately', async () => {
-  const { ask, pauses } = quotas(
+  const { ask: send, pauses } = quotas(
     [user('ann'), 'producer_byte_rate', '1000'],
     [user('bob', ''), 'producer_byte_rate', '1000'],
   )
   for (const principal of ['User:ann', 'User:bob'])
-    for (const clientId of ['a', 'b']) await ask('produce', { principal, clientId })
+    for (const clientId of ['a', 'b']) await send('produce', { principal, clientId })
   expect(pauses).toEqual([2 * second, 5 * second, 2 * second, 2 * second])
 })
 
 test('request_percentage limits a user’s request time, and throttles for at most a second', async () => {
-  const { ask, pauses, pause } = quotas([user('ann'), 'request_percentage', '10'])
-  await ask('metadata', { pause, costMs: 50 })
-  await ask('metadata', { pause, costMs: 100 })
-  await ask('metadata', { pause, costMs: 900 })
+  const { ask: send, pauses, pause } = quotas([user('ann'), 'request_percentage', '10'])
+  await send('metadata', { pause, costMs: 50 })
+  await send('metadata', { pause, costMs: 100 })
+  await send('metadata', { pause, costMs: 900 })
   expect(pauses).toEqual([400, second])
 })
 
@@ -177,12 +184,14 @@ const topics = (...names: readonly string[]): object => ({
 })
 
 test('topic mutations beyond the quota are rejected individually, with a throttle time', async () => {
-  const { ask, pauses, pause, handled, time } = quotas([
-    user('ann'),
-    'controller_mutation_rate',
-    '0.5',
-  ])
-  const outcome = await ask('create-topics', { pause }, topics('x', 'y', 'z'))
+  const {
+    ask: send,
+    pauses,
+    pause,
+    handled,
+    time,
+  } = quotas([user('ann'), 'controller_mutation_rate', '0.5'])
+  const outcome = await send('create-topics', { pause }, topics('x', 'y', 'z'))
   expect(outcome).toMatchObject({
     value: {
       topics: [{ name: 'done' }, { name: 'z', error: { code: 'THROTTLING_QUOTA_EXCEEDED' } }],
@@ -193,18 +202,23 @@ test('topic mutations beyond the quota are rejected individually, with a throttl
   expect(pauses).toEqual([2 * second])
   time.nowMs += 12 * second
   const removal = { names: ['old'] }
-  for (let count = 0; count < 3; count++) await ask('delete-topics', { pause }, removal)
+  for (let count = 0; count < 3; count++) await send('delete-topics', { pause }, removal)
   expect(handled).toHaveLength(3)
 })
 
 test('an old client has all topics created and is then throttled, and a client that cannot pause has its entire request rejected', async () => {
-  const { ask, pauses, pause, handled } = quotas([user('ann'), 'controller_mutation_rate', '1'])
+  const {
+    ask: send,
+    pauses,
+    pause,
+    handled,
+  } = quotas([user('ann'), 'controller_mutation_rate', '1'])
   const many = topics(...Array.from({ length: 10 }, (_, index) => `t${index}`))
-  await ask('create-topics', { pause }, { ...many, pausesAfterwards: true })
+  await send('create-topics', { pause }, { ...many, pausesAfterwards: true })
   expect(handled[0]?.request).toMatchObject(many)
   expect(pauses).toEqual([20 * second])
-  expect(await ask('create-topics', {}, topics('x'))).toMatchObject({ code: 'THROTTLED' })
-  expect(await ask('create-topics', {}, { ...topics('x'), validateOnly: true })).toMatchObject({
+  expect(await send('create-topics', {}, topics('x'))).toMatchObject({ code: 'THROTTLED' })
+  expect(await send('create-topics', {}, { ...topics('x'), validateOnly: true })).toMatchObject({
     ok: true,
   })
 })

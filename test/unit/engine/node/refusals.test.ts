@@ -61,10 +61,10 @@ test.each(
 )('$name: repeated rejections with $code are logged', async ({ api, code, begin, isEach }) => {
   let now: (() => number) | undefined
   let rejectedAtMs: number | undefined
-  const between: Between = async (asked, ask, request) => {
-    if (asked !== api || now === undefined) return ask()
+  const between: Between = async (requested, forward, request) => {
+    if (requested !== api || now === undefined) return forward()
     const { positions = [] } = request as { readonly positions?: readonly object[] }
-    if (isEach && positions.length === 0) return ask()
+    if (isEach && positions.length === 0) return forward()
     rejectedAtMs ??= now()
     if (!isEach) return reject(code, words)
     const error = { code, message: words }
@@ -120,8 +120,8 @@ test.each(ofQuorum)(
   'a voter that is rejected with %s logs at most one warning',
   async (code, said) => {
     let isRejecting = false
-    const between: Between = async (api, ask) => {
-      if (!isRejecting || api !== 'vote') return ask()
+    const between: Between = async (api, forward) => {
+      if (!isRejecting || api !== 'vote') return forward()
       if (code === 'rejected') throw new TransportFault(code, words)
       return { ok: true, value: { error: code, leader: { epoch: 0 }, isGranted: false } }
     }

@@ -20,7 +20,7 @@ const settings = {
   'group.initial.rebalance.delay.ms': '0',
 }
 
-type Ask = <A extends ApiName>(
+type Send = <A extends ApiName>(
   api: A,
   request: Apis[A]['request'],
 ) => Promise<Outcome<Apis[A]['response']>>
@@ -28,9 +28,9 @@ type Ask = <A extends ApiName>(
 interface Secured {
   readonly stage: BrokerStage
   /** May read the topic `open` and only describe `pay`. May do everything with topics that begin with `own`. */
-  readonly ann: Ask
+  readonly ann: Send
   /** May read all topics. */
-  readonly bob: Ask
+  readonly bob: Send
   readonly lines: readonly AuditLine[]
 }
 
@@ -64,14 +64,14 @@ async function onSecured(work: (secured: Secured) => Promise<void>): Promise<voi
       entry('ann', 'all', 'own', { patternType: 'prefixed' }),
       entry('bob', 'read', '*'),
     ]
-    await stage.ask(1, 'create-acls', { acls })
-    await stage.ask(1, 'find-coordinator', { type: 'group', keys: ['g'] })
+    await stage.request(1, 'create-acls', { acls })
+    await stage.request(1, 'find-coordinator', { type: 'group', keys: ['g'] })
     await stage.sleep(1000)
     const as =
-      (user: string): Ask =>
+      (user: string): Send =>
       async (api, request) => {
         const hello = { protocolMin: 1, protocolMax: 1, clientId: `User:${user}`, features: [] }
-        return stage.ask(1, api, request, { hello })
+        return stage.request(1, api, request, { hello })
       }
     lines.length = 0
     await work({ stage, ann: as('ann'), bob: as('bob'), lines })
@@ -82,7 +82,7 @@ async function onSecured(work: (secured: Secured) => Promise<void>): Promise<voi
 const joining = { memberId: '', memberEpoch: 0, rebalanceTimeoutMs: 60_000 }
 
 async function joinClassic(
-  ask: Ask,
+  send: Send,
   groupId: string,
   topic: string,
   memberId = '',
@@ -91,7 +91,7 @@ async function joinClassic(
     topics: [topic],
     ownedPartitions: [],
   })
-  return ask('join-group', {
+  return send('join-group', {
     groupId,
     memberId,
     sessionTimeoutMs: 60_000,
@@ -104,7 +104,7 @@ async function joinClassic(
 }
 
 async function joinStreams(
-  ask: Ask,
+  send: Send,
   groupId: string,
   reading: Partial<SubtopologySpec>,
 ): Promise<Outcome<object>> {
@@ -118,7 +118,7 @@ async function joinStreams(
     copartitionGroups: [],
     ...reading,
   }
-  return ask('streams-group-heartbeat', {
+  return send('streams-group-heartbeat', {
     ...joining,
     groupId,
     topology: { epoch: 0, subtopologies: [part] },
@@ -215,7 +215,7 @@ test('an auto-creation that is denied is audited', async () => {
 
 test('a denied auto-creation does not block the other topics in the request', async () => {
   await onSecured(async ({ stage, ann }) => {
-    await stage.ask(1, 'create-acls', { acls: [entry('ann', 'describe', 'absent')] })
+    await stage.request(1, 'create-acls', { acls: [entry('ann', 'describe', 'absent')] })
     await stage.sleep(1000)
     for (const round of ['first request', 'second request']) {
       const outcome = await ann('metadata', { topics: ['absent', 'own-1', 'hidden', 'open'] })

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { type Client, serde, topic } from '../../../../src/app/sdk/index.ts'
 import { seededRandom } from '../../../../src/base/random.ts'
 import { startCluster } from '../client/start-cluster.ts'
-import { askBroker, recordOf, withId } from './stage.ts'
+import { requestBroker, recordOf, withId } from './stage.ts'
 import { present } from '../../../../src/base/assert.ts'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { epoch, offset as offsetOf } from '../../../../src/base/id.ts'
@@ -172,14 +172,14 @@ test.each(Array.from({ length: Number(process.env['SCHEMA_SEEDS'] ?? 2) }, (_, s
           references: [],
           ...recordOf(`f${round}_${index >> 1}`),
         } as const
-        const { registered } = await askBroker(client, first, 'register-schema', {
+        const { registered } = await requestBroker(client, first, 'register-schema', {
           subject: 'a',
           schema,
           normalize: false,
         })
         const { id } = registered
         expect(
-          (await askBroker(client, second, 'get-schema', { id, asDescriptors: false })).schema,
+          (await requestBroker(client, second, 'get-schema', { id, asDescriptors: false })).schema,
         ).toEqual(schema)
         expect(texts.get(id) ?? schema.text).toBe(schema.text)
         texts.set(id, schema.text)

@@ -2,7 +2,7 @@
 import { type Client } from '../../../../src/app/sdk/index.ts'
 import { type Apis } from '../../../../src/core/api/apis.ts'
 import { type RegistryApi } from '../../../../src/core/api/schemas.ts'
-import { askAnyBroker } from '../../../../src/engine/client/ask-any-broker.ts'
+import { requestAnyBroker } from '../../../../src/engine/client/ask-any-broker.ts'
 
 /** An Avro record whose fields are all ints with a default, so any two such schemas are compatible. */
 export function recordOf(...names: readonly string[]): { readonly text: string } {
@@ -10,14 +10,14 @@ export function recordOf(...names: readonly string[]): { readonly text: string }
   return { text: JSON.stringify({ type: 'record', name: 'Order', fields }) }
 }
 
-export async function askBroker<A extends RegistryApi>(
+export async function requestBroker<A extends RegistryApi>(
   client: Client,
   to: number,
   api: A,
   request: Apis[A]['request'],
 ): Promise<Apis[A]['response']> {
   const cluster = client.connection()
-  return askAnyBroker(cluster, api, request, {
+  return requestAnyBroker(cluster, api, request, {
     to,
     deadline: { atMs: cluster.ports.clock.nowMs() + 30_000 },
   })

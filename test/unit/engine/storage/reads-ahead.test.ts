@@ -49,9 +49,9 @@ function textOf(bytes: Uint8Array = new Uint8Array(0)): string {
 test('a sequential reader does not wait for the disk', async () => {
   await afterFirstRead(async (log, world) => {
     for (const at of [1, 2]) {
-      const askedAtMs = world.clock.nowMs()
+      const requestedAtMs = world.clock.nowMs()
       expect(await read(log, at)).toBe(textOf(batches[at]))
-      expect(world.clock.nowMs()).toBe(askedAtMs)
+      expect(world.clock.nowMs()).toBe(requestedAtMs)
       await world.pass(10)
     }
   })

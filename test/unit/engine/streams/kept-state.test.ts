@@ -134,9 +134,9 @@ test.each([
     await client.admin.createTopic('app-rows-changelog', { partitions: 1, config })
     const { clientPorts, cluster: brokers } = cluster.parts()
     const ports = clientPorts()
-    let [isStill, passedHourCount, askedCount] = [false, 0, 0]
+    let [isStill, passedHourCount, listOffsetsCount] = [false, 0, 0]
     const transport = transportBehind(ports.transport, async (api, ask) => {
-      if (api === 'list-offsets') askedCount += 1
+      if (api === 'list-offsets') listOffsetsCount += 1
       const response = await ask()
       if (api === 'fetch' && isStill)
         throw new TransportFault('disconnected', 'the connection was lost')
@@ -149,9 +149,9 @@ test.each([
     const owner = await running.start(table(), { standbyReplicas: 1 })
     await using heir = await running.start(table(), { ...where, standbyReplicas: 1 }, line)
     await running.send(['a', 'deleted'], ['b', 'kept'])
-    askedCount = 0
+    listOffsetsCount = 0
     for (passedHourCount of [10, 20]) await cluster.advance(6000)
-    expect(askedCount, 'the standby of an idle store is not rebuilt').toBe(0)
+    expect(listOffsetsCount, 'the standby of an idle store is not rebuilt').toBe(0)
     isStill = true
     await running.send(['a', undefined])
     for (let round = 0; round < 3; round++) await running.send(['c', 'new'])

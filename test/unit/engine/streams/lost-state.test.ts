@@ -54,13 +54,13 @@ async function stage(options: Partial<StreamsOptions> = {}) {
     before = async () => Promise.resolve(),
   ) => {
     const request = { groupId: 'app', partitions: 'all', isStableRequired: false } as const
-    const fetched = await calls.ask('fetch-offsets', request, deadline)
+    const fetched = await calls.request('fetch-offsets', request, deadline)
     const { committed } = (fetched.ok ? fetched.value.partitions.at(-1) : undefined) ?? {}
     await before()
     const { id: topicId } = await admin.describeTopic('in')
     const at = { offset: committed?.offset ?? offset(0), partition: partitionIndex(0) }
     const partitions = [{ topicId, ...at, metadata: metadataOf(committed?.metadata ?? '') }]
-    const outcome = await calls.ask('commit-offsets', { groupId: 'app', partitions }, deadline)
+    const outcome = await calls.request('commit-offsets', { groupId: 'app', partitions }, deadline)
     expect(outcome).toEqual({ ok: true, value: { partitions: [{ topicId, partition: 0 }] } })
   }
   /** Recreates a topic with a new ID and `count` of its records, repeating the last one if it has too few. */

@@ -126,10 +126,10 @@ test('processes form a consumer group with an older process until all of them ha
 })
 
 /** Responds like a broker that does not support the streams protocol. */
-const likeOldBrokers: Between = async (api, ask) =>
+const likeOldBrokers: Between = async (api, send) =>
   api === 'streams-group-heartbeat'
     ? reject('UNSUPPORTED_VERSION', 'the broker does not support this API')
-    : ask()
+    : send()
 
 test('with older brokers, the processes form a consumer group', async () => {
   await using cluster = await startCluster(1)

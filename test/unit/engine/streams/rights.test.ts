@@ -14,8 +14,8 @@ const texts = (name: string) => topic(name, { key: serde.string, value: serde.st
 
 test('all missing ACLs are reported in one error', async () => {
   await using cluster = await startCluster(1)
-  await using client = clientBehind(cluster, async (api, ask, request) => {
-    if (api !== 'check-rights') return ask()
+  await using client = clientBehind(cluster, async (api, send, request) => {
+    if (api !== 'check-rights') return send()
     const results = (request as CheckRightsRequest).rights.map(({ operation, name }) => ({
       error: { code: 'TOPIC_AUTHORIZATION_FAILED', message: `${operation} ${name}` },
     }))

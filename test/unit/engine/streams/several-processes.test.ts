@@ -119,7 +119,7 @@ test('a process that is fenced while writing changelog records writes no more of
     changed.notify()
   }
   let lateCount = 0
-  const line = clientBehind(cluster, async (api, ask) => {
+  const line = clientBehind(cluster, async (api, send) => {
     if (api === 'produce' && phase === 'before') {
       enter('writing')
       await changed.until(() => phase !== 'writing')
@@ -132,8 +132,8 @@ test('a process that is fenced while writing changelog records writes no more of
       enter('without tasks')
       await changed.until(() => phase === 'back')
     }
-    if (api !== 'streams-group-heartbeat' || phase === 'back' || hasNoTask()) return ask()
-    const response = await Promise.race([ask(), changed.until(() => phase === 'writing')])
+    if (api !== 'streams-group-heartbeat' || phase === 'back' || hasNoTask()) return send()
+    const response = await Promise.race([send(), changed.until(() => phase === 'writing')])
     if (response !== true && response !== false) return response
     enter('given up')
     return reject('UNKNOWN_MEMBER_ID', 'the session has ended')
@@ -160,14 +160,14 @@ test('a partitioned process retries no write until the coordinator confirms its 
   let phase: 'before' | 'cut off' | 'back' = 'before'
   const changed = new Notifier()
   const sent = { before: 0, 'cut off': 0, back: 0 }
-  const line = clientBehind(cluster, async (api, ask) => {
+  const line = clientBehind(cluster, async (api, send) => {
     if (api === 'produce') {
       sent[phase] += 1
       if (phase === 'before') phase = 'cut off'
       if (phase === 'cut off') throw new TransportFault('disconnected', 'the connection was lost')
     }
     if (api === 'streams-group-heartbeat') await changed.until(() => phase !== 'cut off')
-    return ask()
+    return send()
   })
   const app = new StreamsApp(line, countedByMinute().topology, { applicationId: 'shop' })
   await app.start()
@@ -193,19 +193,19 @@ test.each(['breaks', 'is silent for a session'] as const)(
     let isBroken = false
     const changed = new Notifier()
     const sentIn = new Set<string>()
-    const line = clientBehind(cluster, async (api, ask) => {
+    const line = clientBehind(cluster, async (api, send) => {
       if (api === 'produce') sentIn.add(phase)
       if (api === 'init-producer-id' && phase === 'before') {
         phase = 'cut off'
         await changed.until(() => phase !== 'cut off')
       }
-      if (api !== 'streams-group-heartbeat' || phase === 'before') return ask()
+      if (api !== 'streams-group-heartbeat' || phase === 'before') return send()
       if (how === 'breaks' && !isBroken) {
         isBroken = true
         throw new TransportFault('disconnected', 'the connection was lost')
       }
       await changed.until(() => phase === 'back')
-      return ask()
+      return send()
     })
     const app = new StreamsApp(line, countedByMinute().topology, { applicationId: 'shop' })
     await app.start()
@@ -231,13 +231,13 @@ test('a process that is stopping after an error sends nothing once it is fenced'
   let phase: 'before' | 'waiting' | 'failed' | 'given up' | 'back' = 'before'
   const changed = new Notifier()
   let sentCount = 0
-  const line = clientBehind(cluster, async (api, ask) => {
+  const line = clientBehind(cluster, async (api, send) => {
     if (api === 'produce') sentCount += 1
     if (api === 'init-producer-id') {
       if (phase === 'before') phase = 'waiting'
       await changed.until(() => phase === 'back')
     }
-    if (api !== 'streams-group-heartbeat' || phase !== 'failed') return ask()
+    if (api !== 'streams-group-heartbeat' || phase !== 'failed') return send()
     phase = 'given up'
     return reject('UNKNOWN_MEMBER_ID', 'the session has ended')
   })
@@ -274,11 +274,11 @@ test.each(['at-least-once', 'exactly-once'] as const)(
     await client.admin.createTopic('sales', { partitions: 1 })
     let phase: 'before' | 'standing still' | 'half back' | 'back' = 'before'
     const changed = new Notifier()
-    const line = clientBehind(cluster, async (api, ask) => {
+    const line = clientBehind(cluster, async (api, send) => {
       if (api === 'streams-group-heartbeat')
         await changed.until(() => phase === 'before' || phase === 'back')
       if (api === 'list-offsets') await changed.until(() => phase !== 'standing still')
-      return ask()
+      return send()
     })
     const { topology, byMinute } = countedByMinute()
     const options = { applicationId: 'shop', guarantee }
@@ -309,19 +309,19 @@ test('a process that is fenced while releasing its last task never commits the o
   await client.admin.createTopic('counts', { partitions: 1 })
   let phase: 'before' | 'told to go' | 'handing over' | 'given up' | 'back' = 'before'
   const changed = new Notifier()
-  const line = clientBehind(cluster, async (api, ask) => {
+  const line = clientBehind(cluster, async (api, send) => {
     if (api === 'list-offsets' && phase === 'told to go') {
       phase = 'handing over'
       await changed.until(() => phase === 'back')
     }
-    if (api !== 'streams-group-heartbeat') return ask()
+    if (api !== 'streams-group-heartbeat') return send()
     if (phase === 'handing over') {
       phase = 'given up'
       return reject('UNKNOWN_MEMBER_ID', 'the session has ended')
     }
     if (phase === 'given up') phase = 'back'
     changed.notify()
-    const response = await ask()
+    const response = await send()
     if (phase !== 'told to go' || !response.ok) return response
     const assignment = { active: [], standby: [], warmup: [] }
     return { ok: true, value: { ...(response.value as object), assignment } }
@@ -366,9 +366,9 @@ test('a fenced process commits nothing that its wall-clock punctuations wrote', 
   }
   let isCutOff = false
   const changed = new Notifier()
-  const line = clientBehind(cluster, async (api, ask) => {
+  const line = clientBehind(cluster, async (api, send) => {
     if (api === 'streams-group-heartbeat') await changed.until(() => !isCutOff)
-    return ask()
+    return send()
   })
   const newest = follow(client)
   const options = { applicationId: 'shop', guarantee: 'exactly-once' } as const
@@ -403,11 +403,11 @@ test('a delayed heartbeat that reaches a new coordinator first does not release 
   const heartbeats: Parameters<Between>[1][] = []
   let isHeld = false
   const changed = new Notifier()
-  await using line = clientBehind(cluster, async (api, ask) => {
-    if (api !== 'streams-group-heartbeat') return ask()
-    heartbeats.push(ask)
+  await using line = clientBehind(cluster, async (api, send) => {
+    if (api !== 'streams-group-heartbeat') return send()
+    heartbeats.push(send)
     await changed.until(() => !isHeld)
-    return ask()
+    return send()
   })
   const builder = new StreamsBuilder()
   builder.stream(sales).to(counts) // stateless tasks move without a warm-up

@@ -14,8 +14,8 @@ test.each(['offsets', 'records'])(
   async (first) => {
     await using cluster = await startCluster(1)
     let isRejected = false
-    const client = clientBehind(cluster, async (api, ask) =>
-      isRejected && api === 'init-producer-id' ? reject('INVALID_REQUEST', 'not now') : ask(),
+    const client = clientBehind(cluster, async (api, send) =>
+      isRejected && api === 'init-producer-id' ? reject('INVALID_REQUEST', 'not now') : send(),
     )
     for (const name of ['in', 'out']) await client.admin.createTopic(name, { partitions: 1 })
     await client.producer().send('in', { value: 'v' })

@@ -17,18 +17,18 @@ test.each([
   await onBrokers(
     3,
     async (stage) => {
-      await stage.ask(1, 'find-coordinator', { type, keys: ['any'] })
+      await stage.request(1, 'find-coordinator', { type, keys: ['any'] })
       await stage.sleep(2000)
       const leader = await stage.leaderOf(topic)
       const { isr } = await stage.describe(topic)
-      expect(await stage.ask(leader, api, {})).toMatchObject({ ok: true })
+      expect(await stage.request(leader, api, {})).toMatchObject({ ok: true })
       const follower = present(
         isr.find((id) => id !== leader),
         'a follower in sync',
       )
       present(stage.node(follower).machine.process(), 'its process').pause()
       const fromMs = stage.nowMs()
-      const outcome = await stage.ask(leader, api, {})
+      const outcome = await stage.request(leader, api, {})
       expect(stage.nowMs() - fromMs).toBeLessThan(100)
       expect(outcome).toMatchObject({ ok: true })
     },

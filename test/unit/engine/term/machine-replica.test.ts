@@ -94,7 +94,7 @@ test('a new leader is loading until its whole log is committed, then serves the 
     await sleep(clock, 10)
     const shard = replica.shard()
     if (!shard.ok) return shard.code
-    const outcome = await shard.value.ask(
+    const outcome = await shard.value.execute(
       (counters) => counters.decide({ type: 'read', name: 'c' }, ''),
       { deadlineAtMs: clock.nowMs() + 1000 },
     )

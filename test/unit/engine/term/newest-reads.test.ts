@@ -34,7 +34,7 @@ async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
   await onBrokers(
     5,
     async (stage) => {
-      const described = await stage.ask(1, 'describe-quorum', {})
+      const described = await stage.request(1, 'describe-quorum', {})
       const controller = present(
         described.ok ? described.value.leaderId : undefined,
         'a controller',
@@ -46,12 +46,14 @@ async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
       const machines = new Map(
         ids.map((id) => [id, stage.node(id).node?.internals().broker()?.coordinate(plan)]),
       )
-      const ask: Play['ask'] = async (id, type) => {
+      const request: Play['ask'] = async (id, type) => {
         const shardOf = () => present(machines.get(id), 'a coordinator').seat(partition)
         if (type === 'add') await stage.until(() => shardOf().ok)
         const shard = shardOf()
         const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')
-        const outcome = shard.ok ? await shard.value.ask(decide, { deadlineAtMs: Infinity }) : shard
+        const outcome = shard.ok
+          ? await shard.value.execute(decide, { deadlineAtMs: Infinity })
+          : shard
         return outcome.ok ? outcome.value.count : outcome.code
       }
       const cut: Play['cut'] = (id, others, how = 'cut') => {
@@ -60,39 +62,39 @@ async function onCounter(work: (play: Play) => Promise<void>): Promise<void> {
           stage.cluster.network.links[how](stage.node(other).host, stage.node(id).host)
         }
       }
-      expect(await ask(first, 'add')).toBe(1)
-      await work({ stage, ids, controller, ask, cut })
+      expect(await request(first, 'add')).toBe(1)
+      await work({ stage, ids, controller, ask: request, cut })
     },
     settings,
   )
 }
 
 test('a read takes one round trip to the followers, without waiting out their long polls', async () => {
-  await onCounter(async ({ stage, ids: [leader], ask }) => {
+  await onCounter(async ({ stage, ids: [leader], ask: request }) => {
     await stage.sleep(100)
     const fromMs = stage.nowMs()
-    for (let count = 0; count < 5; count++) expect(await ask(leader, 'read')).toBe(1)
+    for (let count = 0; count < 5; count++) expect(await request(leader, 'read')).toBe(1)
     expect(stage.nowMs() - fromMs).toBeLessThan(10)
   })
 })
 
 test('a leader that was replaced without its knowledge serves no read, even within its session', async () => {
-  await onCounter(async ({ stage, ids: [old, next, third], controller, ask, cut }) => {
+  await onCounter(async ({ stage, ids: [old, next, third], controller, ask: request, cut }) => {
     cut(old, [controller])
     const replicas = [next, third].map((id) => stage.node(id).planned.id) as never
-    await stage.ask(controller, 'alter-reassignments', {
+    await stage.request(controller, 'alter-reassignments', {
       partitions: [{ topic: 'counters', partition, replicas }],
     })
-    expect(await ask(next, 'add')).toBe(2)
-    expect(await ask(old, 'read')).toMatch(/COORDINATOR/)
+    expect(await request(next, 'add')).toBe(2)
+    expect(await request(old, 'read')).toMatch(/COORDINATOR/)
   })
 })
 
 test('a follower that stops confirming leaves the ISR despite having every record, and rejoins later', async () => {
-  await onCounter(async ({ stage, ids: [leader, follower], ask, cut }) => {
+  await onCounter(async ({ stage, ids: [leader, follower], ask: request, cut }) => {
     const isrCount = () => stage.replica(leader, 'counters')?.state.registration()?.isr.length
     cut(follower, [leader])
-    expect(await ask(leader, 'read')).toBe(1)
+    expect(await request(leader, 'read')).toBe(1)
     expect(isrCount()).toBe(2)
     cut(follower, [leader], 'heal')
     await stage.until(() => isrCount() === 3)
@@ -100,17 +102,17 @@ test('a follower that stops confirming leaves the ISR despite having every recor
 })
 
 test('a leader alone in the ISR serves no read after a pause longer than its session', async () => {
-  await onCounter(async ({ stage, ids: [old, ...others], ask, cut }) => {
+  await onCounter(async ({ stage, ids: [old, ...others], ask: request, cut }) => {
     cut(old, others)
-    expect(await ask(old, 'read')).toBe(1)
+    expect(await request(old, 'read')).toBe(1)
     const process = present(stage.node(old).machine.process(), 'its process')
     process.pause()
     const next = () =>
       others.find((id) => stage.replica(id, 'counters')?.state.leader()?.hasEnoughInSync() === true)
     await stage.until(() => next() !== undefined)
-    expect(await ask(next() ?? 0, 'add')).toBe(2)
+    expect(await request(next() ?? 0, 'add')).toBe(2)
     process.resume()
-    expect(await ask(old, 'read')).toBe('NOT_COORDINATOR')
+    expect(await request(old, 'read')).toBe('NOT_COORDINATOR')
   })
 })
 
@@ -118,7 +120,7 @@ test.each([
   ['one follower', 1],
   ['all replicas', 3],
 ])('reads continue without shrinking the ISR while the disk is full on %s', async (_, count) => {
-  await onCounter(async ({ stage, ids, ask }) => {
+  await onCounter(async ({ stage, ids, ask: request }) => {
     const [leader] = ids
     const nodes = ids.slice(-count).map((id) => stage.node(id))
     const areAll = (state: string): boolean =>
@@ -127,13 +129,13 @@ test.each([
     await stage.until(() => areAll('full'))
     for (let round = 0; round < 5; round++) {
       const fromMs = stage.nowMs()
-      expect(await ask(leader, 'read')).toBe(1)
+      expect(await request(leader, 'read')).toBe(1)
       expect(stage.nowMs() - fromMs).toBeLessThan(500)
       await stage.sleep(round * 300)
     }
     expect(stage.replica(leader, 'counters')?.state.registration()?.isr.length).toBe(3)
     for (const { machine } of nodes) machine.disk.capacityBytes = Infinity
     await stage.until(() => areAll('online'))
-    expect(await ask(leader, 'add')).toBe(2)
+    expect(await request(leader, 'add')).toBe(2)
   })
 })

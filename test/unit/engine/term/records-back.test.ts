@@ -28,11 +28,11 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
   )
   const replica = (id: number) => present(stage.replica(id, 'counters'), 'a replica')
   const shardOf = (id: number) => present(machines.get(id), 'a coordinator').seat(partitionIndex(0))
-  const ask = async (id: number, type: CounterWish['type']): Promise<number | string> => {
+  const request = async (id: number, type: CounterWish['type']): Promise<number | string> => {
     const shard = shardOf(id)
     const decide = (counters: Counters) => counters.decide({ type, name: 'c' }, 'change')
     const how = { deadlineAtMs: stage.nowMs() + 1000, mayBeOld: true } as const
-    const outcome = shard.ok ? await shard.value.ask(decide, how) : shard
+    const outcome = shard.ok ? await shard.value.execute(decide, how) : shard
     return outcome.ok ? outcome.value.count : outcome.code
   }
   /** Makes another write in the directory hit a full disk while the next append is being synced. */
@@ -54,16 +54,16 @@ async function counterOn(stage: BrokerStage, ids: readonly number[]) {
   }
   const first = present(ids[0], 'a leader')
   await stage.until(() => shardOf(first).ok)
-  expect(await ask(first, 'add')).toBe(1)
+  expect(await request(first, 'add')).toBe(1)
   await stage.sleep(1000)
-  return { replica, seatOf: shardOf, ask, fillDuringAppend, makeRoom }
+  return { replica, seatOf: shardOf, ask: request, fillDuringAppend, makeRoom }
 }
 
 test('a coordinator serves nothing from restored records until they are committed', async () => {
   await onBrokers(
     5,
     async (stage) => {
-      const described = await stage.ask(1, 'describe-quorum', {})
+      const described = await stage.request(1, 'describe-quorum', {})
       const controller = described.ok ? described.value.leaderId : undefined
       const [old = 0, next = 0, third = 0] = [1, 2, 3, 4].filter((id) => id !== controller)
       const counter = await counterOn(stage, [old, next, third])

@@ -67,8 +67,8 @@ async function onStage(work: (stage: Stage) => Promise<void>): Promise<void> {
       log,
       clock,
       add: async (number, deadlineAtMs) =>
-        term.ask(() => decided([number], sum + number), deadlineAtMs),
-      read: async () => term.ask(() => decided([], sum)),
+        term.execute(() => decided([number], sum + number), deadlineAtMs),
+      read: async () => term.execute(() => decided([], sum)),
     }),
   )
 }

@@ -18,7 +18,7 @@ test('clients see the log start offset, not the local start offset, and can read
       const place = { topicId, partition: partitionIndex(0) }
       const earliest = { ...place, question: { type: 'earliest' } } as const
       const partitions = [earliest, { ...earliest, isLocal: true } as const]
-      expect(await stage.ask(1, 'list-offsets', { partitions })).toMatchObject({
+      expect(await stage.request(1, 'list-offsets', { partitions })).toMatchObject({
         value: { partitions: [{ offset: 0 }, { offset: 5 }] },
       })
       const beganAtMs = stage.nowMs()
@@ -28,7 +28,7 @@ test('clients see the log start offset, not the local start offset, and can read
       // The fetch completes when the records are loaded, without waiting for its timeout.
       expect(stage.nowMs() - beganAtMs).toBeLessThan(200)
       const deletion = { waitMsMax: 1000, partitions: [{ ...place, before: offset(2) }] }
-      expect(await stage.ask(1, 'delete-records', deletion)).toMatchObject({
+      expect(await stage.request(1, 'delete-records', deletion)).toMatchObject({
         value: { partitions: [{ lowWatermark: 2 }] },
       })
       expect(await stage.fetch(1, topicId, { from: 1 })).toMatchObject({
@@ -63,7 +63,7 @@ test('a fetch returns local records immediately while the store hangs', async ()
         isolation: 'committed',
         partitions,
       } as const
-      const outcome = await stage.ask(1, 'fetch', request)
+      const outcome = await stage.request(1, 'fetch', request)
       expect(stage.nowMs() - beganAtMs).toBeLessThan(10)
       expect(outcome.ok && outcome.value.partitions.map(offsetsOf)).toEqual([[], [0]])
     },
@@ -170,7 +170,7 @@ test('the end offset of an epoch is known when only the store has its records', 
       await send(2)
       await stage.until(() => stage.replica(2, 't')?.log.startOffset() === 2)
       const partitions = [{ topicId, partition: partitionIndex(0), epoch: epoch(0) }]
-      expect(await stage.ask(2, 'offset-for-leader-epoch', { partitions })).toMatchObject({
+      expect(await stage.request(2, 'offset-for-leader-epoch', { partitions })).toMatchObject({
         value: { partitions: [{ end: { epoch: 0, endOffset: 1 } }] },
       })
     },

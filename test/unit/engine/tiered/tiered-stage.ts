@@ -93,10 +93,10 @@ export class TieredStage {
   }
 
   async offsetOf(
-    question: Parameters<TieredStage['admin']['listOffsets']>[1],
+    query: Parameters<TieredStage['admin']['listOffsets']>[1],
     topic = 't',
   ): Promise<number | undefined> {
-    return (await this.admin.listOffsets(topic, question))[0]?.offset
+    return (await this.admin.listOffsets(topic, query))[0]?.offset
   }
 
   node(id: number): ClusterNode {

@@ -16,7 +16,7 @@ const terms: GroupTerms = {
 
 /** A heartbeat that took 2 ms. */
 function told(member: string, atMs: number, owns?: readonly string[]): GroupEvent {
-  return { type: 'told', member, askedAtMs: atMs - 2, atMs, ...(owns && { owns }) }
+  return { type: 'told', member, sentAtMs: atMs - 2, atMs, ...(owns && { owns }) }
 }
 
 function keeps(member: string, atMs: number, ...partitions: string[]): GroupEvent {
@@ -28,12 +28,12 @@ function leaves(member: string, atMs: number): GroupEvent {
 }
 
 function committed(member: string, atMs: number, offset: number): GroupEvent {
-  return { type: 'committed', member, partition, offset, askedAtMs: atMs - 2, atMs }
+  return { type: 'committed', member, partition, offset, sentAtMs: atMs - 2, atMs }
 }
 
 function read(atMs: number, offset?: number): GroupEvent {
   const found = offset === undefined ? {} : { offset }
-  return { type: 'offset-read', partition, askedAtMs: atMs - 2, atMs, ...found }
+  return { type: 'offset-read', partition, sentAtMs: atMs - 2, atMs, ...found }
 }
 
 function done(...offsets: number[]): readonly GroupEvent[] {

@@ -44,9 +44,9 @@ function began(producerEpoch: number, atMs: number, highWatermark = 0): Transact
   }
 }
 
-function acted(producerEpoch: number, askedAtMs: number): TransactionEvent {
+function acted(producerEpoch: number, sentAtMs: number): TransactionEvent {
   const what = 'end-transaction'
-  return { type: 'acted', askedAtMs, what, transactionalId: 'id', producerId: 7, producerEpoch }
+  return { type: 'acted', sentAtMs, what, transactionalId: 'id', producerId: 7, producerEpoch }
 }
 
 function rulesBroken(...events: readonly TransactionEvent[]): readonly string[] {

@@ -10,7 +10,7 @@ import { checkStop } from '../../../doctor/check-stop.ts'
 import { gatherStop } from '../../../doctor/gather-stop.ts'
 import { addDrainCommands } from './broker-drain.ts'
 import { withState } from '../../unavailable-nodes.ts'
-import { askedAsOneOfMany, withClient } from '../../connect.ts'
+import { fanOutOptions, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { tell } from '../../findings.ts'
 import { Shell } from '../../shell.ts'
@@ -98,7 +98,7 @@ async function safeToStop(id: string, _: object, command: Command): Promise<void
   const facts = await withClient(shell, async (client) => {
     const known = await client.admin.describeCluster({ topics: 'all' })
     brokerOf(known, wanted)
-    return gatherStop(client, { id: wanted, known, ...askedAsOneOfMany(shell) })
+    return gatherStop(client, { id: wanted, known, ...fanOutOptions(shell) })
   })
   tell(shell, checkStop(wanted, facts))
 }

@@ -20,7 +20,7 @@ interface ConsoleOptions {
 
 const defaultPort = 7080
 const localDirs = ['.sluice/cluster', '.sluice/dev']
-const askMs = 3000
+const defaultTimeoutMs = 3000
 
 const help = `
 The default address is a node of the local cluster, or else port ${defaultPort} on the hosts of --bootstrap.
@@ -99,7 +99,7 @@ async function linkTo(places: readonly string[], options: GlobalOptions): Promis
         'USAGE',
         `Credentials are sent to ${url.host} only over TLS. Add --tls or --tls-ca FILE, or omit the credentials.`,
       )
-    const body = await ask(url, options, authorization).catch((cause: unknown) => {
+    const body = await requestSession(url, options, authorization).catch((cause: unknown) => {
       failure = cause instanceof Error ? cause.message : String(cause)
     })
     if (body === undefined) continue
@@ -119,9 +119,9 @@ async function linkTo(places: readonly string[], options: GlobalOptions): Promis
 }
 
 /** Creates a session, or without credentials only checks that the server responds. Returns the response body. */
-async function ask(
+async function requestSession(
   url: URL,
-  { tls, timeoutMs = askMs }: GlobalOptions,
+  { tls, timeoutMs = defaultTimeoutMs }: GlobalOptions,
   authorization: string | undefined,
 ): Promise<string> {
   const send = url.protocol === 'https:' ? secureRequest : plainRequest
@@ -131,7 +131,7 @@ async function ask(
     signal: AbortSignal.timeout(timeoutMs),
   }
   return new Promise((resolve, reject) => {
-    const asked =
+    const request =
       authorization === undefined
         ? send(new URL('livez', url), how)
         : send(new URL('api/v1/session', url), {
@@ -139,10 +139,10 @@ async function ask(
             method: 'POST',
             headers: { authorization },
           })
-    asked.on('response', (response) => {
+    request.on('response', (response) => {
       text(response).then(resolve, reject)
     })
-    asked.on('error', reject).end()
+    request.on('error', reject).end()
   })
 }
 

@@ -5,7 +5,7 @@
 import { type Command } from 'commander'
 import { parseAddresses } from '../../../../core/client/address.ts'
 import { systemClock } from '../../../../edge/system/system-clock.ts'
-import { askMs, gatherCluster } from '../../../doctor/gather-cluster.ts'
+import { probeTimeoutMs, gatherCluster } from '../../../doctor/gather-cluster.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { tell } from '../../findings.ts'
@@ -73,14 +73,14 @@ async function connect(address: string | undefined, _: object, command: Command)
   const parsed = parseAddresses(address ?? shell.options.bootstrap)
   if (!parsed.ok) throw new CommandError('USAGE', parsed.message)
   const { checkConnection } = await import('../../../doctor/check-connection.ts')
-  const { askPort } = await import('../../../doctor/ask-port.ts')
+  const { probePort: askPort } = await import('../../../doctor/ask-port.ts')
   const { callerTlsOf } = await import('../../../sdk/client-tls.ts')
   const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
   const tls = callerTlsOf(clientTls(shell.options.tls), surroundings)
-  const timeoutMs = shell.options.timeoutMs ?? askMs
-  const ask: typeof askPort = async (one, ms) => askPort(one, ms, tls)
+  const timeoutMs = shell.options.timeoutMs ?? probeTimeoutMs
+  const probe: typeof askPort = async (one, ms) => askPort(one, ms, tls)
   const checked = await Promise.all(
-    parsed.addresses.map(async (each) => checkConnection(each, { timeoutMs, ask })),
+    parsed.addresses.map(async (each) => checkConnection(each, { timeoutMs, probe })),
   )
   tell(shell, checked.flat())
 }

@@ -3,7 +3,7 @@
  * older version does not know that a newer level exists.
  */
 import { type FeatureDescription } from '../../../../core/api/features.ts'
-import { askAnyBroker } from '../../../../engine/client/ask-any-broker.ts'
+import { requestAnyBroker } from '../../../../engine/client/ask-any-broker.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { type Client } from '../../../sdk/client.ts'
 
@@ -21,7 +21,7 @@ export async function levelsByBroker(
   const live = brokers.filter(({ isFenced }) => !isFenced)
   const responses = live.map(async ({ id: to }) => {
     try {
-      const { features } = await askAnyBroker(view, 'describe-features', {}, { to, deadline })
+      const { features } = await requestAnyBroker(view, 'describe-features', {}, { to, deadline })
       return [[to, newestOf(features)] as const]
     } catch (cause) {
       if (!(cause instanceof SluiceError)) throw cause

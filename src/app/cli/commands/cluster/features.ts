@@ -3,7 +3,7 @@ import { type Command } from 'commander'
 import { supportedFeatures } from '../../../../core/metadata/features.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
 import { withState } from '../../unavailable-nodes.ts'
-import { askedAsOneOfMany, withClient } from '../../connect.ts'
+import { fanOutOptions, withClient } from '../../connect.ts'
 import { CommandError, describeFailure } from '../../../operations/failure.ts'
 import {
   brokersBehind,
@@ -57,7 +57,7 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
   const shell = Shell.of(command)
   const named = levelsOf(words)
   const levels = await withClient(shell, async (client) => {
-    const byBroker = await levelsByBroker(client, askedAsOneOfMany(shell).timeoutMs)
+    const byBroker = await levelsByBroker(client, fanOutOptions(shell).timeoutMs)
     const known = highestOf([newestOf(await client.admin.describeFeatures()), ...byBroker.values()])
     const wanted = words.length > 0 ? named : known
     await client.admin.updateFeatures(wanted).catch(async (cause: unknown) => {

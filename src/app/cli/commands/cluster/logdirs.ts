@@ -3,7 +3,7 @@ import { type Command } from 'commander'
 import { isInternalTopic } from '../../../../core/api/internal-topics.ts'
 import { type ScrubProgress } from '../../../../core/api/log-directories.ts'
 import { withState } from '../../unavailable-nodes.ts'
-import { askedAsOneOfMany, withClient } from '../../connect.ts'
+import { fanOutOptions, withClient } from '../../connect.ts'
 import {
   CommandError,
   describeFailure,
@@ -63,14 +63,14 @@ async function list(options: ListOptions, command: Command): Promise<void> {
     if (topic !== undefined && !cluster.topics.some(({ name }) => name === topic))
       throw new CommandError('FAILED', `Topic ${topic} does not exist.`)
     const ids = cluster.brokers.map(({ id }) => Number(id)).filter((id) => id === (only ?? id))
-    const asked = {
+    const request = {
       ...(topic !== undefined && { topics: [topic] }),
-      ...(only === undefined && askedAsOneOfMany(shell)),
+      ...(only === undefined && fanOutOptions(shell)),
     }
     return Promise.all(
       ids.map(async (id) => {
         try {
-          const directories = await client.admin.describeLogDirs(id, asked)
+          const directories = await client.admin.describeLogDirs(id, request)
           return {
             broker: id,
             directories: directories.map((one) => ({ ...one, logs: one.logs.filter(isShown) })),

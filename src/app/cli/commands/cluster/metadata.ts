@@ -4,7 +4,7 @@
  */
 import { type Command } from 'commander'
 import { findNode, type MetadataNode } from '../../../../core/metadata/describe.ts'
-import { askedAsOneOfMany, withClient } from '../../connect.ts'
+import { fanOutOptions, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { readLiveTree } from '../../../operations/live-metadata-tree.ts'
 import { Shell } from '../../shell.ts'
@@ -85,7 +85,7 @@ async function readLive(shell: Shell): Promise<MetadataNode> {
   const onSilent = (broker: string): void => {
     shell.note(`Broker ${broker} is not responding, so its settings are omitted.`)
   }
-  const how = { ...askedAsOneOfMany(shell), hasConfigs: true, onSilent }
+  const how = { ...fanOutOptions(shell), hasConfigs: true, onSilent }
   return withClient(shell, async ({ admin }) => readLiveTree(admin, how))
 }
 

@@ -167,10 +167,10 @@ interface ChangeOptions {
 async function change(
   shell: Shell,
   done: string,
-  ask: (client: Client) => Promise<readonly ReplicaKey[]>,
+  request: (client: Client) => Promise<readonly ReplicaKey[]>,
 ): Promise<void> {
   const { keys, observers } = await withClient(shell, async (client) => ({
-    keys: await ask(client),
+    keys: await request(client),
     observers: (await client.admin.describeQuorum().catch(() => undefined))?.observers ?? [],
   }))
   const voters = keys.map(({ nodeId, directoryId }) => ({ id: nodeId, directoryId }))

@@ -39,8 +39,8 @@ export async function movesUnderWay(client: Client): Promise<readonly MoveUnderW
   const throttles = throttlesOf(client, serving)
   await Promise.all(
     serving.map(async (id) => {
-      const asked = { topics, timeoutMs: requestTimeoutMs }
-      const directories = await admin.describeLogDirs(id, asked).catch((cause: unknown) => {
+      const options = { topics, timeoutMs: requestTimeoutMs }
+      const directories = await admin.describeLogDirs(id, options).catch((cause: unknown) => {
         if (isUnreachable(cause)) return []
         throw cause
       })

@@ -66,7 +66,7 @@ export async function throttlesOf(
   { admin }: Client,
   ids: readonly number[],
 ): Promise<readonly BrokerThrottle[]> {
-  const asked = ids.map(async (broker) => {
+  const requests = ids.map(async (broker) => {
     const resource = { type: 'broker', name: String(broker) } as const
     const entries = await admin
       .describeConfig(resource, { timeoutMs: requestTimeoutMs })
@@ -81,7 +81,7 @@ export async function throttlesOf(
     }
     return [{ broker, sends: rateOf(sendsKey), fetches: rateOf(fetchesKey) }]
   })
-  return (await Promise.all(asked)).flat()
+  return (await Promise.all(requests)).flat()
 }
 
 /** `20 MB/s`, or `no limit`. */

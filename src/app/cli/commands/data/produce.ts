@@ -167,8 +167,8 @@ async function produce(
         transactionTimeoutMs: transactionMsMax,
       }),
     })
-    let asked: Promise<TopicRules> | undefined
-    const rules = async (): Promise<TopicRules> => (asked ??= rulesOf(client, name))
+    let cachedRules: Promise<TopicRules> | undefined
+    const rules = async (): Promise<TopicRules> => (cachedRules ??= rulesOf(client, name))
     const run: ProduceCommand = {
       shell,
       producer,

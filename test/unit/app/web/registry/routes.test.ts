@@ -24,8 +24,8 @@ async function talk(
   await using client = cluster.client()
   await (isOn ? client.admin.schemas.takeOver() : client.admin.listTopics())
   const view = client.connection()
-  const reach: Pick<RegistryReach, 'ask'> = {
-    ask: async (api, request) =>
+  const reach: Pick<RegistryReach, 'request'> = {
+    request: async (api, request) =>
       view.requestAt(present(view.candidates()[0], 'a broker'), api, request, { timeoutMs: 5000 }),
   }
   for (const [index, [line, body, expected]] of steps.entries()) {

@@ -1,7 +1,7 @@
 /** Tests the candidate role. */
 import { expect, test } from 'vitest'
 import { epoch } from '../../../../../src/base/id.ts'
-import { ask, beginRequest, key, startNode, voteRequest } from '../quorum-under-test.ts'
+import { deliver, beginRequest, key, startNode, voteRequest } from '../quorum-under-test.ts'
 
 function candidate(): ReturnType<typeof startNode> {
   const node = startNode(1)
@@ -13,13 +13,17 @@ function candidate(): ReturnType<typeof startNode> {
 }
 
 test('a candidate rejects another candidate of the same epoch', () => {
-  const response = ask(candidate(), voteRequest({ from: 2, to: 1, epoch: 1, last: [0, 9] }), 130)
+  const response = deliver(
+    candidate(),
+    voteRequest({ from: 2, to: 1, epoch: 1, last: [0, 9] }),
+    130,
+  )
   expect(response).toMatchObject({ isGranted: false })
 })
 
 test('a candidate follows the winner of its epoch', () => {
   const node = candidate()
-  ask(node, beginRequest({ from: 2, to: 1, epoch: epoch(1) }), 130)
+  deliver(node, beginRequest({ from: 2, to: 1, epoch: epoch(1) }), 130)
   expect(node.status()).toMatchObject({ role: 'follower', leader: { leaderId: 2 } })
 })
 

@@ -2,13 +2,13 @@
 import { expect, test } from 'vitest'
 import { epoch, nodeId, offset } from '../../../../../src/base/id.ts'
 import { type QuorumFetchResult } from '../../../../../src/core/raft/event.ts'
-import { ask, beginRequest, runOf, startNode, votersUpTo } from '../quorum-under-test.ts'
+import { deliver, beginRequest, runOf, startNode, votersUpTo } from '../quorum-under-test.ts'
 
 const endpoint = { listener: 'CONTROLLER', host: 'node1', port: 7093 }
 
 function follower(id = 2): ReturnType<typeof startNode> {
   const node = startNode(id)
-  ask(node, beginRequest({ from: 1, to: id, epoch: epoch(1) }), 0)
+  deliver(node, beginRequest({ from: 1, to: id, epoch: epoch(1) }), 0)
   return node
 }
 

@@ -1,7 +1,7 @@
 /** Tests the leader role: the commit rule, fetch handling and check quorum. */
 import { expect, test } from 'vitest'
 import { epoch, offset } from '../../../../../src/base/id.ts'
-import { ask, elect, fetchRequest, key, startNode, voteRequest } from '../quorum-under-test.ts'
+import { deliver, elect, fetchRequest, key, startNode, voteRequest } from '../quorum-under-test.ts'
 
 function leader(voterCount = 3): ReturnType<typeof startNode> {
   const node = startNode(1, { voterCount })
@@ -12,10 +12,10 @@ function leader(voterCount = 3): ReturnType<typeof startNode> {
 
 test('nothing commits until a majority has an entry of the leader’s epoch', () => {
   const node = leader()
-  ask(node, fetchRequest({ from: 2, at: 1, epoch: 1, lastEpoch: 0 }), 200)
+  deliver(node, fetchRequest({ from: 2, at: 1, epoch: 1, lastEpoch: 0 }), 200)
   expect(node.status().highWatermark).toBe(0)
   expect(node.activeSince()).toBeUndefined()
-  ask(node, fetchRequest({ from: 2, at: 2, epoch: 1 }), 201)
+  deliver(node, fetchRequest({ from: 2, at: 2, epoch: 1 }), 201)
   expect(node.status().highWatermark).toBe(2)
   expect(node.activeSince()).toEqual({ epoch: 1, offset: 2 })
 })
@@ -23,7 +23,7 @@ test('nothing commits until a majority has an entry of the leader’s epoch', ()
 test('the leader counts its own entries only once they are synced', () => {
   const node = leader()
   node.step({ type: 'propose', epoch: epoch(1), recordCount: 3 }, 200)
-  ask(node, fetchRequest({ from: 2, at: 5, epoch: 1 }), 201)
+  deliver(node, fetchRequest({ from: 2, at: 5, epoch: 1 }), 201)
   expect(node.status().highWatermark).toBe(2)
   node.step({ type: 'synced', number: 2 }, 202)
   expect(node.status().highWatermark).toBe(5)
@@ -35,7 +35,7 @@ test('a proposal for another epoch is not appended', () => {
 
 test('an observer’s fetch offset does not count toward a commit', () => {
   const node = leader()
-  ask(node, fetchRequest({ from: 9, at: 2, epoch: 1 }), 200)
+  deliver(node, fetchRequest({ from: 9, at: 2, epoch: 1 }), 200)
   expect(node.status().highWatermark).toBe(0)
   expect(node.describe(210)?.observers).toEqual([
     { ...key(9), logEndOffset: 2, lagMs: 10, lastFetchMs: 10 },
@@ -46,7 +46,7 @@ test('an observer’s fetch offset does not count toward a commit', () => {
 
 test('a delayed fetch completes when the high watermark passes the one that it knows', () => {
   const node = leader()
-  ask(node, fetchRequest({ from: 9, at: 2, epoch: 1 }), 200)
+  deliver(node, fetchRequest({ from: 9, at: 2, epoch: 1 }), 200)
   const request = fetchRequest({ from: 2, at: 2, epoch: 1, highWatermark: 2 })
   const { responses } = node.step({ type: 'request', requestId: 5, request }, 201)
   expect(responses).toMatchObject([{ requestId: 1, highWatermark: 2 }])
@@ -54,17 +54,17 @@ test('a delayed fetch completes when the high watermark passes the one that it k
 
 test('a fetch with an older or newer epoch is rejected', () => {
   const node = leader()
-  expect(ask(node, fetchRequest({ from: 2, at: 1, epoch: 0 }), 200)).toMatchObject({
+  expect(deliver(node, fetchRequest({ from: 2, at: 1, epoch: 0 }), 200)).toMatchObject({
     error: 'FENCED_LEADER_EPOCH',
     leader: { epoch: 1, leaderId: 1 },
   })
-  expect(ask(node, fetchRequest({ from: 2, at: 1, epoch: 2 }), 200)?.error).toBe(
+  expect(deliver(node, fetchRequest({ from: 2, at: 1, epoch: 2 }), 200)?.error).toBe(
     'UNKNOWN_LEADER_EPOCH',
   )
 })
 
 test('a diverging fetch gets the last common epoch and its end offset', () => {
-  const response = ask(leader(), fetchRequest({ from: 2, at: 9, epoch: 1 }), 200)
+  const response = deliver(leader(), fetchRequest({ from: 2, at: 9, epoch: 1 }), 200)
   expect(response).toMatchObject({ diverging: { epoch: 1, endOffset: 2 } })
 })
 
@@ -81,7 +81,7 @@ test('with five voters, check quorum needs fetches from two others', () => {
 test('the leader resends BeginQuorumEpoch to a voter that does not fetch', () => {
   const node = leader()
   node.step({ type: 'no-answer', requestId: 5, isRejected: true }, 200)
-  ask(node, fetchRequest({ from: 3, at: 2, epoch: 1 }), 200)
+  deliver(node, fetchRequest({ from: 3, at: 2, epoch: 1 }), 200)
   expect(node.step({ type: 'tick' }, 450).sends.map((send) => send.to)).toMatchObject([
     { nodeId: 2 },
   ])
@@ -89,7 +89,7 @@ test('the leader resends BeginQuorumEpoch to a voter that does not fetch', () =>
 
 test('a vote request for a higher epoch ends the leadership and fails delayed fetches', () => {
   const node = leader()
-  ask(node, fetchRequest({ from: 3, at: 2, epoch: 1 }), 200)
+  deliver(node, fetchRequest({ from: 3, at: 2, epoch: 1 }), 200)
   node.step(
     {
       type: 'request',
@@ -113,7 +113,7 @@ test('snapshot requests count toward check quorum like fetches', () => {
   for (let nowMs = 500; nowMs <= 5000; nowMs += 500) {
     const snapshot = { endOffset: offset(1), epoch: epoch(0) }
     const piece = { api: 'fetch-snapshot' as const, snapshot, position: 0, bytesMax: 1000 }
-    ask(node, { ...piece, clusterId, replica: key(2), currentEpoch: epoch(1) }, nowMs)
+    deliver(node, { ...piece, clusterId, replica: key(2), currentEpoch: epoch(1) }, nowMs)
     node.step({ type: 'tick' }, nowMs)
   }
   expect(node.status().role).toBe('leader')

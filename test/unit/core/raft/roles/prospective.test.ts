@@ -1,7 +1,7 @@
 /** Tests the prospective role (pre-vote, KIP-996). */
 import { expect, test } from 'vitest'
 import { epoch } from '../../../../../src/base/id.ts'
-import { ask, startNode, voteRequest } from '../quorum-under-test.ts'
+import { deliver, startNode, voteRequest } from '../quorum-under-test.ts'
 
 function rejection(of: number): {
   api: 'vote'
@@ -24,7 +24,7 @@ test('a lost pre-vote keeps the epoch and is retried after a backoff', () => {
 test('a prospective node can vote for another candidate', () => {
   const node = startNode(1)
   node.step({ type: 'tick' }, 125)
-  const response = ask(node, voteRequest({ from: 3, to: 1, epoch: 1, last: [0, 1] }), 126)
+  const response = deliver(node, voteRequest({ from: 3, to: 1, epoch: 1, last: [0, 1] }), 126)
   expect(response).toMatchObject({ isGranted: true })
   expect(node.status().role).toBe('unattached')
 })

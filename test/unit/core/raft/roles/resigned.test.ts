@@ -1,7 +1,7 @@
 /** Tests the resigned role. */
 import { expect, test } from 'vitest'
 import { epoch } from '../../../../../src/base/id.ts'
-import { ask, elect, fetchRequest, startNode, voteRequest } from '../quorum-under-test.ts'
+import { deliver, elect, fetchRequest, startNode, voteRequest } from '../quorum-under-test.ts'
 
 function resigned(): ReturnType<typeof startNode> {
   const node = startNode(1)
@@ -22,7 +22,7 @@ test('a resigned leader notifies every voter, and is done once each request comp
 
 test('a resigned leader rejects fetches and appends nothing', () => {
   const node = resigned()
-  expect(ask(node, fetchRequest({ from: 2, at: 2, epoch: 1 }), 201)).toMatchObject({
+  expect(deliver(node, fetchRequest({ from: 2, at: 2, epoch: 1 }), 201)).toMatchObject({
     error: 'NOT_LEADER_OR_FOLLOWER',
     leader: { epoch: 1 },
   })
@@ -31,12 +31,18 @@ test('a resigned leader rejects fetches and appends nothing', () => {
 
 test('a resigned leader grants pre-votes, but votes only in a higher epoch', () => {
   const node = resigned()
-  const asked = { from: 2, to: 1, last: [1, 2] } as const
-  expect(ask(node, voteRequest({ ...asked, epoch: 1, isPreVote: true }), 201)).toMatchObject({
+  const requested = { from: 2, to: 1, last: [1, 2] } as const
+  expect(
+    deliver(node, voteRequest({ ...requested, epoch: 1, isPreVote: true }), 201),
+  ).toMatchObject({
     isGranted: true,
   })
-  expect(ask(node, voteRequest({ ...asked, epoch: 1 }), 202)).toMatchObject({ isGranted: false })
-  expect(ask(node, voteRequest({ ...asked, epoch: 2 }), 203)).toMatchObject({ isGranted: true })
+  expect(deliver(node, voteRequest({ ...requested, epoch: 1 }), 202)).toMatchObject({
+    isGranted: false,
+  })
+  expect(deliver(node, voteRequest({ ...requested, epoch: 2 }), 203)).toMatchObject({
+    isGranted: true,
+  })
 })
 
 test('a resigned leader delays its own election so that the others go first', () => {

@@ -1,7 +1,7 @@
 /** Tests the unattached role, and the validation of requests for the wrong cluster or voter. */
 import { expect, test } from 'vitest'
 import { clusterId, directoryId, epoch, nodeId, offset } from '../../../../../src/base/id.ts'
-import { ask, startNode, voteRequest } from '../quorum-under-test.ts'
+import { deliver, startNode, voteRequest } from '../quorum-under-test.ts'
 
 test('an observer never starts an election, and retries leader discovery after a backoff', () => {
   const observer = startNode(9)
@@ -16,11 +16,11 @@ test('an observer never starts an election, and retries leader discovery after a
 
 test('a request for another cluster or voter changes nothing', () => {
   const node = startNode(1)
-  const asked = voteRequest({ from: 2, to: 1, epoch: 7, last: [0, 1] })
-  const foreign = { ...asked, clusterId: clusterId('otherotherotherotherot') }
-  expect(ask(node, foreign, 1)?.error).toBe('INCONSISTENT_CLUSTER_ID')
+  const requested = voteRequest({ from: 2, to: 1, epoch: 7, last: [0, 1] })
+  const foreign = { ...requested, clusterId: clusterId('otherotherotherotherot') }
+  expect(deliver(node, foreign, 1)?.error).toBe('INCONSISTENT_CLUSTER_ID')
   const misled = voteRequest({ from: 2, to: 3, epoch: 7, last: [0, 1] })
-  expect(ask(node, misled, 1)?.error).toBe('INCONSISTENT_VOTER_SET')
+  expect(deliver(node, misled, 1)?.error).toBe('INCONSISTENT_VOTER_SET')
   expect(node.status().leader.epoch).toBe(0)
 })
 
@@ -28,7 +28,7 @@ test('a node with a wiped disk is a different replica and cannot cast the old vo
   const wiped = startNode(1, {
     local: { nodeId: nodeId(1), directoryId: directoryId('BBBBBBBBBBBBBBBBBBBBBB') },
   })
-  const response = ask(wiped, voteRequest({ from: 2, to: 1, epoch: 1, last: [0, 1] }), 1)
+  const response = deliver(wiped, voteRequest({ from: 2, to: 1, epoch: 1, last: [0, 1] }), 1)
   expect(response?.error).toBe('INCONSISTENT_VOTER_SET')
   expect(wiped.status().isVoter).toBe(false)
 })

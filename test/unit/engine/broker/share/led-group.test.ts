@@ -24,7 +24,7 @@ test('a claim that completes after its partition was reassigned does not redeliv
   const play = async (stage: BrokerStage): Promise<void> => {
     const move = async (topic: string, id: number): Promise<void> => {
       const partitions = [{ topic, partition, replicas: [stage.node(id).planned.id] as never }]
-      await stage.ask(1, 'alter-reassignments', { partitions })
+      await stage.request(1, 'alter-reassignments', { partitions })
       await stage.sleep(500)
     }
     const topicId = await stage.topic('jobs', [2])
@@ -37,13 +37,14 @@ test('a claim that completes after its partition was reassigned does not redeliv
       const partitions = [{ topicId: of, partition, acknowledgements, from: 'earliest' as const }]
       const limits = { waitMsMax: 0, bytesMax: 1e6, recordCountMax: 10 }
       const request = { groupId, memberId: 'ann', partitions, ...limits }
-      const outcome = await stage.ask(id, 'share-fetch', request)
+      const outcome = await stage.request(id, 'share-fetch', request)
       return outcome.ok ? outcome.value.partitions.flatMap(({ acquired }) => acquired) : outcome
     }
     await stage.produce(2, topicId, { values: ['0', '1', '2'] })
-    await stage.ask(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+    await stage.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
     await stage.sleep(200)
-    for (const id of [1, 2]) await stage.ask(id, 'alter-share-offsets', { groupId, partitions: [] })
+    for (const id of [1, 2])
+      await stage.request(id, 'alter-share-offsets', { groupId, partitions: [] })
     await stage.sleep(200)
     await move(shareStateTopic, 2)
     expect(await fetch(2)).toMatchObject([{ first: 0, last: 2 }])

@@ -25,28 +25,28 @@ test.each(['its retry', 'a timeout'])(
       await stage.produce(1, topicId, { values: ['0', '1', '2'] })
       const setTo = async (start: number) => {
         const partitions = [{ topicId, partition, startOffset: offset(start) }]
-        while (!(await stage.ask(1, 'alter-share-offsets', { groupId, partitions })).ok)
+        while (!(await stage.request(1, 'alter-share-offsets', { groupId, partitions })).ok)
           await stage.sleep(50)
       }
-      await stage.ask(1, 'find-coordinator', { type: 'group', keys: [groupId] })
-      await stage.ask(1, 'alter-share-offsets', { groupId, partitions: [] })
+      await stage.request(1, 'find-coordinator', { type: 'group', keys: [groupId] })
+      await stage.request(1, 'alter-share-offsets', { groupId, partitions: [] })
       await stage.sleep(200)
       const partitions = [offsetsTopic, shareStateTopic].map((topic, index) => ({
         topic,
         partition,
         replicas: [stage.node(index + 1).planned.id] as never,
       }))
-      await stage.ask(1, 'alter-reassignments', { partitions })
+      await stage.request(1, 'alter-reassignments', { partitions })
       await stage.sleep(500)
       line.isReset = true
-      await stage.ask(1, 'alter-share-offsets', {
+      await stage.request(1, 'alter-share-offsets', {
         groupId,
         partitions: [{ topicId, partition, startOffset: offset(3) }],
       })
       line.isReset = false
       await setTo(1)
       expect(await line.late?.()).toMatchObject({ ok: true })
-      expect(await stage.ask(1, 'describe-share-offsets', { groupId })).toMatchObject({
+      expect(await stage.request(1, 'describe-share-offsets', { groupId })).toMatchObject({
         value: { partitions: [{ startOffset: 1 }] },
       })
     }

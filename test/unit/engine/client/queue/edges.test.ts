@@ -59,8 +59,8 @@ test('a worker that started at the end misses nothing when its topic is recreate
   let isCutOff = false
   await using worker = clientBehind(
     cluster,
-    async (api, ask) =>
-      isCutOff && api === 'share-fetch' ? reject('BROKER_NOT_AVAILABLE', 'cut off') : ask(),
+    async (api, forward) =>
+      isCutOff && api === 'share-fetch' ? reject('BROKER_NOT_AVAILABLE', 'cut off') : forward(),
     quietly,
   )
   const seen: string[] = []
@@ -86,8 +86,8 @@ test('a record in flight to a stopping worker goes to another worker at once, wi
   await fill(client, ['slow'])
   const stop = new AbortController()
   let isBusy = false
-  await using leaving = clientBehind(cluster, async (api, ask) => {
-    const response = await ask()
+  await using leaving = clientBehind(cluster, async (api, forward) => {
+    const response = await forward()
     const shared =
       api === 'share-fetch' && response.ok ? (response.value as ShareFetchResponse) : undefined
     if (isBusy && shared?.partitions[0]?.acquired.length === 1) {
@@ -131,8 +131,10 @@ test('a worker that waits for the schema registry holds no records, so they lose
   const warnings: string[] = []
   await using waiting = clientBehind(
     cluster,
-    async (api, ask) =>
-      isAway && api === 'get-schema' ? reject('COORDINATOR_NOT_AVAILABLE', 'no registry') : ask(),
+    async (api, forward) =>
+      isAway && api === 'get-schema'
+        ? reject('COORDINATOR_NOT_AVAILABLE', 'no registry')
+        : forward(),
     { logger: warningsTo((...line) => warnings.push(JSON.stringify(line))) },
   )
   const seen: string[] = []
@@ -216,8 +218,8 @@ test('a worker decompresses a limited part of a response and retains only its re
     decompressedPerResponse.push((decompressedPerResponse.pop() ?? 0) + 1)
     return Promise.resolve(plain)
   }
-  const between: Between = async (api, ask) => {
-    const response = await ask()
+  const between: Between = async (api, forward) => {
+    const response = await forward()
     if (api === 'share-fetch') decompressedPerResponse.push(0)
     return response
   }

@@ -37,8 +37,8 @@ function mortal(cluster: TestCluster): { readonly client: Client; readonly die: 
   let isDead = false
   const client = clientBehind(
     cluster,
-    async (_api, ask) => {
-      const response = isDead ? undefined : await ask()
+    async (_api, forward) => {
+      const response = isDead ? undefined : await forward()
       return response === undefined || isDead ? reject('BROKER_NOT_AVAILABLE', 'gone') : response
     },
     { logger: warningsTo(() => undefined) },
@@ -296,8 +296,8 @@ test('a fast handler on a high-latency connection gets more records per response
   await using near = cluster.client()
   await fill(near, numbers(500))
   let fetchCount = 0
-  await using far = clientBehind(cluster, async (api, ask) => {
-    const response = await ask()
+  await using far = clientBehind(cluster, async (api, forward) => {
+    const response = await forward()
     if (api !== 'share-fetch') return response
     fetchCount += 1
     await cluster.advance(300)
@@ -339,8 +339,8 @@ test('a worker that was silent past its lock is notified, and a record that it s
   let isCutOff = false
   await using client = clientBehind(
     cluster,
-    async (api, ask) =>
-      isCutOff && api === 'share-fetch' ? reject('BROKER_NOT_AVAILABLE', 'cut off') : ask(),
+    async (api, forward) =>
+      isCutOff && api === 'share-fetch' ? reject('BROKER_NOT_AVAILABLE', 'cut off') : forward(),
     { logger: warningsTo((...line) => warnings.push(JSON.stringify(line))) },
   )
   await fill(client, ['one'])

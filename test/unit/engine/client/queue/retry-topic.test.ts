@@ -43,10 +43,10 @@ test.each([
     const warnings: string[] = []
     await using worker = clientBehind(
       cluster,
-      async (api, ask) =>
+      async (api, forward) =>
         isHidden && api === 'describe-configs'
           ? { ok: true, value: { resources: [{ error, entries: [] }] } }
-          : ask(),
+          : forward(),
       { logger: warningsTo((...line) => warnings.push(JSON.stringify(line))) },
     )
     const queue = worker.queue(jobs, group)
@@ -86,9 +86,9 @@ test.each([
   const gone = reject('BROKER_NOT_AVAILABLE', 'gone')
   await using first = clientBehind(
     cluster,
-    async (api, ask) => {
+    async (api, forward) => {
       if (api === 'produce' && when === 'before' && !hasStruck) await strike()
-      const response = isDead ? gone : await ask()
+      const response = isDead ? gone : await forward()
       if (api === 'produce' && response.ok && !hasStruck) await strike()
       return isDead ? gone : response
     },

@@ -98,11 +98,11 @@ test('an attempt to set or delete offsets that arrives after a later change has 
   await using cluster = await startCluster(1)
   const delayed: Parameters<Between>[1][] = []
   let failure: 'transient' | 'permanent' | undefined
-  await using client = clientBehind(cluster, async (api, ask) => {
-    if (api !== 'alter-share-offsets' || failure === undefined) return ask()
+  await using client = clientBehind(cluster, async (api, forward) => {
+    if (api !== 'alter-share-offsets' || failure === undefined) return forward()
     const isPermanent = failure === 'permanent'
     failure = undefined
-    delayed.push(ask)
+    delayed.push(forward)
     if (isPermanent) throw new Error('the request is lost')
     throw new TransportFault('disconnected', 'the connection is reset')
   })
@@ -134,10 +134,10 @@ test('a reset is retried when another change happens between its read and its wr
   await using cluster = await startCluster(1)
   await using other = cluster.client()
   let attemptCount = 0
-  await using client = clientBehind(cluster, async (api, ask) => {
+  await using client = clientBehind(cluster, async (api, forward) => {
     if (api === 'alter-share-offsets' && ++attemptCount === 1)
       await other.admin.groups.resetOffsets('g', 'earliest', { topic: 'jobs' })
-    return ask()
+    return forward()
   })
   await fill(other, numbers(3))
   const queue = other.queue(jobs, group)

@@ -13,10 +13,10 @@ test('a slow worker serves all partitions in turn, whichever leader responds fir
   await using cluster = await startCluster(3)
   await using client = cluster.client()
   await fill(client, numbers(200), 6)
-  await using worker = clientBehind(cluster, async (api, ask, request) => {
+  await using worker = clientBehind(cluster, async (api, forward, request) => {
     const [first] = api === 'share-fetch' ? (request as ShareFetchRequest).partitions : []
     await cluster.advance(10 * ((first?.partition ?? 0) % 3))
-    return ask()
+    return forward()
   })
   const partitions: number[] = []
   const queue = worker.queue(jobs, group)
