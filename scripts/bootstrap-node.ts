@@ -117,10 +117,10 @@ async function requireSame(wanted: Wanted): Promise<void> {
     throw new Error(
       `node ${id} is already set up with a different ${other}: omit the setting, or edit ${file}`,
     )
-  const { listeners, 'advertised.listeners': told } = settings
+  const { listeners, 'advertised.listeners': advertised } = settings
   const isSame =
     (port === undefined || listeners.some((one) => one.endsWith(`:${port}`))) &&
-    (host === undefined || told.some((one) => one.includes(`//${bracketed(host)}:`)))
+    (host === undefined || advertised.some((one) => one.includes(`//${bracketed(host)}:`)))
   if (isSame) return
   throw new Error(
     `node ${id} is already set up with a different --host or --port: omit them, or edit ${file}`,

@@ -44,7 +44,7 @@ function failuresOf(file: JsonTestResult, path: string): Failure[] {
 /** Formats each failure with the first lines of its reason, followed by the line `N passed, N failed`. */
 export function describeOutcome({ passed, failures }: Outcome): string {
   const linesOfEach = Math.floor(linesOfReasons / failures.length)
-  const told = failures.flatMap(({ name, why }) => [
+  const lines = failures.flatMap(({ name, why }) => [
     `FAIL ${name}`,
     ...why
       .split('\n')
@@ -52,5 +52,5 @@ export function describeOutcome({ passed, failures }: Outcome): string {
       .slice(0, linesOfEach)
       .map((line) => `  ${line.slice(0, charactersOfLine)}`),
   ])
-  return [...told, `${passed} passed, ${failures.length} failed`, ''].join('\n')
+  return [...lines, `${passed} passed, ${failures.length} failed`, ''].join('\n')
 }

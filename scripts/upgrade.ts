@@ -41,7 +41,7 @@ async function main(): Promise<number> {
   for (const { from, order } of walks) {
     console.log(`--from ${from.name} --order ${order}`)
     try {
-      const count = await walkUpgrade({ from, order, programs, isWhole: true, tell: console.log })
+      const count = await walkUpgrade({ from, order, programs, isWhole: true, report: console.log })
       console.log(`  ${count} records, each read, committed and counted once`)
     } catch (cause) {
       failedCount += 1

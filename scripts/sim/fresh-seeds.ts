@@ -90,15 +90,17 @@ export async function runFreshSeeds(options: FreshOptions): Promise<number> {
   await Promise.all(Array.from({ length: availableParallelism() }, lane))
   for (const replay of replays) print(replay)
   for (const { scenario, endedCount, eventCount, brokenCount } of shares)
-    print(`sim ${scenario}: ${endedCount} fresh seeds, ${eventCount} events: ${told(brokenCount)}`)
+    print(
+      `sim ${scenario}: ${endedCount} fresh seeds, ${eventCount} events: ${formatFailures(brokenCount)}`,
+    )
   const brokenCount = sum((share) => share.brokenCount)
   const seconds = ((performance.now() - startedAtMs) / 1000).toFixed(0)
   const endedCount = sum((share) => share.endedCount)
-  print(`sim: ${endedCount} fresh seeds in ${seconds} s: ${told(brokenCount)}`)
+  print(`sim: ${endedCount} fresh seeds in ${seconds} s: ${formatFailures(brokenCount)}`)
   return brokenCount
 }
 
-function told(brokenCount: number): string {
+function formatFailures(brokenCount: number): string {
   return brokenCount === 0 ? 'no violation' : `${brokenCount} broke a rule`
 }
 

@@ -45,7 +45,7 @@ export function simFileStore(disk: SimDisk, process: SimProcess): FileStore {
     syncDirectory: async (directory) =>
       acting(on, 'sync', () => {
         if (disk.find(directory) === undefined) throw notFound(directory)
-        failIfTold(disk, 'sync', directory)
+        throwIfInjected(disk, 'sync', directory)
         disk.syncDirectory(directory)
       }),
     truncate: async (path, length) =>
@@ -78,7 +78,7 @@ function notFound(path: string): StorageFault {
   return new StorageFault('not-found', `${path} does not exist`)
 }
 
-function failIfTold(disk: SimDisk, act: 'write' | 'sync' | 'read', path: string): void {
+function throwIfInjected(disk: SimDisk, act: 'write' | 'sync' | 'read', path: string): void {
   const code = disk.faults.meet(act, path)
   if (code !== undefined) throw new StorageFault(code, `injected ${code} on ${act} of ${path}`)
 }
@@ -178,7 +178,7 @@ class SimFile implements File {
   async read(position: number, length: number): Promise<Uint8Array> {
     this.#assertOpen()
     return acting(this.#on, 'read', () => {
-      failIfTold(this.#on.disk, 'read', this.#path)
+      throwIfInjected(this.#on.disk, 'read', this.#path)
       return this.#inode.read(position, length)
     })
   }
@@ -236,10 +236,11 @@ class SimFile implements File {
   ): { readonly write: PendingWrite } | { readonly code: 'no-space' | 'io' } {
     const { disk } = this.#on
     const length = slices.reduce((sum, slice) => sum + slice.length, 0)
-    const told = disk.faults.meet(this.#how.durable === true ? 'sync' : 'write', this.#path)
-    const lateTold = this.#how.durable === true ? disk.faults.meet('write', this.#path) : undefined
+    const injected = disk.faults.meet(this.#how.durable === true ? 'sync' : 'write', this.#path)
+    const injectedWrite =
+      this.#how.durable === true ? disk.faults.meet('write', this.#path) : undefined
     const growth = Math.max(0, position + length - this.#inode.size)
-    const code = told ?? lateTold ?? (disk.hasRoom(growth) ? undefined : 'no-space')
+    const code = injected ?? injectedWrite ?? (disk.hasRoom(growth) ? undefined : 'no-space')
     if (code === undefined) return { write: this.#inode.write(position, slices) }
     if (code === 'io') {
       const write = this.#inode.write(position, slices)

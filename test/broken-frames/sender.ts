@@ -11,7 +11,7 @@ export type Reaction = Uint8Array | 'closed' | 'silent'
 export class Sender {
   readonly #port: number
   #socket: Socket | undefined
-  #tell: (reaction: Reaction) => void = () => undefined
+  #onOutcome: (reaction: Reaction) => void = () => undefined
 
   constructor(port: number) {
     this.#port = port
@@ -24,7 +24,7 @@ export class Sender {
     const isHonest = int32At(bytes, 0) === bytes.length - 4
     const reaction = await new Promise<Reaction>((resolve) => {
       const timer = setTimeout(resolve, waitMs, 'silent')
-      this.#tell = (heard) => {
+      this.#onOutcome = (heard) => {
         clearTimeout(timer)
         resolve(heard)
       }
@@ -50,10 +50,10 @@ export class Sender {
       if (arrived.length < 4 || arrived.length < 4 + int32At(arrived, 0)) return
       const response = arrived.subarray(4)
       arrived = new Uint8Array()
-      if (this.#socket === socket) this.#tell(response)
+      if (this.#socket === socket) this.#onOutcome(response)
     })
     socket.once('close', () => {
-      if (this.#socket === socket) this.#tell('closed')
+      if (this.#socket === socket) this.#onOutcome('closed')
     })
     return socket
   }

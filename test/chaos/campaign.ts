@@ -42,14 +42,14 @@ export interface CampaignVerdict {
 /** Runs a campaign. A failed run does not stop the remaining ones. */
 export async function chaosCampaign(
   campaign: Campaign,
-  tell: (line: string) => void,
+  log: (line: string) => void,
 ): Promise<CampaignVerdict> {
   const failedSeeds: string[] = []
   const faults = new Map<FaultKind, number>()
   let [acknowledged, read, recoveryMsMax] = [0, 0, 0]
   for (let number = 1; number <= campaign.runCount; number += 1) {
     const seed = campaign.runCount === 1 ? campaign.seed : `${campaign.seed}.${number}`
-    const result = await runOnce(campaign, seed, tell)
+    const result = await runOnce(campaign, seed, log)
     if (result.violations.length > 0) failedSeeds.push(seed)
     for (const [kind, count] of result.faults) faults.set(kind, (faults.get(kind) ?? 0) + count)
     acknowledged += result.acknowledged
@@ -96,7 +96,7 @@ export function commandOf(
 async function runOnce(
   campaign: Campaign,
   seed: string,
-  tell: (line: string) => void,
+  log: (line: string) => void,
 ): Promise<ChaosResult> {
   const { docker, seconds, evidenceFolder } = campaign
   const isOnProcesses = docker === undefined
@@ -110,7 +110,7 @@ async function runOnce(
   )
   const given = campaign.given ?? {}
   const plan = planChaos({ seed, seconds, kinds, isAlwaysProxied: isOnProcesses, given })
-  tell(printPlan(plan))
+  log(printPlan(plan))
   const struck = new Set(plan.strikes.flatMap((strike) => strike.map(({ kind }) => kind)))
   await using store = campaign.hasStore === true ? await openChaosStore(seed) : undefined
   const options: StageOptions = {
@@ -129,13 +129,13 @@ async function runOnce(
       containers === undefined || isOnProcesses
         ? await openProcessStage(options, janitor)
         : await containers.openContainerStage({ ...options, image: docker.image }, janitor)
-    const result = await runChaos(plan, stage, tell, store)
+    const result = await runChaos(plan, stage, log, store)
     const { violations } = result
-    for (const { rule, message } of violations) tell(`  VIOLATION ${rule}: ${message}`)
+    for (const { rule, message } of violations) log(`  VIOLATION ${rule}: ${message}`)
     if (violations.length > 0) {
       const folder = join(evidenceFolder, seed)
       await keep(folder, { plan: printPlan(plan), result, stage })
-      tell(`  evidence is in ${folder}; reproduce with: ${commandOf({ ...campaign, kinds }, seed)}`)
+      log(`  evidence is in ${folder}; reproduce with: ${commandOf({ ...campaign, kinds }, seed)}`)
     }
     return result
   } finally {

@@ -56,10 +56,10 @@ export interface ChaosResult {
 export async function runChaos(
   plan: ChaosPlan,
   stage: Stage,
-  tell: (line: string) => void,
+  log: (line: string) => void,
   store?: ChaosStore,
 ): Promise<ChaosResult> {
-  const run = new ChaosRun(plan, stage, tell)
+  const run = new ChaosRun(plan, stage, log)
   return run.whole(store)
 }
 
@@ -71,7 +71,7 @@ interface Aimed {
 class ChaosRun {
   readonly #plan: ChaosPlan
   readonly #stage: Stage
-  readonly #tell: (line: string) => void
+  readonly #log: (line: string) => void
   readonly #admin: Client
   readonly #until: Until
   readonly #counts = new Map<FaultKind, number>()
@@ -79,10 +79,10 @@ class ChaosRun {
   readonly #moves: Random
   #recoveryMs = 0
 
-  constructor(plan: ChaosPlan, stage: Stage, tell: (line: string) => void) {
+  constructor(plan: ChaosPlan, stage: Stage, log: (line: string) => void) {
     this.#plan = plan
     this.#stage = stage
-    this.#tell = tell
+    this.#log = log
     this.#until = untilBusy(async () => stage.starvedMs())
     this.#admin = quietClient(this.#wayOf('admin'), 'chaos')
     this.#moves = seededRandom(`moves/${plan.seed}`)
@@ -125,8 +125,8 @@ class ChaosRun {
       for (const [index, strike] of this.#plan.strikes.entries())
         await this.#strike(strike, { number: index + 1, workload })
       violations.push(...(await workload.finish(this.#until)))
-      this.#tell(`  ${workload.summary()}`)
-      if (store !== undefined) this.#tell(`  ${store.summary()}`)
+      this.#log(`  ${workload.summary()}`)
+      if (store !== undefined) this.#log(`  ${store.summary()}`)
       violations.push(...(store?.violations() ?? []))
     } catch (cause) {
       clientsStanding = await workload.standing()
@@ -234,7 +234,7 @@ class ChaosRun {
     const recoveryMs = performance.now() - healedAtMs
     this.#recoveryMs = Math.max(this.#recoveryMs, recoveryMs)
     const whole = `recovered after ${(recoveryMs / 1000).toFixed(1)} s`
-    this.#tell(`  ${number}. ${names.join(' with ')}: ${[...shown, whole].join('; ')}`)
+    this.#log(`  ${number}. ${names.join(' with ')}: ${[...shown, whole].join('; ')}`)
     const [violation] = [...workload.checker.violations(), ...(await workload.audit(this.#until))]
     if (violation !== undefined) throw new Error(`${violation.rule}: ${violation.message}`)
   }

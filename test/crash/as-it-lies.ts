@@ -10,12 +10,12 @@ import { linesOf, type CrashedDirectory } from '../../src/sim/storage/crash-line
 /** Wraps the options so that the directory is inspected as soon as its table is open, before recovery changes it. */
 export function lookingFirst(
   options: OpenLogDirectory,
-  tell: (line: string) => void,
+  onCrashPoint: (line: string) => void,
 ): OpenLogDirectory {
   const { ports, path } = options
   const open: typeof ports.stores.open = async (where, how) => {
     const store = await ports.stores.open(where, how)
-    for (const line of linesOf(await asItLies(path, store))) tell(line)
+    for (const line of linesOf(await asItLies(path, store))) onCrashPoint(line)
     return store
   }
   return { ...options, ports: { ...ports, stores: { open } } }

@@ -9,13 +9,13 @@ import { type ActorModel } from '../../src/sim/storage/storage-actor.ts'
 import { type ModelEvent } from './protocol.ts'
 
 /** The worker's model, which reports every change to the driver. */
-export class ToldModel implements ActorModel {
+export class ReportingModel implements ActorModel {
   readonly index: number
   readonly compacted?: CompactedLog
   /** Each worker derives its first epoch from its cycle number, so that epochs never decrease. */
   epoch = 0
   readonly #inner: LogModel
-  readonly #tell: (event: ModelEvent) => void
+  readonly #report: (event: ModelEvent) => void
 
   constructor(
     of: {
@@ -24,17 +24,17 @@ export class ToldModel implements ActorModel {
       /** The offset up to which the log was offered to compaction, or null if the log is not compacted. */
       readonly compactedTo: number | null
     },
-    tell: (event: ModelEvent) => void,
+    report: (event: ModelEvent) => void,
   ) {
     this.index = of.index
     if (of.compactedTo !== null) {
       this.compacted = new CompactedLog(true, (offset) => {
-        tell({ type: 'offered', offset })
+        report({ type: 'offered', offset })
       })
       this.compacted.compactedTo = of.compactedTo
     }
     this.#inner = new LogModel(of.index, of.flush, this.compacted)
-    this.#tell = tell
+    this.#report = report
   }
 
   /** Initializes the model from the recovered log, which the driver verifies against its own model. */
@@ -109,7 +109,7 @@ export class ToldModel implements ActorModel {
   }
 
   #do(event: ModelEvent): void {
-    this.#tell(event)
+    this.#report(event)
     perform(this.#inner, event)
   }
 }

@@ -13,7 +13,7 @@ import { partition, topicOf } from '../../src/sim/storage/storage-world.ts'
 import { lookingFirst } from './as-it-lies.ts'
 import { type Begin, say } from './protocol.ts'
 import { openOptions, shapeOf } from './shape.ts'
-import { ToldModel } from './told-model.ts'
+import { ReportingModel } from './told-model.ts'
 
 /** More epochs than one cycle can use. */
 const epochsPerCycle = 1000
@@ -39,11 +39,11 @@ async function work({ path, seed, cycle, bootId, flushes, compactedTo }: Begin):
   const directory = await LogDirectory.open(options)
   const models = flushes.map(
     (flush, log) =>
-      new ToldModel({ index: log, flush, compactedTo: compactedTo[log] ?? null }, (event) => {
+      new ReportingModel({ index: log, flush, compactedTo: compactedTo[log] ?? null }, (event) => {
         say(pipe, { type: 'event', log, event })
       }),
   )
-  await tell(directory, models)
+  await reportContents(directory, models)
   await order()
   await directory.reportIsTaken()
   const random = seededRandom(`${seed} work ${cycle}`)
@@ -57,7 +57,7 @@ async function work({ path, seed, cycle, bootId, flushes, compactedTo }: Begin):
 
   function actorOf(
     of: LogDirectory,
-    model: ToldModel,
+    model: ReportingModel,
     draws: ReturnType<typeof seededRandom>,
   ): StorageActor {
     // An earlier worker may have been killed during a change of the flush mode, so the mode is unknown.
@@ -82,7 +82,10 @@ async function work({ path, seed, cycle, bootId, flushes, compactedTo }: Begin):
 }
 
 /** Reports the recovered logs to the driver, and initializes the worker's models from them. */
-async function tell(directory: LogDirectory, models: readonly ToldModel[]): Promise<void> {
+async function reportContents(
+  directory: LogDirectory,
+  models: readonly ReportingModel[],
+): Promise<void> {
   const logs = models.map(({ index }) => directory.find(topicOf(index), partition))
   const found = await Promise.all(
     logs.map(async (log) => (log === undefined ? undefined : foundIn(log))),

@@ -335,9 +335,9 @@ test('a client with missing or wrong credentials fails immediately', async () =>
   expect(await codeOf(wrong.admin.listTopics())).toBe('SASL_AUTHENTICATION_FAILED')
   await using nobody = new Client({ bootstrap: running.bootstrap })
   expect(await codeOf(nobody.admin.listTopics())).toBe('SASL_AUTHENTICATION_FAILED')
-  const told = await sluice(['topic', 'list', '--bootstrap', running.bootstrap])
-  expect(told.status).toBe(1)
-  expect(told.stderr).toContain('listener requires authentication')
+  const result = await sluice(['topic', 'list', '--bootstrap', running.bootstrap])
+  expect(result.status).toBe(1)
+  expect(result.stderr).toContain('listener requires authentication')
 })
 
 test.each(['scram-sha-256', 'scram-sha-512', 'plain'] as const)(

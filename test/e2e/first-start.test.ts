@@ -79,17 +79,17 @@ async function startNode(args: readonly string[]): Promise<string> {
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   running = child
-  let told = ''
-  child.stderr.on('data', (chunk: Buffer) => (told += chunk.toString()))
+  let stderr = ''
+  child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
   await new Promise<void>((resolve, reject) => {
     child.stdout.on('data', (chunk: Buffer) => {
       if (chunk.toString().startsWith('sluice ready')) resolve()
     })
     child.once('exit', () => {
-      reject(new Error(told))
+      reject(new Error(stderr))
     })
   })
-  return told
+  return stderr
 }
 
 async function end(signal: NodeJS.Signals): Promise<void> {

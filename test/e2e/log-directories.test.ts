@@ -83,9 +83,9 @@ test('a log moves to another directory and back, and keeps its records', async (
   ])
   const from = await home()
   const to = from === first ? second : first
-  const told = await move(to)
-  expect(told).toMatchObject({ status: 0, stderr: '' })
-  expect(told.stdout).toMatch(`Moving orders-0 of broker 1 to ${to}.`)
+  const result = await move(to)
+  expect(result).toMatchObject({ status: 0, stderr: '' })
+  expect(result.stdout).toMatch(`Moving orders-0 of broker 1 to ${to}.`)
   await moved(to)
   expect((await on(['consume', 'orders'])).stdout).toBe(lines)
 

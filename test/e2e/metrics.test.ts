@@ -77,8 +77,8 @@ test('the dashboard queries only metrics that exist', async () => {
     const dashboard = readFileSync('cluster/monitoring/grafana.json', 'utf8')
     const queried = new Set(dashboard.match(/(?:kafka|sluice|process)_[a-z_]+/g))
     const unknown = async (): Promise<readonly string[]> => {
-      const told = await scrape(running.status)
-      return [...queried].filter((name) => !told.includes(`\n${name}`))
+      const scraped = await scrape(running.status)
+      return [...queried].filter((name) => !scraped.includes(`\n${name}`))
     }
     // Metrics of a partition appear once the broker has created it.
     await expect.poll(unknown, { timeout: limitMs }).toEqual([])

@@ -11,7 +11,7 @@ for (const release of new Set([lastWithLowerLevel, lastRelease])) {
     `a cluster of ${release.name} is upgraded node by node under load, and new features wait for the last old node`,
     async () => {
       const from = await buildOf(release)
-      const walk = { from, order: 'nnN', programs: [from], isWhole: false, tell: () => undefined }
+      const walk = { from, order: 'nnN', programs: [from], isWhole: false, report: () => undefined }
       expect(await walkUpgrade(walk)).toBeGreaterThan(0)
     },
   )

@@ -42,16 +42,16 @@ interface Walk extends Scene {
   readonly machines: readonly Machine[]
   /** The blocks of settings in the guide, one per round. */
   readonly rounds: readonly string[]
-  readonly tell: (line: string) => void
+  readonly report: (line: string) => void
 }
 
 /** Runs the scenario, and returns the number of records. Rejects at the first failure. */
-export async function walkLocking(tell: (line: string) => void): Promise<number> {
+export async function walkLocking(report: (line: string) => void): Promise<number> {
   const blocks = (await readFile(page, 'utf8')).matchAll(/```properties\n(.*?)```/gs)
   const rounds = Array.from(blocks, ([, block = '']) => block)
   assert.equal(rounds.length, 3, 'the guide has three rounds')
   return onCluster({ build: thisBuild, isSplit: false }, async (scene) => {
-    const walk = { ...scene, rounds, tell, machines: await machinesOf(scene) }
+    const walk = { ...scene, rounds, report, machines: await machinesOf(scene) }
     const { open, locked } = await prepare(walk)
     await work(walk, open)
     await roll(walk, { round: 1, by: open })
@@ -136,7 +136,7 @@ async function roll(
     movesVoters,
   }: { readonly round: number; readonly by: Way; readonly movesVoters?: true },
 ): Promise<void> {
-  const { machines, rounds, parent, cluster, load, tell } = walk
+  const { machines, rounds, parent, cluster, load, report } = walk
   await using operator = quietClient(by.admin, 'operator')
   for (const machine of machines) {
     const text = rounds
@@ -160,13 +160,13 @@ async function roll(
       await commandOf(thisBuild, ['quorum', step, String(machine.id), ...by.options])
     await load.goesOn()
   }
-  tell(round === 0 ? 'the nodes are open again' : `the nodes have the settings of round ${round}`)
+  report(round === 0 ? 'the nodes are open again' : `the nodes have the settings of round ${round}`)
 }
 
 /**
  * Creates the program's user and its ACLs. The write ACL is the one that `sluice acl suggest` prints after a denial.
  */
-async function grant({ tell }: Walk, locked: Way): Promise<void> {
+async function grant({ report }: Walk, locked: Way): Promise<void> {
   await using operator = new Client(locked.admin)
   await operator.admin.users.set(program, password)
   const principal = `User:${program}`
@@ -202,7 +202,7 @@ async function grant({ tell }: Walk, locked: Way): Promise<void> {
   )
   await commandOf(thisBuild, [...wanted.split(' '), ...locked.options])
   assert.doesNotMatch(await suggested(), /--operation write/)
-  tell(`suggested and granted: sluice ${wanted}`)
+  report(`suggested and granted: sluice ${wanted}`)
 }
 
 async function keepsStrangersOut(open: Way, locked: Way): Promise<void> {

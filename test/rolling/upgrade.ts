@@ -21,7 +21,7 @@ export interface UpgradeWalk {
   readonly programs: readonly Build[]
   /** If false, the cluster is upgraded only once, and the programs are not upgraded. */
   readonly isWhole: boolean
-  readonly tell: (line: string) => void
+  readonly report: (line: string) => void
 }
 
 type Walk = UpgradeWalk & Scene
@@ -36,7 +36,7 @@ export async function walkUpgrade(walk: UpgradeWalk): Promise<number> {
 }
 
 async function steps(walk: Walk): Promise<number> {
-  const { from, programs, isWhole, cluster, client, load, tell } = walk
+  const { from, programs, isWhole, cluster, client, load, report } = walk
   const { bootstrap } = await cluster.status()
   const work = async (sdkOf: (build: Build) => Build): Promise<void> => {
     for (const build of programs)
@@ -69,7 +69,7 @@ async function steps(walk: Walk): Promise<number> {
     '--json',
   ])
   assert.partialDeepStrictEqual(JSON.parse(raised), newest)
-  tell(`  metadata.version is ${metadataVersionMax}`)
+  report(`  metadata.version is ${metadataVersionMax}`)
   await begin(thisBuild)
   const recordCount = await load.finish()
   if (!isWhole) return recordCount
@@ -91,7 +91,7 @@ async function roll(
     readonly triesToRaise?: boolean
   },
 ): Promise<void> {
-  const { order, dir, cluster, client, load, tell } = walk
+  const { order, dir, cluster, client, load, report } = walk
   let { nodes: left } = await cluster.status()
   const done: number[] = []
   for (const letter of order) {
@@ -110,7 +110,7 @@ async function roll(
     await load.goesOn()
     done.push(node.id)
   }
-  tell(`  nodes ${done.join(', ')} run ${how.to.name}`)
+  report(`  nodes ${done.join(', ')} run ${how.to.name}`)
 }
 
 async function activeController({ admin }: Client, stoppedId?: number): Promise<number> {
@@ -135,7 +135,7 @@ async function expectCommandRejected({ cluster }: Walk, oldId: number): Promise<
  * names that node. An old controller does not know the level.
  */
 async function expectRaiseRejected(
-  { client, tell }: Walk,
+  { client, report }: Walk,
   oldId: number,
   activeId: number,
 ): Promise<void> {
@@ -143,7 +143,7 @@ async function expectRaiseRejected(
     .updateFeatures(newest)
     .catch((cause: unknown) => cause)
   assert(rejection instanceof SluiceError, `the level was raised while node ${oldId} is old`)
-  tell(`  rejected: ${rejection.message.split('\n')[0] ?? ''}`)
+  report(`  rejected: ${rejection.message.split('\n')[0] ?? ''}`)
   if (activeId !== oldId)
     assert.match(rejection.message, new RegExp(`: (broker|controller) ${oldId}\\b`))
 }

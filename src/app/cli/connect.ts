@@ -55,8 +55,8 @@ function waitingLogger(shell: Shell): Logger {
     info: nothing,
     warn: ({ what, reason }) => {
       if (typeof reason !== 'string') return
-      const isTold = typeof what !== 'string' || reason.startsWith(what)
-      shell.note(`Still waiting: ${isTold ? reason : `${what}: ${reason}`}`)
+      const hasPrefix = typeof what !== 'string' || reason.startsWith(what)
+      shell.note(`Still waiting: ${hasPrefix ? reason : `${what}: ${reason}`}`)
     },
     error: nothing,
   }

@@ -4,7 +4,7 @@ import { exitStatus } from '../operations/failure.ts'
 import { type Shell } from './shell.ts'
 
 /** Duplicates are dropped, because two addresses of one cluster produce the same findings about its brokers. */
-export function tell(shell: Shell, all: readonly Finding[]): void {
+export function printFindings(shell: Shell, all: readonly Finding[]): void {
   const findings = [...new Map(all.map((finding) => [finding.message, finding])).values()]
   const isOk = findings.every((finding) => finding.isOk)
   const lines = findings.map((finding) => `${finding.isOk ? 'ok ' : 'BAD'}  ${finding.message}`)

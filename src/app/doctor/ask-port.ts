@@ -239,8 +239,8 @@ function clusterOf(body: Uint8Array): FoundServer {
   const codec = codecOf(metadataApi, metadataApi.response, metadataVersion)
   try {
     const { clusterId, brokers } = codec.read(new WireReader(body))
-    const told = brokers.map(({ nodeId: id, host, port }) => ({ id, host, port }))
-    return { type: 'cluster', clusterId: clusterId ?? '', brokers: told }
+    const advertised = brokers.map(({ nodeId: id, host, port }) => ({ id, host, port }))
+    return { type: 'cluster', clusterId: clusterId ?? '', brokers: advertised }
   } catch (cause) {
     if (!(cause instanceof MalformedBytesError)) throw cause
     return { type: 'stranger', text: `malformed response: ${cause.message}` }

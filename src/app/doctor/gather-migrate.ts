@@ -141,8 +141,8 @@ async function inspectBroker(link: SourceLink, id: number, layout: SourceLayout)
             [nameOf({ topic, partition }), partitionSize] as const,
         ),
     )
-  const isTold = errorCode === 0 && results.length > 0
-  return { groups, configs: valuesOf(own?.configs ?? []), sizes: isTold ? sizes : undefined }
+  const hasSizes = errorCode === 0 && results.length > 0
+  return { groups, configs: valuesOf(own?.configs ?? []), sizes: hasSizes ? sizes : undefined }
 }
 
 function valuesOf(

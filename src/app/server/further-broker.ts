@@ -48,12 +48,12 @@ export function runFurtherBroker(): void {
     isStopping = true
     Promise.resolve(node?.shutdown()).then(() => process.exit(0), fail)
   }
-  const tellMetrics = async (): Promise<void> => {
+  const reportMetrics = async (): Promise<void> => {
     report({ type: 'metrics', metrics: [...((await node?.metrics()) ?? []), ...processMetrics()] })
   }
   process.on('message', (order: Order) => {
     if (order.type === 'stop') stop()
-    else if (order.type === 'metrics') tellMetrics().catch(() => undefined) // a stopping broker has no metrics
+    else if (order.type === 'metrics') reportMetrics().catch(() => undefined) // a stopping broker has no metrics
     else start(order, (started) => (node = started)).catch(fail)
   })
   setInterval(() => {
@@ -78,11 +78,11 @@ async function start(
   started(node)
   await node.ready()
   releaseStartMemory()
-  let told: { readonly whyNot: string | undefined } | undefined
+  let reported: { readonly whyNot: string | undefined } | undefined
   const look = (): void => {
     const whyNot = node.whyNotServing()
-    if (told === undefined || told.whyNot !== whyNot) report({ type: 'serving', whyNot })
-    told = { whyNot }
+    if (reported === undefined || reported.whyNot !== whyNot) report({ type: 'serving', whyNot })
+    reported = { whyNot }
   }
   look()
   setInterval(look, lookMs)

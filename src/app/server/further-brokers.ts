@@ -99,7 +99,7 @@ export class FurtherBrokers {
    */
   async stop(): Promise<void> {
     const closing = this.#lifecycle.close()
-    for (const broker of this.#processes.values()) broker.tell({ type: 'stop' })
+    for (const broker of this.#processes.values()) broker.send({ type: 'stop' })
     await closing
   }
 
@@ -204,11 +204,11 @@ class BrokerProcess {
       this.whyNot = rejection.message
       settle(rejection)
     })
-    this.tell(start)
+    this.send(start)
   }
 
   /** A command to a process that has exited is dropped. */
-  tell(order: Order): void {
+  send(order: Order): void {
     if (this.#child.connected) this.#child.send(order, () => undefined)
   }
 
@@ -222,7 +222,7 @@ class BrokerProcess {
       }
       const late = setTimeout(finish, metricsMsMax, [])
       this.#scrapes.add(finish)
-      this.tell({ type: 'metrics' })
+      this.send({ type: 'metrics' })
     })
   }
 }

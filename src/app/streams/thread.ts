@@ -28,7 +28,7 @@ interface TopologyModule {
 
 /** Runs the thread. Called once, with the user's module and the thread's `workerData`. */
 export function runThread(module: TopologyModule, data: ThreadData): void {
-  const tell = (message: ThreadMessage): void => {
+  const post = (message: ThreadMessage): void => {
     parentPort?.postMessage(message)
   }
   const client = new Client(optionsInThread(data.clientOptions))
@@ -37,16 +37,16 @@ export function runThread(module: TopologyModule, data: ThreadData): void {
     ...(data.options as unknown as StreamsOptions), // validated by the main thread
     ...(onError !== undefined && { onError }),
     onEvent: (event) => {
-      tell({ type: 'event', event })
+      post({ type: 'event', event })
     },
   })
   const metrics = setInterval(() => {
-    tell({ type: 'metrics', metrics: app.metrics() })
+    post({ type: 'metrics', metrics: app.metrics() })
   }, metricsIntervalMs)
   const end = async (failure: ThreadFailure | undefined): Promise<void> => {
     clearInterval(metrics)
     await client.close().catch(() => undefined)
-    tell({ type: 'ended', failure })
+    post({ type: 'ended', failure })
     parentPort?.close()
   }
   app.finished
@@ -77,9 +77,9 @@ export function runThread(module: TopologyModule, data: ThreadData): void {
   }
   const handleCall = async ({ id, method, args }: PendingCall): Promise<void> => {
     try {
-      tell({ id, value: await methods[method]?.(...args) })
+      post({ id, value: await methods[method]?.(...args) })
     } catch (cause) {
-      tell({ id, failure: failureOf(cause) })
+      post({ id, failure: failureOf(cause) })
     }
   }
   parentPort?.on('message', (call: PendingCall) => {

@@ -113,7 +113,7 @@ function Run(props: {
   const { at } = first
   const dayOf = (text: string): string => time(Date.parse(text)).slice(0, 10)
   const isNewDay = props.later === undefined || dayOf(props.later.at) !== dayOf(at)
-  const told = ({ what, why, type, name }: EventView): VNode => (
+  const renderEvent = ({ what, why, type, name }: EventView): VNode => (
     <div>
       {props.hasSubject && (
         <a class="badge plain" href={link(['why'], { type, name })}>
@@ -135,11 +135,11 @@ function Run(props: {
         {isNewDay && <span class="dim small">{dayOf(at)}</span>}
       </time>
       <div>
-        {told(first)}
+        {renderEvent(first)}
         {others.length > 0 && (
           <details>
             <summary>{others.length} more events at the same time</summary>
-            {others.map(told)}
+            {others.map(renderEvent)}
           </details>
         )}
       </div>

@@ -110,7 +110,7 @@ function Chart({
 }
 
 function optionsOf(colour: string, width: number, pointed: HTMLElement | null): UPlot.Options {
-  const tell = ({ cursor, data: [times, values] }: UPlot): void => {
+  const showCursorValue = ({ cursor, data: [times, values] }: UPlot): void => {
     const at = cursor.idx ?? -1
     const value = values?.[at]
     if (pointed !== null)
@@ -143,7 +143,7 @@ function optionsOf(colour: string, width: number, pointed: HTMLElement | null): 
       },
     ],
     series: [{}, { stroke: colour, fill: `${colour}22`, width: 1.5, points: { show: false } }],
-    hooks: { setCursor: [tell] },
+    hooks: { setCursor: [showCursorValue] },
   }
 }
 

@@ -85,9 +85,9 @@ export function loginMsMaxOf(settings: Settings, listener: string, mechanism: st
 export function respelledListeners(settings: Settings): Partial<Settings> {
   const own = settings.listeners.map(nameOf)
   const spelled = (name: string): string => findListener(own, name) ?? name
-  const told = settings['advertised.listeners'].map(nameOf)
+  const advertised = settings['advertised.listeners'].map(nameOf)
   const spelledIfUntold = (name: string): string =>
-    told.includes(spelled(name)) ? name : spelled(name)
+    advertised.includes(spelled(name)) ? name : spelled(name)
   const controllers = settings['controller.listener.names']
   // A name that differs in case turns a broker listener into a controller listener only if the controller would
   // otherwise have none.

@@ -122,7 +122,7 @@ export class Raft {
 
   /** True while this node's EndQuorumEpoch requests are in flight. */
   isResigning(): boolean {
-    return this.#role instanceof Resigned && this.#role.isTelling()
+    return this.#role instanceof Resigned && this.#role.isNotifying()
   }
 
   isHalted(): boolean {

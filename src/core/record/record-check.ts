@@ -19,7 +19,7 @@ export interface RecordRules {
 const anyRecord: RecordRules = { needsKeys: false, timestampMinMs: 0 }
 
 /** The most invalid records that one response lists. */
-const toldCountMax = 1000
+const reportedCountMax = 1000
 
 /** Validating this many headers takes about as long as validating one record. */
 const headersPerRecord = 10
@@ -66,7 +66,7 @@ export class RecordCheck {
   #record(): BatchRejection | undefined {
     const { bytes, offset, timestampMs, keyBytes, headersAt, recordEnd } = this.#cursor
     const lacksKey = this.#rules.needsKeys && keyBytes < 0
-    if (lacksKey && this.#withoutKey.length < toldCountMax) this.#withoutKey.push(this.#seen)
+    if (lacksKey && this.#withoutKey.length < reportedCountMax) this.#withoutKey.push(this.#seen)
     if (offset !== this.#baseOffset + this.#seen) {
       const found = `record ${this.#seen} has offset delta ${offset - this.#baseOffset}`
       return rejectBatch(

@@ -127,7 +127,7 @@ export class Partition {
   }
 
   /** Applies the high watermark of a fetch response, after its records were appended. Returns true if it advanced. */
-  leaderToldHighWatermark(highWatermark: Offset): boolean {
+  updateFollowerHighWatermark(highWatermark: Offset): boolean {
     if (this.#leader !== undefined) return false
     const known = offset(Math.min(highWatermark, this.#log.endOffset()))
     if (known <= this.#highWatermark) return false

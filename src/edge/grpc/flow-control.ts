@@ -92,8 +92,8 @@ export class FlowControl {
     if (isWide) this.#wide.add(inflow)
     else this.#wide.delete(inflow)
     const isShared = this.#shareAnew()
-    if (!isWide) tell(inflow, ownWindowBytes)
-    else if (!wasWide && !isShared) tell(inflow, this.#windowBytes)
+    if (!isWide) announceWindow(inflow, ownWindowBytes)
+    else if (!wasWide && !isShared) announceWindow(inflow, this.#windowBytes)
   }
 
   /** Recomputes the window size and announces it to all busy connections. Returns false if the size stays the same. */
@@ -108,12 +108,12 @@ export class FlowControl {
     const isSame = windowBytes === this.#windowBytes
     if (isSame || (windowBytes > this.#windowBytes && isLittleMore)) return false
     this.#windowBytes = windowBytes
-    for (const inflow of this.#wide) tell(inflow, windowBytes)
+    for (const inflow of this.#wide) announceWindow(inflow, windowBytes)
     return true
   }
 }
 
-function tell(inflow: Inflow, windowBytes: number): void {
+function announceWindow(inflow: Inflow, windowBytes: number): void {
   inflow.windowBytes = Math.max(inflow.windowBytes, windowBytes)
   inflow.announce(windowBytes, () => {
     inflow.windowBytes = windowBytes

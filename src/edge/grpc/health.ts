@@ -75,18 +75,18 @@ class Watch {
 
   drain(): void {
     this.#stop()
-    this.#tell('NOT_SERVING')
+    this.#report('NOT_SERVING')
     this.#call.end()
   }
 
   #look(): void {
-    this.#tell(stateOf(this.#call.request.service, this.#options) ?? 'SERVICE_UNKNOWN')
+    this.#report(stateOf(this.#call.request.service, this.#options) ?? 'SERVICE_UNKNOWN')
     this.#timer = this.#options.clock.after(lookMs, () => {
       this.#look()
     })
   }
 
-  #tell(state: ServingState): void {
+  #report(state: ServingState): void {
     if (state === this.#last) return
     this.#last = state
     this.#call.write({ status: state })

@@ -48,7 +48,7 @@ export class GrpcTransport implements Transport {
    * When each TLS error was last logged as a warning. An untrusted node is retried constantly, so warnings are rate
    * limited.
    */
-  readonly #toldAtMs = new RecentMap<string, number>(100)
+  readonly #warnedAtMs = new RecentMap<string, number>(100)
 
   constructor(options: GrpcTransportOptions) {
     this.#options = options
@@ -68,8 +68,8 @@ export class GrpcTransport implements Transport {
   #levelOf({ code, message }: TransportFault): LogLevel {
     if (code !== 'untrusted') return 'debug'
     const nowMs = this.#options.clock.nowMs()
-    if (nowMs - (this.#toldAtMs.get(message) ?? -Infinity) < distrustPauseMs) return 'debug'
-    this.#toldAtMs.set(message, nowMs)
+    if (nowMs - (this.#warnedAtMs.get(message) ?? -Infinity) < distrustPauseMs) return 'debug'
+    this.#warnedAtMs.set(message, nowMs)
     return 'warn'
   }
 

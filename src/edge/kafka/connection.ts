@@ -363,8 +363,8 @@ export class KafkaConnection {
     to.int32(0) // Placeholder for the length, which is set below.
     writeResponseHeader(to, header.correlationId, api.hasTagsInHeader)
     const throttleTimeMs = this.#mute()
-    const told = throttleTimeMs === 0 ? response : { ...response, throttleTimeMs }
-    codecOf(api.schema, api.schema.response, api.version).write(to, told)
+    const body = throttleTimeMs === 0 ? response : { ...response, throttleTimeMs }
+    codecOf(api.schema, api.schema.response, api.version).write(to, body)
     const parts = to.finish()
     const [first] = parts
     if (first !== undefined) setInt32(first, 0, to.length - 4)

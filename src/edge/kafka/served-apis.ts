@@ -45,9 +45,9 @@ export class ServedApis {
     const isServed = ({ needs }: VersionRow): boolean =>
       needs.every((api) => operations.includes(api))
     this.#rows = new Map([...rowsByKey].filter(([, row]) => isServed(row)))
-    this.versions = [...this.#rows].map(([apiKey, { min, max, toldFrom }]) => ({
+    this.versions = [...this.#rows].map(([apiKey, { min, max, advertisedMinVersion }]) => ({
       apiKey,
-      minVersion: toldFrom ?? min,
+      minVersion: advertisedMinVersion ?? min,
       maxVersion: max,
     }))
   }

@@ -192,7 +192,7 @@ export class ConnectionShare {
     this.#stopWaiting ??= this.#whole.wait(() => {
       if (!this.#whole.hasRoom(this.#bytes, 0)) return false
       this.#stopWaiting = undefined
-      this.#tell()
+      this.#notify()
       return true
     })
     return true
@@ -203,7 +203,7 @@ export class ConnectionShare {
     if (this.#isClosed) return
     this.#bytes += bytes
     this.#whole.add(bytes)
-    if (bytes < 0) this.#tell()
+    if (bytes < 0) this.#notify()
   }
 
   /**
@@ -229,7 +229,7 @@ export class ConnectionShare {
   /** Counts the maximum size of an expected response. Pass the negated value once the response exists. */
   expect(bytes: number): void {
     this.#expectedBytes += bytes
-    if (bytes < 0) this.#tell()
+    if (bytes < 0) this.#notify()
   }
 
   /** Returns true if the connection may hold this many more bytes now. */
@@ -277,7 +277,7 @@ export class ConnectionShare {
     this.#whole.close()
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const look of this.#watchers) look()
   }
 }

@@ -54,7 +54,7 @@ const lookMs = 1000
 /** A certificate that expires within this time is logged as a warning. */
 const endingMs = 30 * 86_400_000
 /** The validity is logged again on the first connection of each day, because a node may outlive its certificate. */
-const tellMs = 86_400_000
+const logIntervalMs = 86_400_000
 
 export class Certificates {
   readonly #options: CertificateOptions
@@ -62,7 +62,7 @@ export class Certificates {
   #loaded: LoadedCertificates
   #state: string
   #lookedAtMs: number
-  #told: { readonly shown: X509Certificate; readonly atMs: number } | undefined
+  #lastLogged: { readonly shown: X509Certificate; readonly atMs: number } | undefined
 
   /** Throws `CertificateProblem` if the certificates are unusable. */
   constructor(
@@ -81,8 +81,8 @@ export class Certificates {
     const { clock, telemetry } = this.#surroundings
     if (clock.nowMs() - this.#lookedAtMs < lookMs) return this.#loaded
     this.#lookedAtMs = clock.nowMs()
-    if (this.#told !== undefined && clock.nowMs() - this.#told.atMs >= tellMs)
-      this.#tell(this.#told.shown)
+    if (this.#lastLogged !== undefined && clock.nowMs() - this.#lastLogged.atMs >= logIntervalMs)
+      this.#logValidity(this.#lastLogged.shown)
     const state = stateOf(this.#options)
     if (state === this.#state) return this.#loaded
     this.#state = state
@@ -124,7 +124,7 @@ export class Certificates {
           `The private key in ${names} does not match the first certificate.`,
         )
       const loaded = { pem, context: createSecureContext(pem) }
-      if (shown !== undefined) this.#tell(shown)
+      if (shown !== undefined) this.#logValidity(shown)
       return loaded
     } catch (cause) {
       if (cause instanceof CertificateProblem) throw cause
@@ -134,10 +134,10 @@ export class Certificates {
     }
   }
 
-  #tell(shown: X509Certificate): void {
+  #logValidity(shown: X509Certificate): void {
     const { raw, validFromDate, validToDate } = shown
     const { clock, telemetry } = this.#surroundings
-    this.#told = { shown, atMs: clock.nowMs() }
+    this.#lastLogged = { shown, atMs: clock.nowMs() }
     const leftMs = validToDate.getTime() - clock.wallMs()
     const isEarly = validFromDate.getTime() > clock.wallMs()
     telemetry.log(leftMs < endingMs || isEarly ? 'warn' : 'info', 'certificate', {

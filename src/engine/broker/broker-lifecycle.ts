@@ -54,8 +54,8 @@ const requestTimeoutMsMin = 1000
 /** How long after its session expires a broker may still be unfenced. */
 const sessionMarginMs = 1000
 /** When the reason for a pending registration is first logged, and how often after that. */
-const firstTellMs = 2000
-const tellAgainMs = 30_000
+const firstWarningMs = 2000
+const warningIntervalMs = 30_000
 
 export class BrokerLifecycle {
   readonly #deps: BrokerLifecycleDeps
@@ -114,15 +114,15 @@ export class BrokerLifecycle {
     // A crashed predecessor with this node ID is fenced at most this long after a controller becomes active.
     const sessionMs = settings['broker.session.timeout.ms'] + sessionMarginMs
     let duplicateSinceMs: number | undefined
-    let toldAtMs = ports.clock.nowMs() + firstTellMs - tellAgainMs
+    let warnedAtMs = ports.clock.nowMs() + firstWarningMs - warningIntervalMs
     while (!signal.aborted) {
       const outcome = await this.#tryToRegister(signal)
       const nowMs = ports.clock.nowMs()
       const isDuplicate = outcome !== 'again' && isOfNamesake(outcome)
       duplicateSinceMs = isDuplicate ? (duplicateSinceMs ?? nowMs) : undefined
-      if (this.#waitsFor !== undefined && nowMs - toldAtMs >= tellAgainMs) {
+      if (this.#waitsFor !== undefined && nowMs - warnedAtMs >= warningIntervalMs) {
         ports.telemetry.log('warn', 'broker-not-registered', { reason: this.#waitsFor })
-        toldAtMs = nowMs
+        warnedAtMs = nowMs
       }
       if (outcome === 'again') {
         const pauseMs = backoff.nextMs()

@@ -60,7 +60,7 @@ interface PendingRound {
 }
 
 interface Collected {
-  readonly told: readonly ReplicaFetched[]
+  readonly updates: readonly ReplicaFetched[]
   readonly reading?: Promise<ReplicaFetched>
   readonly pendingRounds: readonly (readonly [string, PendingRound])[]
 }
@@ -71,7 +71,7 @@ interface Stream {
   readonly pendingRounds: Map<string, PendingRound>
   parked: Parked | undefined
   /** Sends an advanced high watermark, unless records are sent first. */
-  telling: WheelEntry | undefined
+  watermarkTimer: WheelEntry | undefined
   /** The throttled partitions, and the timer that rechecks them. */
   readonly held: Set<string>
   releasing: WheelEntry | undefined
@@ -82,7 +82,7 @@ interface Stream {
  * How long a high watermark update waits for records to travel with. Without this delay every commit made each follower
  * fetch twice (measured with replication factor 3, fsync and 20,000 records/s).
  */
-const tellAfterMs = 10
+const watermarkDelayMs = 10
 
 /** Throttled partitions are rechecked at least this often, because the throttle may be lifted. */
 const holdMsMax = 1000
@@ -185,7 +185,7 @@ export class ReplicaSessions {
       session,
       pendingRounds: new Map<string, PendingRound>(),
       parked: undefined,
-      telling: undefined,
+      watermarkTimer: undefined,
       seenAtMs: 0,
       held: new Set<string>(),
       releasing: undefined,
@@ -255,43 +255,43 @@ export class ReplicaSessions {
     this.#deps.purgatory.moved(hosted)
   }
 
-  #tryComplete(stream: Stream, tellsAll = false): void {
+  #tryComplete(stream: Stream, isForced = false): void {
     const { parked } = stream
     if (parked === undefined) return
-    const { told, reading, pendingRounds: pending } = this.#collect(stream, parked)
-    if (told.length === 0 && reading === undefined) return
-    if (reading === undefined && !tellsAll && pending.length === 0 && told.every(isWordOnly)) {
-      for (const partition of told) stream.session.mark(partitionKey(partition))
-      this.#tellSoon(stream)
+    const { updates, reading, pendingRounds: pending } = this.#collect(stream, parked)
+    if (updates.length === 0 && reading === undefined) return
+    if (reading === undefined && !isForced && pending.length === 0 && updates.every(isWordOnly)) {
+      for (const partition of updates) stream.session.mark(partitionKey(partition))
+      this.#scheduleWatermarkUpdate(stream)
       return
     }
     stream.parked = undefined
     for (const [key, round] of pending) stream.pendingRounds.set(key, round)
     // This response carries the current high watermark. A later advance starts a new delay.
-    stream.telling?.cancel()
-    stream.telling = undefined
+    stream.watermarkTimer?.cancel()
+    stream.watermarkTimer = undefined
     if (reading === undefined) {
-      parked.respond({ partitions: told })
+      parked.respond({ partitions: updates })
       return
     }
     // The updates are no longer marked in the session, so this response must not expire without them.
     parked.timer.cancel()
     this.#deps.background.spawn('replica-read', async () => {
-      parked.respond({ partitions: [...told, await reading] })
+      parked.respond({ partitions: [...updates, await reading] })
     })
   }
 
-  #tellSoon(stream: Stream): void {
+  #scheduleWatermarkUpdate(stream: Stream): void {
     const { clock, wheel } = this.#deps
-    stream.telling ??= wheel.at(clock.nowMs() + tellAfterMs, () => {
-      stream.telling = undefined
+    stream.watermarkTimer ??= wheel.at(clock.nowMs() + watermarkDelayMs, () => {
+      stream.watermarkTimer = undefined
       this.#tryComplete(stream, true)
     })
   }
 
   /** Collects the updates for a response. Stops at the first disk read, because its size is not known yet. */
   #collect(stream: Stream, { bytesMax, takesAtMs }: Parked): Collected {
-    const told: ReplicaFetched[] = []
+    const updates: ReplicaFetched[] = []
     const pending: [string, PendingRound][] = []
     let bytesLeft = bytesMax
     for (const [key, position] of stream.session.candidates()) {
@@ -308,11 +308,11 @@ export class ReplicaSessions {
       const confirmations = hosted?.state.leader()?.confirmations
       const round = confirmations?.owedBy(stream.session.replicaId)
       if (confirmations && round !== undefined) pending.push([key, { confirmations, round }])
-      if (news instanceof Promise) return { told, reading: news, pendingRounds: pending }
-      told.push(news)
+      if (news instanceof Promise) return { updates, reading: news, pendingRounds: pending }
+      updates.push(news)
       for (const slice of news.records) bytesLeft -= slice.length
     }
-    return { told, pendingRounds: pending }
+    return { updates, pendingRounds: pending }
   }
 
   /** Postpones a throttled partition. Returns true if it did. */

@@ -366,7 +366,7 @@ export class ReplicaStream {
       log.noteSuperseded(fetched.highWatermark)
     const appends = planned.runs.map(async (run) => hosted.follow(run))
     // This may commit records that this broker appended when it was the leader.
-    if (state.leaderToldHighWatermark(fetched.highWatermark)) this.#deps.purgatory.moved(hosted)
+    if (state.updateFollowerHighWatermark(fetched.highWatermark)) this.#deps.purgatory.moved(hosted)
     const isBehind = planned.endOffset < fetched.highWatermark
     await Promise.all(appends)
     // This replica may have become leader meanwhile, with its high watermark waiting only for this write.

@@ -422,13 +422,13 @@ export class Replicas {
     const { directories, ports } = this.#deps
     const key = partitionKey({ topicId, partition })
     this.#dropping.add(key)
-    for (let isTold = false, isDropped = false; !signal.aborted && !isDropped; isTold = true) {
+    for (let isLogged = false, isDropped = false; !signal.aborted && !isDropped; isLogged = true) {
       try {
         await directories.dropLog(topicId, partition)
         isDropped = true
       } catch (cause) {
         if (!(cause instanceof StorageFault)) throw cause
-        if (!isTold) ports.telemetry.log('warn', 'log-not-dropped', { topicId, partition, cause })
+        if (!isLogged) ports.telemetry.log('warn', 'log-not-dropped', { topicId, partition, cause })
         await directories.stateChanged.wait({ signal, timeout: { clock: ports.clock, ms: 1000 } })
       }
     }

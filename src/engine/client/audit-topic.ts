@@ -44,7 +44,7 @@ class AuditTopic implements Audit {
     this.#producer = new Producer(cluster, { ...producerDefaults, bufferBytesMax })
   }
 
-  tell(line: AuditLine): void {
+  record(line: AuditLine): void {
     this.#write(line).catch((cause: unknown) => {
       this.#lost(cause)
     })

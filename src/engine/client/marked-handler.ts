@@ -12,11 +12,11 @@ export function markedHandler<R extends object, C>(
   { group, owner }: { readonly group: string; readonly owner: object },
   handler: (record: R, context: C) => unknown,
 ): typeof handler {
-  const told: typeof handler =
+  const traced: typeof handler =
     diagnostics === undefined
       ? handler
       : (record, context) => diagnostics.handling(group, handler, record, context)
-  if (origins === undefined) return told
+  if (origins === undefined) return traced
   const origin = new Set([...origins.current(), owner])
-  return (record, context) => origins.within(origin, told, record, context)
+  return (record, context) => origins.within(origin, traced, record, context)
 }

@@ -31,7 +31,7 @@ export class OldRecords {
   }
 
   /** Resolves when all pending lookups have finished and their warnings are logged. */
-  async told(): Promise<void> {
+  async idle(): Promise<void> {
     await this.#lookups
   }
 

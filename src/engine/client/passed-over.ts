@@ -6,12 +6,12 @@ import { type Telemetry } from '../ports/telemetry.ts'
 import { unknownName } from './option-names.ts'
 
 /** Option names may come from a program's input, so the number of remembered messages is limited. */
-const toldCountMax = 100
+const loggedCountMax = 100
 
 /** The warnings of one client. */
 export class PassedOver {
   readonly #telemetry: Telemetry
-  readonly #told = new Set<string>()
+  readonly #logged = new Set<string>()
 
   constructor(telemetry: Telemetry) {
     this.#telemetry = telemetry
@@ -19,8 +19,8 @@ export class PassedOver {
 
   /** Logs a warning, unless this client has already logged the same one. */
   tell(reason: string): void {
-    if (this.#told.has(reason) || this.#told.size >= toldCountMax) return
-    this.#told.add(reason)
+    if (this.#logged.has(reason) || this.#logged.size >= loggedCountMax) return
+    this.#logged.add(reason)
     this.#telemetry.log('warn', 'argument-passed-over', { reason })
   }
 

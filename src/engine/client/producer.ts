@@ -333,7 +333,7 @@ export class Producer {
     const error = new SluiceError('CLOSED', 'the producer was closed before it accepted the record')
     this.#lines.end(error)
     this.#sender.stop()
-    await this.#old.told()
+    await this.#old.idle()
     await this.#lifecycle.close()
     if (failure !== undefined) throw sluiceErrorOf(failure, 'closing the producer')
   }

@@ -206,8 +206,8 @@ export class Heartbeats {
     const silentMs = Math.min(waitMsMax, sessionMs / 2)
     // Nothing notifies the group when a missing topic is created, so poll for it.
     const waitMs = statuses.length > 0 ? Math.min(silentMs, topicsPauseMs) : silentMs
-    const isToldNow = assignment !== undefined && statuses.length === 0
-    if (isToldNow || !(await this.#hasNews(again, waitMs, context))) return { ok: true, value: response } // prettier-ignore
+    const respondsNow = assignment !== undefined && statuses.length === 0
+    if (respondsNow || !(await this.#hasNews(again, waitMs, context))) return { ok: true, value: response } // prettier-ignore
     const news = await run(again)
     return news.ok ? { ok: true, value: { ...news.value, heartbeatIntervalMs: 0 } } : news
   }

@@ -68,7 +68,7 @@ export class Steward {
     this.#source.close()
   }
 
-  #tell(problems: readonly string[], signal: AbortSignal): void {
+  #reportProblems(problems: readonly string[], signal: AbortSignal): void {
     if (signal.aborted) return
     const { from } = this.#mirror.settings
     for (const reason of problems.filter((one) => !this.#problems.includes(one)))
@@ -98,7 +98,10 @@ export class Steward {
     const isStopped = phase === 'stopped'
     const layout = isStopped ? undefined : await orFault(this.#source.layout())
     if (layout === undefined || layout instanceof TransportFault || !chosen.ok) {
-      this.#tell(layout instanceof TransportFault ? [unreachedSentence(layout)] : [], signal)
+      this.#reportProblems(
+        layout instanceof TransportFault ? [unreachedSentence(layout)] : [],
+        signal,
+      )
       const left = sealed.filter(({ isNow }) => isNow || isStopped)
       const promoted = left.map(({ topicId }) => ({
         topicId,
@@ -119,7 +122,7 @@ export class Steward {
     const round = { source: this.#source, layout, takes: chosen.groups, sealed: names }
     const groups = await new GroupSyncRound(this.#deps, sourceId, round).run()
     // Report before the promotion is stored, so that its caller does not see the problems of an earlier scan.
-    this.#tell([...problems, ...groups.problems], signal)
+    this.#reportProblems([...problems, ...groups.problems], signal)
     if (sealed.length > 0) await this.#finish(sealed, { layout, names, surveyed, groups }, signal)
     if (surveyed === undefined || sealed.length > 0) this.#source.doubt()
   }
@@ -133,7 +136,7 @@ export class Steward {
     const surveyed = await survey(layout, { ...chosen, topics }, settings.copiesAcls)
     // Stop after the first denial. The permission to describe quotas is optional, and each denial would add an entry to
     // the source's audit log.
-    if (this.#quotas?.isTold !== false) this.#quotas = await describeQuotas(layout.link)
+    if (this.#quotas?.isReadable !== false) this.#quotas = await describeQuotas(layout.link)
     const checksGroups = isFinal && !settings.copiesAcls && settings.groups !== ''
     const hidden = checksGroups ? await checkHiddenGroups(layout.link) : []
     const { problems, leftOut } = surveyed

@@ -209,7 +209,7 @@ async function listUsers(link: SourceLink): Promise<readonly string[] | string> 
 
 /** The source's quotas. They are reported but never copied. */
 export interface SourceQuotas {
-  readonly isTold: boolean
+  readonly isReadable: boolean
   /** Holds one message, unless the source is known to have no quotas. */
   readonly problems: readonly string[]
 }
@@ -217,20 +217,20 @@ export interface SourceQuotas {
 /** Rejects with `TransportFault`. */
 export async function describeQuotas(link: SourceLink): Promise<SourceQuotas> {
   const api = describeClientQuotasApi
-  if (link.newestVersion(api) < 0) return { isTold: true, problems: [] }
+  if (link.newestVersion(api) < 0) return { isReadable: true, problems: [] }
   const all = { components: [], strict: false }
   const { errorCode, entries } = await link.request(api, all, { min: 0, max: 1 })
   if (errorCode !== 0) {
     const problem = `Quotas are not copied, and those of the source cannot be listed: ${errorName(errorCode)}. To list them, the mirror needs the DescribeConfigs permission on the cluster.`
-    return { isTold: false, problems: [problem] }
+    return { isReadable: false, problems: [problem] }
   }
   const owners = (entries ?? []).map(({ entity }) =>
     entity.map((part) => `${part.entityType} ${part.entityName ?? '(default)'}`).join(' with '),
   )
   const [first] = owners.toSorted()
-  if (first === undefined) return { isTold: true, problems: [] }
+  if (first === undefined) return { isReadable: true, problems: [] }
   const problem = `Quotas are not copied: ${owners.length}, the first of ${first}. Set those that you need manually.`
-  return { isTold: true, problems: [problem] }
+  return { isReadable: true, problems: [problem] }
 }
 
 /** A group's committed offset for a partition of the source. */

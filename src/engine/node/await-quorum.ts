@@ -5,8 +5,8 @@
 import { type Ports } from '../ports/ports.ts'
 import { type Quorum } from '../quorum/raft-driver.ts'
 
-type Told = Pick<Quorum, 'silent' | 'distrust' | 'recordedElsewhere'>
-type Awaited = Told & Pick<Quorum, 'leadership' | 'leadershipChanged' | 'refusal'>
+type QuorumDiagnostics = Pick<Quorum, 'silent' | 'distrust' | 'recordedElsewhere'>
+type Awaited = QuorumDiagnostics & Pick<Quorum, 'leadership' | 'leadershipChanged' | 'refusal'>
 
 /** Longer than an election takes. */
 const firstWarningMs = 3000
@@ -32,7 +32,7 @@ export async function awaitQuorum(
 }
 
 /** Returns a message that explains why no leader is known and what to check. */
-export function quorumSentence(quorum: Told): string {
+export function quorumSentence(quorum: QuorumDiagnostics): string {
   const distrust = quorum.distrust()
   if (distrust !== undefined) return `No response from the quorum. ${distrust}`
   const recorded = quorum.recordedElsewhere()

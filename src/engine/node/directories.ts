@@ -126,12 +126,12 @@ export async function withRoom<T>(
     readonly signal: AbortSignal | undefined
   },
 ): Promise<T> {
-  for (let isTold = false; ; isTold = true) {
+  for (let isLogged = false; ; isLogged = true) {
     try {
       return await open()
     } catch (cause) {
       if (!(cause instanceof StorageFault) || cause.code !== 'no-space') throw cause
-      if (!isTold) telemetry.log('error', 'node-waits-for-room', { path, cause })
+      if (!isLogged) telemetry.log('error', 'node-waits-for-room', { path, cause })
       await makeRoom()
       await sleep(clock, roomPauseMs, signal)
       if (signal?.aborted === true) {

@@ -43,10 +43,10 @@ export function planListeners(settings: Settings): readonly PlannedListener[] {
   const advertised = settings['advertised.listeners'].map(parseListener)
   const planned = settings.listeners.map(parseListener).map((endpoint): PlannedListener => {
     const isController = settings['controller.listener.names'].includes(endpoint.listener)
-    const told = advertised.find(({ listener }) => listener === endpoint.listener)
+    const announced = advertised.find(({ listener }) => listener === endpoint.listener)
     const role = isController ? 'controller' : 'broker'
     const protocol = protocolOf(settings, endpoint.listener)
-    return { endpoint, role, protocol, ...(told !== undefined && { advertised: told }) }
+    return { endpoint, role, protocol, ...(announced !== undefined && { advertised: announced }) }
   })
   const names = new Set(planned.map(({ endpoint }) => endpoint.listener))
   if (names.size !== planned.length)
@@ -62,8 +62,8 @@ export function planListeners(settings: Settings): readonly PlannedListener[] {
   if (roles.includes('broker') && !opened.some(({ endpoint }) => endpoint.listener === between)) {
     throw invalid(`inter.broker.listener.name is ${between}, which is not among listeners`)
   }
-  for (const { endpoint, advertised: told } of opened) {
-    if (told !== undefined || !wildcards.includes(endpoint.host)) continue
+  for (const { endpoint, advertised: announced } of opened) {
+    if (announced !== undefined || !wildcards.includes(endpoint.host)) continue
     const name = endpoint.listener
     throw invalid(
       `listener ${name} binds to all interfaces: set its address in advertised.listeners`,

@@ -74,10 +74,10 @@ export class NodeAudit {
         context: RequestContext,
       ): Promise<Outcome<Apis[A]['response']>> => {
         if (this.#isNode(context)) return handler.handle(api, request, context)
-        const watched = makingTopics.has(api) ? this.#tellingTopics(api, context) : context
+        const watched = makingTopics.has(api) ? this.#withCreationAudit(api, context) : context
         return handler.handle(api, request, watched).then((outcome) => {
-          this.#tell({ api, request, outcome }, context)
-          if (api === 'metadata') this.#tellUnmade(request as MetadataRequest, context)
+          this.#auditOutcome({ api, request, outcome }, context)
+          if (api === 'metadata') this.#auditDeniedCreations(request as MetadataRequest, context)
           return outcome
         })
       },
@@ -158,7 +158,7 @@ export class NodeAudit {
     )
   }
 
-  #tellingTopics(api: ApiName, context: RequestContext): RequestContext {
+  #withCreationAudit(api: ApiName, context: RequestContext): RequestContext {
     const { principal, peer: host, clientId: client } = context
     const onTopicMade = (name: string): void => {
       const event = topicMade(name, context, this.#authority?.authorizer)
@@ -173,7 +173,7 @@ export class NodeAudit {
    * Records a denial for each missing topic that the caller may describe but not create. The response only says that
    * the topic is unknown.
    */
-  #tellUnmade({ topics, createsNothing }: MetadataRequest, caller: Caller): void {
+  #auditDeniedCreations({ topics, createsNothing }: MetadataRequest, caller: Caller): void {
     const access = this.#authority?.authorizer.accessOf(caller.principal, caller.peer)
     if (access === undefined || typeof topics === 'string' || createsNothing === true) return
     for (const name of topics) {
@@ -184,7 +184,7 @@ export class NodeAudit {
     }
   }
 
-  #tell<A extends ApiName>(
+  #auditOutcome<A extends ApiName>(
     completed: {
       readonly api: A
       readonly request: Apis[A]['request']
@@ -199,10 +199,10 @@ export class NodeAudit {
       this.#write({ principal, host: peer, client: clientId, request: completed.api, ...event })
   }
 
-  #write(told: Omit<AuditLine, 'time' | 'node'>): void {
+  #write(entry: Omit<AuditLine, 'time' | 'node'>): void {
     const { clock, telemetry } = this.#ports
-    const line = { time: new Date(clock.wallMs()).toISOString(), node: this.#nodeId, ...told }
+    const line = { time: new Date(clock.wallMs()).toISOString(), node: this.#nodeId, ...entry }
     if (this.#audit === undefined) telemetry.log('info', 'audit', { line })
-    else this.#audit.tell(line)
+    else this.#audit.record(line)
   }
 }

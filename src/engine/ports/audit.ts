@@ -21,7 +21,7 @@ export interface AuditLine {
 
 export interface Audit {
   /** Returns immediately, because the response to a request must not depend on the audit log. */
-  readonly tell: (line: AuditLine) => void
+  readonly record: (line: AuditLine) => void
   readonly close: () => Promise<void>
 }
 

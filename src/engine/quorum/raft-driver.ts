@@ -432,8 +432,14 @@ export class Quorum {
     if (shown === this.#shown) return
     this.#shown = shown
     const { identity, ports } = this.#options
-    const told = { nodeId: identity.nodeId, epoch, leaderId, role, isActive: active !== undefined }
-    ports.telemetry.log('info', 'quorum-leadership', told)
+    const fields = {
+      nodeId: identity.nodeId,
+      epoch,
+      leaderId,
+      role,
+      isActive: active !== undefined,
+    }
+    ports.telemetry.log('info', 'quorum-leadership', fields)
     this.leadershipChanged.notify()
   }
 

@@ -10,8 +10,8 @@ interface RejectionStreak {
   readonly lastAtMs: number
 }
 
-const firstTellMs = 2000
-const tellAgainMs = 30_000
+const warnAfterMs = 2000
+const warnIntervalMs = 30_000
 /** After this long without a rejection, the loop is assumed to have stopped retrying the subject. */
 const forgetMs = 10_000
 
@@ -19,7 +19,7 @@ export class RejectionMonitor {
   readonly #ports: Pick<Ports, 'clock' | 'telemetry'>
   readonly #request: string
   readonly #rows = new Map<string | number, RejectionStreak>()
-  readonly #toldAtMs = new Map<string, number>()
+  readonly #warnedAtMs = new Map<string, number>()
   #sweptAtMs = 0
 
   /** `request` is the name of the API that the loop retries. */
@@ -38,9 +38,9 @@ export class RejectionMonitor {
     const before = this.#rows.get(subject)
     const sinceMs = before && nowMs - before.lastAtMs < forgetMs ? before.sinceMs : nowMs
     this.#rows.set(subject, { sinceMs, lastAtMs: nowMs })
-    const toldAtMs = this.#toldAtMs.get(code) ?? -Infinity
-    if (nowMs - sinceMs < firstTellMs || nowMs - toldAtMs < tellAgainMs) return
-    this.#toldAtMs.set(code, nowMs)
+    const warnedAtMs = this.#warnedAtMs.get(code) ?? -Infinity
+    if (nowMs - sinceMs < warnAfterMs || nowMs - warnedAtMs < warnIntervalMs) return
+    this.#warnedAtMs.set(code, nowMs)
     const fields = { request: this.#request, code, reason: message }
     this.#ports.telemetry.log(
       'warn',

@@ -58,7 +58,7 @@ export async function deliver(
   const leader: LeaderLookup = () =>
     deps.metadata.current().topics.get(topicId)?.partitions.at(partition)?.leader
   const retries = deps.leaderCalls.retries(leader, { signal })
-  let tellAtMs = clock.nowMs() + patienceMs
+  let warnAtMs = clock.nowMs() + patienceMs
   let mayHaveArrived = cargo.isInherited
   while (!signal.aborted) {
     const image = deps.metadata.current()
@@ -73,8 +73,8 @@ export async function deliver(
       return { reason: withDoubt(error.message, mayHaveArrived), isDivisible }
     }
     mayHaveArrived ||= outcomeOf(error.code) === 'unknown'
-    if (clock.nowMs() >= tellAtMs) {
-      tellAtMs = Infinity
+    if (clock.nowMs() >= warnAtMs) {
+      warnAtMs = Infinity
       const why = { topic, partition, count: ids.length, code: error.code, reason: error.message }
       telemetry.log('warn', 'scheduled-records-late', why)
     }

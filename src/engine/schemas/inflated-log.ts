@@ -15,7 +15,7 @@ export function inflatedLog(
   log: ReplicaLog,
   { compressor, telemetry }: Pick<Ports, 'compressor' | 'telemetry'>,
 ): ReplicaLog {
-  let isTold = false
+  let isLogged = false
   const inflated = async (batch: Uint8Array): Promise<Uint8Array> => {
     if (compression(batch, 0) === 'none') return batch
     const records = await inflateBatch(compressor, batch, 0)
@@ -34,8 +34,8 @@ export function inflatedLog(
         return batches
       } catch (cause) {
         if (!(cause instanceof StorageFault)) throw cause
-        if (!isTold) telemetry.log('error', 'schemas-are-unreadable', { from, cause })
-        isTold = true
+        if (!isLogged) telemetry.log('error', 'schemas-are-unreadable', { from, cause })
+        isLogged = true
         return []
       }
     },

@@ -52,7 +52,7 @@ const knownMs = 10_000
 const lookupTimeoutMs = 1000
 const subjectCountMax = 10_000
 const recordsPerTurn = 10_000
-const toldCountMax = 1000
+const reportedCountMax = 1000
 
 export class SchemaValidation {
   readonly #clock: Clock
@@ -117,7 +117,7 @@ export class SchemaValidation {
     const strangers = new Map<number, number | undefined>()
     const cursor = new RecordCursor().openInflated(bytes, at, plain)
     const isKey = side === 'key'
-    for (let index = 0; strangers.size < toldCountMax && cursor.next(); index++) {
+    for (let index = 0; strangers.size < reportedCountMax && cursor.next(); index++) {
       const length = isKey ? cursor.keyBytes : cursor.valueBytes
       const id = schemaIdAt(plain, isKey ? cursor.keyAt : cursor.valueAt, length)
       if (length >= 0 && !ids.has(id)) strangers.set(index, id)

@@ -15,7 +15,7 @@ import { type PlannedTask } from './planned-tasks.ts'
 const openCountMax = 8
 
 /** The offsets that a heartbeat reports. */
-export interface ToldOffsets {
+export interface ReportedOffsets {
   readonly taskOffsets: readonly TaskOffset[]
   readonly taskEndOffsets: readonly TaskOffset[]
 }
@@ -60,7 +60,7 @@ export class StorePositions {
   }
 
   /** Returns the offsets for a heartbeat, including the progress of the standby tasks. */
-  told(copies: ReadonlyMap<number, StoreProgress | undefined>): ToldOffsets {
+  report(copies: ReadonlyMap<number, StoreProgress | undefined>): ReportedOffsets {
     const offsets = new Map(this.#offsets)
     const ends = new Map<number, number>()
     for (const [task, progress] of copies) {

@@ -17,7 +17,7 @@ import {
   type MemberReport,
   type MemberTalk,
 } from '../client/group/membership.ts'
-import { type ToldOffsets } from './store-positions.ts'
+import { type ReportedOffsets } from './store-positions.ts'
 import { type PlannedTask } from './planned-tasks.ts'
 import { betweenTasksConfig, changelogConfig } from './task-plan.ts'
 
@@ -47,7 +47,7 @@ export interface ProcessOptions {
   readonly processId: string
   readonly standbyCount: number
   readonly rebalanceTimeoutMs: number
-  readonly offsets: () => ToldOffsets
+  readonly offsets: () => ReportedOffsets
 }
 
 export class StreamsTalk implements MemberTalk {
@@ -57,7 +57,7 @@ export class StreamsTalk implements MemberTalk {
   readonly #places: ReadonlyMap<string, number>
   /** Standby tasks are reported as released as soon as they are revoked, because no other member waits for them. */
   #copies: Omit<TaskSets, 'active'> = { standby: [], warmup: [] }
-  #toldOffsets = ''
+  #reportedOffsets = ''
   #hasShare = false
 
   constructor(calls: CoordinatorCalls, holder: TaskHolder, options: ProcessOptions) {
@@ -83,11 +83,11 @@ export class StreamsTalk implements MemberTalk {
       ...report,
       ...(isFull && { topology, processId, standbyCount, rebalanceTimeoutMs }),
       ...(isOwnedNew && { owned: this.#owned() }),
-      ...((isFull || offsetsText !== this.#toldOffsets) && offsets),
+      ...((isFull || offsetsText !== this.#reportedOffsets) && offsets),
     }
     const outcome = await this.#calls.request('streams-group-heartbeat', request, until)
     if (!outcome.ok) return outcome
-    this.#toldOffsets = offsetsText
+    this.#reportedOffsets = offsetsText
     const { assignment, statuses, recoveryLagMax, ...response } = outcome.value
     const take = (): boolean => {
       this.#holder.heard(statuses)

@@ -120,11 +120,11 @@ export class StreamsWorker {
       topology: topologySpec(deps.topology, applicationId),
       processId: options.processId === '' ? cluster.ports.entropy.uuid() : options.processId,
       standbyCount: standbyReplicas,
-      offsets: () => this.#positions.told(this.#standbys.progress()),
+      offsets: () => this.#positions.report(this.#standbys.progress()),
     }
     this.#group = new TaskGroup(cluster, own, {
       partitions: () => [...this.#tasks.values()].flatMap((task) => task.partitions()),
-      moved: this.#tellMove.bind(this),
+      moved: this.#reportMove.bind(this),
       spare: this.changed.notify.bind(this.changed),
       lost: () => {
         this.#lifecycle.spawn('drop-records', async () => this.#plain?.drop())
@@ -473,7 +473,7 @@ export class StreamsWorker {
     return StoreCopy.open(present(planned, `task ${task}`), this.#host(), signal)
   }
 
-  #tellMove({ taken, given, why }: TaskMove): void {
+  #reportMove({ taken, given, why }: TaskMove): void {
     const event = {
       type: 'tasks-moved' as const,
       why,

@@ -81,20 +81,20 @@ export class TaskGroup implements TaskHolder {
   readonly #commits: Commits
   readonly #deps: CommitDeps
   readonly #held = new Set<number>()
-  readonly #told: TaskGroupHost
+  readonly #listener: TaskGroupHost
   #wanted: ReadonlySet<number> | undefined
   #standbys: ReadonlySet<number> = new Set()
   #warming: ReadonlySet<number> = new Set()
   #recoveryLagMax = 0
   /** True if the coordinator assigns standby tasks too. Members of a consumer group compute those themselves. */
-  #isTold = false
+  #isStreamsGroup = false
   #hindrance = ''
   #lossCount = 0
 
   constructor(cluster: ClusterView, options: TaskGroupOptions, host: TaskGroupHost) {
     const { applicationId, tasksTopic } = options
     this.#cluster = cluster
-    this.#told = host
+    this.#listener = host
     this.#topic = tasksTopic
     this.#calls = new CoordinatorCalls(cluster, { type: 'group', key: applicationId })
     const consumer = { topicNames: [tasksTopic.fullName], assignor: undefined, rebalanceTimeoutMs }
@@ -175,15 +175,15 @@ export class TaskGroup implements TaskHolder {
       const members = await this.#members(signal)
       if (members === undefined) return
       const left = before.filter(({ memberId }) => !has(members, memberId))
-      if (left.length > 0) this.#told.left(left.map(({ memberId }) => memberId))
-      if (!this.#isTold) this.#standbys = this.#inheritance(members, standbyCount)
+      if (left.length > 0) this.#listener.left(left.map(({ memberId }) => memberId))
+      if (!this.#isStreamsGroup) this.#standbys = this.#inheritance(members, standbyCount)
       this.changed.notify()
       const wanted = this.#wanted
       const taken = [...(wanted ?? [])].filter((task) => seen?.wanted?.has(task) !== true)
       const given = [...(seen?.wanted ?? [])].filter((task) => wanted?.has(task) !== true)
       why = reasonOf(before, members, this.memberId) ?? why
-      if (taken.length + given.length > 0) this.#told.moved({ taken, given, why })
-      if (isSpare(members, this.memberId)) this.#told.spare()
+      if (taken.length + given.length > 0) this.#listener.moved({ taken, given, why })
+      if (isSpare(members, this.memberId)) this.#listener.spare()
       seen = { epoch, wanted }
       before = members
     }
@@ -315,7 +315,7 @@ export class TaskGroup implements TaskHolder {
   }
 
   share({ active, copied, warming }: TaskShare, recoveryLagMax: number): void {
-    this.#isTold = true
+    this.#isStreamsGroup = true
     this.#wanted = active
     this.#standbys = copied
     this.#warming = warming
@@ -327,7 +327,7 @@ export class TaskGroup implements TaskHolder {
     const hindrance = statuses.map(({ detail }) => detail).join(' ')
     if (hindrance === this.#hindrance) return
     this.#hindrance = hindrance
-    for (const status of statuses) this.#told.hindered(status)
+    for (const status of statuses) this.#listener.hindered(status)
   }
 
   /** In a consumer group, each task is a partition of the tasks topic. */
@@ -340,7 +340,7 @@ export class TaskGroup implements TaskHolder {
       },
       assign: (lists) => {
         const own = lists.filter(({ topicId }) => topicId === this.#topic.id)
-        this.#isTold = false
+        this.#isStreamsGroup = false
         this.#wanted = new Set(own.flatMap(({ partitions }) => partitions))
         this.#warming = new Set()
         this.changed.notify()
@@ -356,7 +356,7 @@ export class TaskGroup implements TaskHolder {
     this.#held.clear()
     this.#lossCount += 1
     for (const partition of this.#deps.partitions()) partition.lose()
-    this.#told.lost()
+    this.#listener.lost()
     this.changed.notify()
   }
 }

@@ -156,7 +156,7 @@ export class MachineReplica<M extends Machine<R>, R> {
         term.execute(() => decide(this.#machine), deadlineAtMs, mayBeOld),
     }
     this.#taken = { term, shard }
-    this.#told('coordinator-active', term)
+    this.#reportChange('coordinator-active', term)
   }
 
   #leave(): void {
@@ -167,7 +167,7 @@ export class MachineReplica<M extends Machine<R>, R> {
     // were replayed or, after a bug, fewer.
     if (term.signal.aborted && this.#options.log.leadership()?.epoch === term.epoch) this.#forget()
     term.end()
-    this.#told('coordinator-inactive', term)
+    this.#reportChange('coordinator-inactive', term)
   }
 
   #forget(): void {
@@ -177,7 +177,7 @@ export class MachineReplica<M extends Machine<R>, R> {
     this.#epoch = undefined
   }
 
-  #told(event: string, { epoch }: Term<R>): void {
+  #reportChange(event: string, { epoch }: Term<R>): void {
     const { telemetry, plan, log, changed } = this.#options
     const { topic } = plan
     telemetry.log('info', event, { topic, partition: log.partition, epoch, offset: this.#end })

@@ -52,7 +52,7 @@ export class PartitionTier implements OldRecords {
   #leader: Leader | undefined
   #problem: TierProblem | undefined
   /** Whether the problem was reported to a reader since it last occurred. */
-  #isProblemTold = false
+  #isProblemReported = false
   /**
    * The last failed read. Maintenance does not notice a missing object, or an outage while there is nothing to upload.
    */
@@ -121,8 +121,8 @@ export class PartitionTier implements OldRecords {
       return this.#noted(query, this.#reader.read(manifest, this.#hosted.log.startOffset(), query))
     this.turnIfDue()
     const none = { slices: [], nextOffset: query.from, bytes: 0, aborted: [] }
-    if (this.#problem === undefined || this.#isProblemTold) return none
-    this.#isProblemTold = true
+    if (this.#problem === undefined || this.#isProblemReported) return none
+    this.#isProblemReported = true
     return { ...none, fault: new ObjectStoreFault(this.#whyUnknown()) }
   }
 
@@ -264,7 +264,7 @@ export class PartitionTier implements OldRecords {
 
   #failed(message: string): void {
     this.#problem = { message, sinceMs: this.#problem?.sinceMs ?? this.#deps.ports.clock.nowMs() }
-    this.#isProblemTold = false
+    this.#isProblemReported = false
     this.#arrived()
   }
 

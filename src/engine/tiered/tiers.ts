@@ -50,7 +50,7 @@ const uploadsTogetherMax = 4
 const downloadsTogetherMax = 16
 const errandsTogetherMax = 16
 const lookMsMax = 500
-const tellEveryMs = 60_000
+const logIntervalMs = 60_000
 const verifyAfterMs = 5000
 const growthLookMs = 5000
 const growthMemoryMs = 300_000
@@ -63,7 +63,7 @@ export class Tiers {
   /** The current problems of the broker-wide tasks, by task name. */
   readonly #problems = new Map<string, TierProblem>()
   /** When the current failure was last logged. */
-  #toldAtMs = -Infinity
+  #loggedAtMs = -Infinity
   #verifiedAtMs = -Infinity
 
   constructor(around: TierSurroundings, check: StoreCheck) {
@@ -189,7 +189,7 @@ export class Tiers {
       blocks.forgetIdle()
       indexes.forgetIdle()
       const problem = this.#oldestProblem()
-      this.#tellChange(problem)
+      this.#logHealth(problem)
       this.#verifyAll(problem)
       await sleep(ports.clock, lookMs, signal)
     }
@@ -249,14 +249,14 @@ export class Tiers {
   /**
    * Logs once a minute while the store is failing and once when it recovers, regardless of the number of partitions.
    */
-  #tellChange(problem: TierProblem | undefined): void {
+  #logHealth(problem: TierProblem | undefined): void {
     const { telemetry, clock } = this.#deps.ports
     if (problem === undefined) {
-      if (this.#toldAtMs > -Infinity) telemetry.log('info', 'object-store-works')
-      this.#toldAtMs = -Infinity
-    } else if (clock.nowMs() - this.#toldAtMs >= tellEveryMs) {
+      if (this.#loggedAtMs > -Infinity) telemetry.log('info', 'object-store-works')
+      this.#loggedAtMs = -Infinity
+    } else if (clock.nowMs() - this.#loggedAtMs >= logIntervalMs) {
       telemetry.log('warn', 'object-store-failed', { reason: problem.message })
-      this.#toldAtMs = clock.nowMs()
+      this.#loggedAtMs = clock.nowMs()
     }
   }
 }

@@ -126,7 +126,7 @@ export class GroupRules {
   observe(event: GroupEvent): void {
     switch (event.type) {
       case 'told':
-        this.#told(event)
+        this.#onHeartbeatResponse(event)
         return
       case 'keeps':
         this.#keeps(event)
@@ -193,7 +193,7 @@ export class GroupRules {
     hold.untilMs = Math.min(hold.untilMs, brokeAtMs + this.#terms.comeBackMs)
   }
 
-  #told({ member, sentAtMs, atMs, owns }: EventOf<'told'>): void {
+  #onHeartbeatResponse({ member, sentAtMs, atMs, owns }: EventOf<'told'>): void {
     const { sessionTimeoutMs, rebalanceTimeoutMs } = this.#terms
     this.#lookForPeople(atMs)
     const untilMs = sentAtMs + sessionTimeoutMs

@@ -123,15 +123,17 @@ export class CounterHistory {
 
 /** Finds responses that are older than a response that arrived before their request was sent. */
 function misplaced(placed: readonly PlacedRequest[]): readonly string[] {
-  const told = placed.toSorted((one, other) => (one.respondedAt ?? 0) - (other.respondedAt ?? 0))
+  const byResponseTime = placed.toSorted(
+    (one, other) => (one.respondedAt ?? 0) - (other.respondedAt ?? 0),
+  )
   const wrong: string[] = []
   let newest = 0
   let next = 0
   for (const { id, wish, sentAt, place } of placed.toSorted((a, b) => a.sentAt - b.sentAt)) {
     for (
-      let one = told[next];
+      let one = byResponseTime[next];
       one !== undefined && (one.respondedAt ?? 0) < sentAt;
-      one = told[++next]
+      one = byResponseTime[++next]
     )
       newest = Math.max(newest, one.place)
     const least = wish.type === 'read' ? newest : newest + 1

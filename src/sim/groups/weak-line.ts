@@ -37,7 +37,7 @@ export function weakened(transport: Transport, options: WeakLineOptions): Transp
       const ignore = (): void => undefined
       channel.request(api, request, { timeoutMs: how.timeoutMs }).then(ignore, ignore)
     }
-    if (tellsOwned(api, request) && random.chance(faultChance)) {
+    if (reportsOwned(api, request) && random.chance(faultChance)) {
       heldReports.push(sendLate)
       throw new TransportFault('disconnected', 'the heartbeat is delayed')
     }
@@ -53,7 +53,7 @@ export function weakened(transport: Transport, options: WeakLineOptions): Transp
   })
 }
 
-function tellsOwned(api: ApiName, request: unknown): boolean {
+function reportsOwned(api: ApiName, request: unknown): boolean {
   if (api !== 'consumer-group-heartbeat') return false
   return (request as ConsumerGroupHeartbeatRequest).owned !== undefined
 }

@@ -31,7 +31,7 @@ export interface WatchedNode {
 interface CheckedLife {
   status: RaftStatus | undefined
   /** The highest epoch that the node has sent or persisted, in any incarnation. */
-  epochTold: number
+  exposedEpoch: number
   /** The offset up to which the node's state machine has applied the log. */
   applied: number
   /** The state of the node's state machine at the last check. */
@@ -64,7 +64,7 @@ export class RaftChecker {
     for (const { key } of nodes) {
       const name = nameOf(key)
       if (!this.#lives.has(name)) {
-        this.#lives.set(name, { status: undefined, epochTold: 0, applied: 0, state: emptyState })
+        this.#lives.set(name, { status: undefined, exposedEpoch: 0, applied: 0, state: emptyState })
       }
     }
   }
@@ -89,10 +89,10 @@ export class RaftChecker {
   /** Called when a node starts. It has lost its volatile state, but must remember its epoch (R2). */
   started(node: WatchedNode, status: RaftStatus): void {
     const life = this.#lifeOf(node)
-    if (status.leader.epoch < life.epochTold) {
+    if (status.leader.epoch < life.exposedEpoch) {
       this.#broken(
         'R2',
-        `node ${node.key.nodeId} exposed epoch ${life.epochTold}, but restarts with ${status.leader.epoch}`,
+        `node ${node.key.nodeId} exposed epoch ${life.exposedEpoch}, but restarts with ${status.leader.epoch}`,
       )
     }
     life.status = undefined
@@ -127,9 +127,9 @@ export class RaftChecker {
    * Called when a node sends a message or saves its election state. From then on it must remember that epoch, even
    * after a restart.
    */
-  told(node: WatchedNode, epoch: Epoch): void {
+  epochExposed(node: WatchedNode, epoch: Epoch): void {
     const life = this.#lifeOf(node)
-    life.epochTold = Math.max(life.epochTold, epoch)
+    life.exposedEpoch = Math.max(life.exposedEpoch, epoch)
   }
 
   /** Called when a voter grants a vote, in a response or to itself as a candidate (R3). */
@@ -321,7 +321,7 @@ export class RaftChecker {
     const id = nameOf(node.key)
     const other = this.#leaders.get(epoch)
     // A sole voter is elected before its vote is saved. If it crashes at that point, no other node has seen the epoch.
-    const isUnheard = other === id && this.#lifeOf(node).epochTold < epoch
+    const isUnheard = other === id && this.#lifeOf(node).exposedEpoch < epoch
     if (other !== undefined && !isUnheard) {
       this.#broken('R1', `${other} and ${id} lead epoch ${epoch}`)
     }

@@ -292,7 +292,7 @@ export class SimRaftNode implements WatchedNode {
     this.#make.disk.beginSave(ready.save)
     this.#after(this.#world.syncMs() * 2, () => {
       this.#make.disk.endSave()
-      this.#world.checker.told(this, epoch)
+      this.#world.checker.epochExposed(this, epoch)
       this.#write(ready, 0)
     })
   }
@@ -301,7 +301,7 @@ export class SimRaftNode implements WatchedNode {
   #write(ready: Ready, from: number): void {
     const operation = ready.log[from]
     if (operation === undefined) {
-      this.#tell(ready)
+      this.#sendOutputs(ready)
       return
     }
     const { disk } = this.#make
@@ -359,14 +359,14 @@ export class SimRaftNode implements WatchedNode {
     })
   }
 
-  #tell(ready: Ready): void {
+  #sendOutputs(ready: Ready): void {
     const { checker } = this.#world
     this.#committed = ready.highWatermark ?? this.#committed
     if (ready.highWatermark !== undefined || ready.log.length > 0) {
       this.#snapshots.applyTo(this.#committed)
     }
     for (const response of ready.responses) {
-      checker.told(this, response.leader.epoch)
+      checker.epochExposed(this, response.leader.epoch)
       this.#world.reply(this, response.requestId, this.#filled(response))
     }
     for (const send of ready.sends) {
@@ -380,7 +380,7 @@ export class SimRaftNode implements WatchedNode {
 
   #checkSend(request: RaftRequest): void {
     if (request.api !== 'vote') return
-    this.#world.checker.told(this, request.epoch)
+    this.#world.checker.epochExposed(this, request.epoch)
     if (!request.isPreVote) {
       this.#world.checker.voted(this.key, request.epoch, this.key)
     }

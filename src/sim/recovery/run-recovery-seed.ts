@@ -139,14 +139,14 @@ class RecoveryRun {
     const lostBrokers = this.cluster.nodes
       .filter((node) => directories.every((path) => this.#lostPathsOf(node).includes(path)))
       .map(({ planned }) => planned.id)
-    const isTold = this.#random.chance(0.6)
-    const copy = await recoverOnBest(voters, isTold ? lostBrokers : undefined)
+    const declaresLost = this.#random.chance(0.6)
+    const copy = await recoverOnBest(voters, declaresLost ? lostBrokers : undefined)
     this.#declaredLost = copy.lostBrokers
     this.cluster.telemetry.note(
       'simulation',
       `recovered on ${copy.nodeId}, lost ${copy.lostBrokers.join()}`,
     )
-    if (!isTold) return
+    if (!declaresLost) return
     for (const { topic, partition } of copy.lostPartitions) {
       const name = `${topic}-${partition}`
       if (this.#ledger.survivorsOf(name).length > 0)

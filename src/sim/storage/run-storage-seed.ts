@@ -125,7 +125,7 @@ class StorageRun {
     const { disk } = this.#world.machine
     disk.slowness = random.chance(0.2) ? 8 : 1
     const fault = random.next()
-    const isTold = fault < 0.29
+    const hasInjectedFault = fault < 0.29
     if (fault < 0.15)
       disk.faults.inject({ on: 'write', code: 'no-space', afterCount: random.below(60) })
     else if (fault < 0.22)
@@ -162,7 +162,7 @@ class StorageRun {
       if (directory.state() === 'online') await this.#close(directory)
     }
     const state = directory.state()
-    if (state !== 'online' && !isTold)
+    if (state !== 'online' && !hasInjectedFault)
       this.#violated(`the directory is ${state} without an injected fault`)
     if (state === 'offline') this.#hadIoFault = true
     this.#count(directory.state())

@@ -71,7 +71,7 @@ async function withProbe(
     const rows = await part()
     ending.abort()
     const baseline = await probing
-    tell(`longest synced write to a plain file during the run: ${Math.round(baseline)} ms`)
+    printLine(`longest synced write to a plain file during the run: ${Math.round(baseline)} ms`)
     return rows.map((row) => (row.unit === 'ms' ? { ...row, baseline } : row))
   } finally {
     ending.abort()
@@ -110,8 +110,8 @@ async function manyLogs(choice: AppendLoad['choice'], durationMs: number): Promi
     { ...load, choice },
     durationMs,
   )
-  tell(`${name}, MB/s by tenths: ${byTenth.map(Math.round).join(' ')}`)
-  tellHistogram(name, histogram)
+  printLine(`${name}, MB/s by tenths: ${byTenth.map(Math.round).join(' ')}`)
+  printHistogram(name, histogram)
   return [
     { name, value: megabytesPerSecond, unit: 'MB/s', atLeast: 150 },
     {
@@ -146,17 +146,17 @@ async function upkeep(durationMs: number): Promise<readonly Row[]> {
   )
   return results.map(({ name, result }) => {
     const title = `endurance: ${name} topic at a fixed rate, longest stall`
-    tellHistogram(title, result.histogram ?? [])
+    printHistogram(title, result.histogram ?? [])
     return { name: title, value: result.latency?.maxMs ?? Number.NaN, unit: 'ms', atMost: 100 }
   })
 }
 
-function tellHistogram(name: string, buckets: NonNullable<LoadResult['histogram']>): void {
+function printHistogram(name: string, buckets: NonNullable<LoadResult['histogram']>): void {
   const cells = buckets.map(({ atMostMs, count }) => `≤${atMostMs}: ${count}`)
-  tell(`${name}, latency histogram in ms: ${cells.join('  ')}`)
+  printLine(`${name}, latency histogram in ms: ${cells.join('  ')}`)
 }
 
-function tell(line: string): void {
+function printLine(line: string): void {
   process.stderr.write(`  ${line}\n`)
 }
 

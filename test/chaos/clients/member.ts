@@ -29,7 +29,7 @@ for (;;) {
     await (copyTo === undefined ? handle(consumer) : copy(consumer, copyTo))
   } catch (cause) {
     if (!(cause instanceof SluiceError)) throw cause
-    tell({ type: 'failed', member: name, why: cause.message, atMs: Date.now() })
+    report({ type: 'failed', member: name, why: cause.message, atMs: Date.now() })
     await pause(100)
   }
 }
@@ -39,10 +39,11 @@ async function handle(from: GroupConsumer): Promise<void> {
     const { partition } = batch
     const { baseOffset: first, nextOffset: end } = batch
     const atMs = assignedAtMs.get(partition)
-    if (atMs !== undefined) tell({ type: 'began', partition, offset: first, atMs })
+    if (atMs !== undefined) report({ type: 'began', partition, offset: first, atMs })
     assignedAtMs.delete(partition)
-    tell({ type: 'handled', partition, from: first, to: end, atMs: Date.now() })
-    if (await batch.commit()) tell({ type: 'committed', partition, offset: end, atMs: Date.now() })
+    report({ type: 'handled', partition, from: first, to: end, atMs: Date.now() })
+    if (await batch.commit())
+      report({ type: 'committed', partition, offset: end, atMs: Date.now() })
   }
 }
 
@@ -56,6 +57,6 @@ async function copy(from: GroupConsumer, to: string): Promise<void> {
     })
 }
 
-function tell(event: MemberEvent): void {
+function report(event: MemberEvent): void {
   parentPort?.postMessage(event)
 }

@@ -20,18 +20,18 @@ for (;;) {
       ({ partition, offset }, { attempt }) => {
         if (attempt === 1 && offset % failingEvery === 0)
           throw new Error('injected failure of the first attempt')
-        tell({ type: 'handled', partition, from: offset, to: offset + 1, atMs: Date.now() })
+        report({ type: 'handled', partition, from: offset, to: offset + 1, atMs: Date.now() })
       },
       // No record may be dead-lettered, no matter how often its workers are killed.
       { concurrency: 8, retry: { attempts: 1000, backoff: { initialMs: 100, maxMs: 1000 } } },
     )
   } catch (cause) {
     if (!(cause instanceof SluiceError)) throw cause
-    tell({ type: 'failed', member: name, why: cause.message, atMs: Date.now() })
+    report({ type: 'failed', member: name, why: cause.message, atMs: Date.now() })
     await pause(100)
   }
 }
 
-function tell(event: MemberEvent): void {
+function report(event: MemberEvent): void {
   parentPort?.postMessage(event)
 }

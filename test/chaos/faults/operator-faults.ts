@@ -106,7 +106,7 @@ export function upgrade({ client: { admin }, until, isWhole }: Operator): Fault 
     const id = oneOf(ids, choice)
     const isBroker = stage.nodes.some((node) => node.id === id && node.isBroker)
     /** The highest `metadata.version` that the node reports as supported, if any. */
-    const told = async (): Promise<number | undefined> =>
+    const reportedMaxVersion = async (): Promise<number | undefined> =>
       isBroker
         ? (await admin.describeFeatures({ timeoutMs })).find(
             ({ name }) => name === 'metadata.version',
@@ -117,7 +117,7 @@ export function upgrade({ client: { admin }, until, isWhole }: Operator): Fault 
     await stage.setVersion(id, 'released')
     await stage.start(id)
     await until(`node ${id} runs the last release`, limitMs, async () =>
-      (await told()) === metadataVersionMax ? undefined : true,
+      (await reportedMaxVersion()) === metadataVersionMax ? undefined : true,
     )
     await isWhole()
     await stage.stop(id)

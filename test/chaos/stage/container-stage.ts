@@ -263,7 +263,7 @@ class ContainerStage implements Stage {
 
   async #create({ node, name, ports, proxied }: Planned, quorum: Quorum): Promise<void> {
     const { options, labels, network } = this.#around
-    const told = (listener: string, port: number, proxy: number | undefined): string =>
+    const advertise = (listener: string, port: number, proxy: number | undefined): string =>
       options.hasProxies
         ? `${listener}://${this.#around.gateway}:${proxy ?? 0}`
         : `${listener}://${name}:${port}`
@@ -272,9 +272,9 @@ class ContainerStage implements Stage {
       ...(node.isController ? ['CONTROLLER://0.0.0.0:7093'] : []),
     ]
     const advertised = [
-      told('CLIENT', 7092, proxied.grpc),
+      advertise('CLIENT', 7092, proxied.grpc),
       `HOST://127.0.0.1:${ports.grpc ?? 0}`,
-      told('CONTROLLER', 7093, proxied.quorum),
+      advertise('CONTROLLER', 7093, proxied.quorum),
     ]
     const roles = [
       ...(node.isBroker ? ['broker'] : []),

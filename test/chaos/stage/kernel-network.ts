@@ -81,13 +81,13 @@ export class KernelNetwork implements Network {
 
   async #count(rule: Rule): Promise<void> {
     if (rule.how.type === 'slow') {
-      const told = await this.#in(rule, ['tc', '-s', 'qdisc', 'show', 'dev', 'eth0'])
-      rule.hitCount += Number(/overlimits (\d+)/.exec(told)?.[1] ?? 0)
+      const output = await this.#in(rule, ['tc', '-s', 'qdisc', 'show', 'dev', 'eth0'])
+      rule.hitCount += Number(/overlimits (\d+)/.exec(output)?.[1] ?? 0)
       return
     }
     const { address } = this.#namespaceOf(rule.link.from)
-    const told = await this.#in(rule, ['iptables', '-w', '-nvxL', 'INPUT'])
-    for (const line of told.split('\n')) {
+    const output = await this.#in(rule, ['iptables', '-w', '-nvxL', 'INPUT'])
+    for (const line of output.split('\n')) {
       const columns = line.trim().split(/\s+/)
       if (columns.includes(address)) rule.hitCount += Number(columns[0])
     }

@@ -65,18 +65,18 @@ export async function openProcessStage(options: StageOptions, janitor: Janitor):
   const dir = join(parent, 'cluster')
   await janitor.watch({ type: 'cluster', path: dir })
   const shape = { nodeCount: options.brokerCount, isSplit: options.isSplit, ports: 'auto' } as const
-  const told = await planNodes(shape)
+  const advertised = await planNodes(shape)
   const lock = needsLock(options.kinds) ? await Lock.open(parent, []) : undefined
   const set = Object.entries({
     ...stageSettings,
     ...(await options.store?.openAt(host)),
     ...lock?.settings(lock.folder),
   }).map(([key, value]) => `${key}=${value}`)
-  const state = await formatCluster({ dir, nodes: told, set })
+  const state = await formatCluster({ dir, nodes: advertised, set })
   await writeState(dir, state)
   const stage = new ProcessStage(parent, dir, { state, options, lock })
   const real = await planNodes(shape)
-  for (const [index, node] of told.entries()) {
+  for (const [index, node] of advertised.entries()) {
     const bound = real[index]?.ports
     if (bound !== undefined) await stage.prepare(node, bound, { options, janitor })
   }

@@ -70,11 +70,11 @@ export async function planConsume(
   const { starts, ends, leaderless } = await withLeaders(async () => {
     const { led, leaderless } = await partitionsToRead(client, topic, wanted)
     const within = { partitions: led, signal }
-    const tell = (text: string): void => void remarks.add(text) // deduplicated across retries
-    const starts = await startsOf(client, topic, { position, within, isFollowed, tell })
+    const note = (text: string): void => void remarks.add(text) // deduplicated across retries
+    const starts = await startsOf(client, topic, { position, within, isFollowed, note })
     const stops = isFollowed
       ? undefined
-      : await stopsOf(client, topic, { options, isolation, within, tell })
+      : await stopsOf(client, topic, { options, isolation, within, note })
     return { starts, ends: endsOf(starts, stops), leaderless }
   })
   for (const remark of remarks) shell.note(remark)
@@ -107,10 +107,10 @@ async function startsOf(
     readonly position: StartPosition
     readonly within: { readonly partitions: readonly number[]; readonly signal: AbortSignal }
     readonly isFollowed: boolean
-    readonly tell: (text: string) => void
+    readonly note: (text: string) => void
   },
 ): Promise<ReadonlyMap<number, number>> {
-  const { position, within, isFollowed, tell } = of
+  const { position, within, isFollowed, note } = of
   const isCounted = typeof position === 'object' && 'beforeEnd' in position
   if (isFollowed && typeof position !== 'number' && !isCounted)
     return new Map(within.partitions.map((partition) => [partition, 0]))
@@ -125,8 +125,8 @@ async function startsOf(
       const start = first.get(partition) ?? 0
       const end = last?.get(partition) ?? Infinity
       if (offset < start && !isCounted)
-        tell(`${topic}-${partition} starts at ${start}: earlier records have been deleted.`)
-      if (offset > end) tell(`${topic}-${partition} ends at ${end}: following from there.`)
+        note(`${topic}-${partition} starts at ${start}: earlier records have been deleted.`)
+      if (offset > end) note(`${topic}-${partition} ends at ${end}: following from there.`)
       return [partition, Math.min(Math.max(offset, start), end)]
     }),
   )
@@ -156,10 +156,10 @@ async function stopsOf(
     readonly options: RangeOptions
     readonly isolation: Isolation
     readonly within: { readonly partitions: readonly number[]; readonly signal: AbortSignal }
-    readonly tell: (text: string) => void
+    readonly note: (text: string) => void
   },
 ): Promise<ReadonlyMap<number, number>> {
-  const { options, isolation, within, tell } = of
+  const { options, isolation, within, note } = of
   const position = options.until === undefined ? 'latest' : positionOf(options.until, '--until')
   const stops = await offsetsOf(client, topic, { position, within })
   if (isolation === 'uncommitted' || typeof position === 'number') return stops
@@ -168,7 +168,7 @@ async function stopsOf(
     Array.from(stops, ([partition, stop]) => {
       const end = readable.get(partition) ?? stop
       if (end < stop)
-        tell(
+        note(
           `${topic}-${partition} is read up to offset ${end}, where a transaction is open. To read further, use --isolation uncommitted.`,
         )
       return [partition, Math.min(stop, end)]

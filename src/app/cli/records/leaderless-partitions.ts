@@ -74,12 +74,12 @@ export async function watchLeaders(
   reading: {
     readonly waitsFor: () => readonly number[]
     readonly heardAtMs: () => number
-    readonly tell: (text: string) => void
+    readonly note: (text: string) => void
     readonly signal: AbortSignal
   },
 ): Promise<void> {
   const { signal } = reading
-  const told = new Set<number>()
+  const reported = new Set<number>()
   for (;;) {
     const dueMs = reading.heardAtMs() + quietMs - performance.now()
     await pause(dueMs > 0 ? dueMs : quietMs, undefined, { signal }).catch(() => undefined)
@@ -89,9 +89,9 @@ export async function watchLeaders(
     const lost = reading
       .waitsFor()
       .filter((partition) => detail?.partitions[partition]?.leader === undefined)
-    const news = detail === undefined ? [] : lost.filter((partition) => !told.has(partition))
-    for (const partition of news) told.add(partition)
+    const news = detail === undefined ? [] : lost.filter((partition) => !reported.has(partition))
+    for (const partition of news) reported.add(partition)
     if (news.length > 0)
-      reading.tell(leaderlessError(topic, news, 'so the command waits for one').message)
+      reading.note(leaderlessError(topic, news, 'so the command waits for one').message)
   }
 }

@@ -53,14 +53,14 @@ export async function followRecords(
   const readable = await readableBy(reach)
   return {
     events: async (send) => {
-      for (let told = ''; !signal.aborted;) {
+      for (let lastProgress = ''; !signal.aborted;) {
         const { records, ...json } = await follower.look()
         for (const record of await readable(records)) await send({ event: 'record', json: record })
         const id = follower.cursor()
         const news = `${id} ${JSON.stringify(json)}`
-        if (news !== told)
+        if (news !== lastProgress)
           await send({ event: 'progress', json, ...(id.length <= idLengthMax && { id }) })
-        told = news
+        lastProgress = news
         await sleep(reach.shared.started.ports.clock, lookMs, signal)
       }
     },

@@ -80,11 +80,11 @@ function controllerInTheWay(
   const { nodeId: id } = controller
   const way = controller.isVoter ? { id, command: `sluice quorum remove-voter ${id}` } : { id }
   const broker = image.brokers.get(id)
-  const told = controller.metadataVersionMax ?? (broker && levelsOfBroker(broker, name).max)
-  if (told === undefined && isSilent(controller))
+  const reportedMax = controller.metadataVersionMax ?? (broker && levelsOfBroker(broker, name).max)
+  if (reportedMax === undefined && isSilent(controller))
     return [{ ...way, why: `controller ${id} is not responding` }]
   // A build that does not report a version can read at least the current level.
-  const max = told ?? image.features.get(name) ?? firstLevel.min
+  const max = reportedMax ?? image.features.get(name) ?? firstLevel.min
   return level <= max ? [] : [{ ...way, why: `controller ${id} supports level ${max} at most` }]
 }
 

@@ -52,8 +52,8 @@ export function decideShareGroupHeartbeat(
   const records = withEpoch(view, group, change)
   const epoch = group.epoch + (records.length > 0 ? 1 : 0)
   // A member that resends its subscription has missed a response.
-  const isTold = memberEpoch !== epoch || request.topicNames !== undefined
-  const assignment = isTold && { assignment: assignmentOf(view.topics, topicNames) }
+  const sendsAssignment = memberEpoch !== epoch || request.topicNames !== undefined
+  const assignment = sendsAssignment && { assignment: assignmentOf(view.topics, topicNames) }
   return decided(records, { memberId, memberEpoch: epoch, heartbeatIntervalMs, ...assignment })
 }
 

@@ -23,9 +23,9 @@ export class StoreReports {
   readonly #stoppers = new Map<string, string>()
 
   /** Records the offsets and the shutdown request in a heartbeat. */
-  note({ groupId, memberId, ...told }: StreamsGroupHeartbeatRequest): void {
-    if (told.isShutdown === true) this.#stoppers.set(groupId, memberId)
-    const { taskOffsets, taskEndOffsets } = told
+  note({ groupId, memberId, ...fields }: StreamsGroupHeartbeatRequest): void {
+    if (fields.isShutdown === true) this.#stoppers.set(groupId, memberId)
+    const { taskOffsets, taskEndOffsets } = fields
     const members = this.#groups.get(groupId) ?? new Map<string, StoreReport>()
     const before = members.get(memberId) ?? nothing
     members.set(memberId, {

@@ -76,13 +76,13 @@ export function recordsOfRemoval(
 function hear(
   draft: StreamsDraft,
   before: StreamsMember | undefined,
-  told: {
+  input: {
     readonly view: GroupsView
     readonly request: StreamsGroupHeartbeatRequest
     readonly caller: Pick<Caller, 'clientId' | 'host'>
   },
 ): StreamsGroupHeartbeatResponse | Rejection {
-  const { view, request, caller } = told
+  const { view, request, caller } = input
   const { memberId, memberEpoch, topology } = request
   const owned = request.owned === undefined ? undefined : fromTaskSets(request.owned)
   const rejection = validateMembership(draft, before, { request, owned, ...view.settings })

@@ -14,7 +14,7 @@ interface KnownPartition {
 }
 
 /** A partition change. Other partitions in the batch may have the same description. */
-interface ToldChange {
+interface DescribedChange {
   readonly what: string
   readonly why: string | undefined
 }
@@ -36,7 +36,7 @@ export class TopicHistorian implements Historian {
     const causes = new BrokerCauses(this.#stopping)
     const whole: PastEvent[] = []
     /** Groups partitions by event, so that a broker failure is one line instead of fifty. */
-    const together = new Map<string, ToldChange & { readonly partitions: number[] }>()
+    const together = new Map<string, DescribedChange & { readonly partitions: number[] }>()
     for (const record of records) {
       causes.hear(record)
       const what = this.#readTopic(record)
@@ -82,13 +82,13 @@ export class TopicHistorian implements Historian {
     return leader === undefined ? `${place}, without a leader` : `${place}, with leader ${leader}`
   }
 
-  #readChange(record: PartitionChangeRecord, causes: BrokerCauses): readonly ToldChange[] {
+  #readChange(record: PartitionChangeRecord, causes: BrokerCauses): readonly DescribedChange[] {
     const before = this.#partitions.get(record.partition)
     const replicas = record.replicas ?? before?.replicas ?? []
     const isr = record.isr ?? before?.isr
     const leader = record.leader === 'none' ? undefined : (record.leader ?? before?.leader)
     this.#partitions.set(record.partition, { replicas, leader, isr })
-    const changes: ToldChange[] = []
+    const changes: DescribedChange[] = []
     if (record.replicas !== undefined && before !== undefined)
       changes.push({ what: placeChange(record, replicas), why: undefined })
     if (record.leader !== undefined)
@@ -119,7 +119,7 @@ function leaderChange(of: {
   readonly replicas: readonly NodeId[]
   readonly record: PartitionChangeRecord
   readonly causes: BrokerCauses
-}): ToldChange {
+}): DescribedChange {
   const { before, leader, replicas, record, causes } = of
   const cause = causes.of([before, leader])
   if (leader === undefined) {
@@ -149,10 +149,10 @@ function isrChanges(
   before: readonly NodeId[],
   isr: readonly NodeId[],
   causes: BrokerCauses,
-): readonly ToldChange[] {
+): readonly DescribedChange[] {
   const gone = before.filter((id) => !isr.includes(id))
   const back = isr.filter((id) => !before.includes(id))
-  const changes: ToldChange[] = []
+  const changes: DescribedChange[] = []
   if (gone.length > 0) {
     const why =
       causes.of(gone) ??

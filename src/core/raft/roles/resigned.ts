@@ -18,7 +18,8 @@ export class Resigned implements Role {
     // Wait one extra election timeout, so that the preferred successors go first.
     this.#standsAtMs = nowMs + state.times().electionTimeoutMs + state.electionMs()
     state.loseLeader()
-    for (const voter of state.voters().others(state.local)) this.#tell(voter.nodeId, successors)
+    for (const voter of state.voters().others(state.local))
+      this.#sendEndQuorumEpoch(voter.nodeId, successors)
   }
 
   nextDeadlineMs(): number {
@@ -28,7 +29,7 @@ export class Resigned implements Role {
   act(nowMs: number): Next {
     if (this.#state.isHalted()) return undefined
     // A removed voter will not run again, so it looks for the next leader as soon as the others have been notified.
-    const isDone = !this.#state.isNeeded() && !this.isTelling()
+    const isDone = !this.#state.isNeeded() && !this.isNotifying()
     return isDone || nowMs >= this.#standsAtMs
       ? { to: 'unattached', electionAtMs: nowMs }
       : undefined
@@ -49,11 +50,11 @@ export class Resigned implements Role {
   }
 
   /** Whether any EndQuorumEpoch request is still in flight. */
-  isTelling(): boolean {
+  isNotifying(): boolean {
     return this.#waiting.size > 0
   }
 
-  #tell(nodeId: ReplicaKey['nodeId'], successors: readonly ReplicaKey[]): void {
+  #sendEndQuorumEpoch(nodeId: ReplicaKey['nodeId'], successors: readonly ReplicaKey[]): void {
     const endpoint = this.#state.voters().endpointOf(nodeId)
     if (endpoint === undefined) return
     const requestId = this.#state.send(

@@ -110,29 +110,35 @@ export const describeTopicPartitions = kafkaApi(describeTopicPartitionsApi, {
       }
       const online = onlineOf(outcome.value)
       let leftCount = Math.max(1, Math.min(responsePartitionLimit, partitionCountMax))
-      const told: ReturnType<typeof detailedFields>[] = []
+      const described: ReturnType<typeof detailedFields>[] = []
       for (const topic of outcome.value.topics) {
         if (cursor !== null && topic.name < cursor.topicName) continue
         const from = topic.name === cursor?.topicName ? Math.max(0, cursor.partitionIndex) : 0
         if (leftCount === 0) {
           return {
-            response: { topics: told, nextCursor: { topicName: topic.name, partitionIndex: 0 } },
+            response: {
+              topics: described,
+              nextCursor: { topicName: topic.name, partitionIndex: 0 },
+            },
           }
         }
         const partitions = topic.partitions.slice(from, from + leftCount)
         leftCount -= partitions.length
-        told.push({
+        described.push({
           ...detailedFields({ ...topic, partitions }, online),
           ...operationsOn(names, topic),
         })
         const end = from + partitions.length
         if (end < topic.partitions.length) {
           return {
-            response: { topics: told, nextCursor: { topicName: topic.name, partitionIndex: end } },
+            response: {
+              topics: described,
+              nextCursor: { topicName: topic.name, partitionIndex: end },
+            },
           }
         }
       }
-      return { response: { topics: told } }
+      return { response: { topics: described } }
     },
   }),
 })

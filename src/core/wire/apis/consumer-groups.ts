@@ -32,9 +32,9 @@ export const consumerGroupHeartbeat = kafkaApi(consumerGroupHeartbeatApi, {
           const error = { errorCode: coordinatorErrorOf(outcome), errorMessage: outcome.message }
           return { response: { ...error, memberEpoch: 0, heartbeatIntervalMs: 0 } }
         }
-        const { assignment, ...told } = outcome.value
+        const { assignment, ...fields } = outcome.value
         const isNews = assignment !== undefined && { assignment: { topicPartitions: assignment } }
-        return { response: { errorCode: 0, ...told, ...isNews } }
+        return { response: { errorCode: 0, ...fields, ...isNews } }
       },
     }
   },

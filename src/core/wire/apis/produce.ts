@@ -18,7 +18,7 @@ export const produce = kafkaApi(produceApi, {
   needs: ['produce'],
   versions: '3-13',
   // Old librdkafka versions disable compression unless the broker advertises version 0 (KAFKA-18659).
-  toldFrom: 0,
+  advertisedMinVersion: 0,
   plan(request, { topics, version }) {
     const acks = acksByNumber.get(request.acks)
     const mapping = byPartition(

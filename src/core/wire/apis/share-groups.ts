@@ -37,9 +37,9 @@ export const shareGroupHeartbeat = kafkaApi(shareGroupHeartbeatApi, {
         return {
           response: { ...groupErrorFields(outcome), memberEpoch: 0, heartbeatIntervalMs: 0 },
         }
-      const { assignment: topicPartitions, ...told } = outcome.value
+      const { assignment: topicPartitions, ...fields } = outcome.value
       const assignment = topicPartitions === undefined ? null : { topicPartitions }
-      return { response: { errorCode: 0, ...told, assignment } }
+      return { response: { errorCode: 0, ...fields, assignment } }
     },
   }),
 })

@@ -72,7 +72,7 @@ export interface KafkaApi {
   /** The versions served. Defaults to all versions of the schema. */
   readonly versions?: string
   /** The lowest advertised version, if it differs from the lowest served. */
-  readonly toldFrom?: number
+  readonly advertisedMinVersion?: number
   /** The operations that the plan uses. A listener serves the API only if it has all of them. */
   readonly needs: readonly ApiName[]
   readonly plan: (request: never, surroundings: Surroundings) => Step<unknown>

@@ -53,13 +53,13 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
         const member = { memberId: request.memberId, memberEpoch: 0, heartbeatIntervalMs: 0 }
         return { response: { ...error, ...member, ...nothing, endpointInformationEpoch } }
       }
-      const { assignment, statuses, recoveryLagMax, ...told } = outcome.value
+      const { assignment, statuses, recoveryLagMax, ...fields } = outcome.value
       const status = statuses.map(({ type, detail }) => {
         return { statusCode: streamsStatuses.indexOf(type), statusDetail: detail }
       })
       const response = {
         errorCode: 0,
-        ...told,
+        ...fields,
         acceptableRecoveryLag: recoveryLagMax,
         taskOffsetIntervalMs,
         status,
@@ -69,14 +69,14 @@ export const streamsGroupHeartbeat = kafkaApi(streamsGroupHeartbeatApi, {
       // A member that serves interactive queries sends its endpoint when it joins. Afterwards it is recognized by this
       // epoch, which other members leave at -1.
       const needsEndpoints = request.userEndpoint !== null || endpointInformationEpoch > 0
-      if (!needsEndpoints || told.memberEpoch <= 0) return { response }
+      if (!needsEndpoints || fields.memberEpoch <= 0) return { response }
       return {
         operation: 'describe-groups',
         request: { groupIds: [request.groupId] },
         next: (found) => {
           const group = found.ok ? found.value.groups[0] : undefined
           const partitionsByUserEndpoint = group === undefined ? null : endpointsIn(group)
-          const epoch = { endpointInformationEpoch: told.memberEpoch }
+          const epoch = { endpointInformationEpoch: fields.memberEpoch }
           return { response: { ...response, ...epoch, partitionsByUserEndpoint } }
         },
       }

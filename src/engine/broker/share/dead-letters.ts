@@ -88,7 +88,7 @@ async function writeSome(
   const range = { first: due.first, last: offset(Math.min(due.last, lastOffset(batch, 0))) }
   const topic = config()['errors.deadletterqueue.topic.name']
   // The dead-letter topic was unset while these records were pending.
-  if (topic === '') share.tellGivenUp({ ...due, ...range })
+  if (topic === '') share.logDiscarded({ ...due, ...range })
   const contents = topic === '' ? [] : await recordsOf(deps, batch, range)
   for (const [at, record] of contents) {
     const content = contentOf(record)

@@ -148,7 +148,7 @@ export class LedShare {
   /** Must be called after every outside change to `state`. */
   touched(): void {
     if (!this.isLed()) return
-    for (const exhausted of this.state.takeExhausted()) this.tellGivenUp(exhausted)
+    for (const exhausted of this.state.takeExhausted()) this.logDiscarded(exhausted)
     if (this.hasRecords('uncommitted')) this.#notify()
     this.#arm()
     this.#claimed.tend(this)
@@ -291,7 +291,7 @@ export class LedShare {
   }
 
   /** Logs that records were discarded without a dead-letter record. */
-  tellGivenUp({ first, last, deliveryCount }: SetAside): void {
+  logDiscarded({ first, last, deliveryCount }: SetAside): void {
     const { groupId, hosted } = this
     const offsets = first === last ? `offset ${first}` : `offsets ${first} to ${last}`
     const reason = `Share group ${groupId} discarded ${hosted.topicName}-${hosted.partition} at ${offsets} after ${deliveryCount} deliveries. To keep such records, set errors.deadletterqueue.topic.name on the group.`

@@ -172,7 +172,7 @@ export class GroupSession implements MemberHost {
       this.reading.fetcher.remove(partition.reader)
     }
     this.#arrange()
-    this.#tell('lost', partitions, why.message)
+    this.#emit('lost', partitions, why.message)
   }
 
   /**
@@ -309,8 +309,8 @@ export class GroupSession implements MemberHost {
         await learnEnds(this.#cluster, paused, { timeoutMs, signal })
       }
       for (const partition of due) {
-        if (!this.#stalls.tell(partition, clock.nowMs())) continue
-        this.#tell('stuck', [partition], causeOfStall(partition))
+        if (!this.#stalls.confirm(partition, clock.nowMs())) continue
+        this.#emit('stuck', [partition], causeOfStall(partition))
       }
     }
   }
@@ -350,7 +350,7 @@ export class GroupSession implements MemberHost {
     if (taken.length === 0) return
     this.#lifecycle.spawn('start-partitions', async (signal) => {
       const started = await this.#start(taken, signal)
-      this.#tell('assigned', started, 'The coordinator assigned the partitions to this member.')
+      this.#emit('assigned', started, 'The coordinator assigned the partitions to this member.')
       // Commits the start offsets, so that a later owner resumes from where this member began.
       const isKnown = (): boolean => started.every(({ reader }) => reader.position !== undefined)
       await this.reading.fetcher.arrived.until(isKnown, { signal })
@@ -464,7 +464,7 @@ export class GroupSession implements MemberHost {
     const key = keyOf({ topicId: partition.topicId, partition: partition.reader.partition })
     if (this.#partitions.get(key) !== partition) return
     this.#partitions.delete(key)
-    this.#tell('revoked', [partition], this.#whyReleased(partition))
+    this.#emit('revoked', [partition], this.#whyReleased(partition))
     this.#member?.membership.reportSoon()
     if (!this.isClosed) this.#reconcile()
   }
@@ -491,7 +491,7 @@ export class GroupSession implements MemberHost {
     this.#options.onEvent({ type: 'stuck', partitions: [], cause: reason })
   }
 
-  #tell(type: GroupEvent['type'], partitions: readonly GroupPartition[], cause: string): void {
+  #emit(type: GroupEvent['type'], partitions: readonly GroupPartition[], cause: string): void {
     if (partitions.length === 0) return
     const places = partitions.map(({ reader: { topic, partition } }) => ({ topic, partition }))
     const group = this.#options.group

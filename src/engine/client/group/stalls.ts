@@ -10,7 +10,7 @@ import { type GroupPartition } from './group-partition.ts'
 interface Mark {
   readonly offset: Offset | undefined
   sinceMs: number
-  isTold: boolean
+  isReported: boolean
 }
 
 /** Tracks when each partition last made progress. */
@@ -28,24 +28,24 @@ export class Stalls {
     const at = partition.committable()
     const mark = this.#marks.get(partition)
     if (mark?.offset !== at || mark === undefined) {
-      this.#marks.set(partition, { offset: at, sinceMs: nowMs, isTold: false })
+      this.#marks.set(partition, { offset: at, sinceMs: nowMs, isReported: false })
       return false
     }
     // A paused partition is not fetched, so it is unknown whether it has pending records.
     if (!partition.reader.isPaused && !hasWaiting(partition)) mark.sinceMs = nowMs
-    return !mark.isTold && nowMs - mark.sinceMs >= this.#stuckAfterMs
+    return !mark.isReported && nowMs - mark.sinceMs >= this.#stuckAfterMs
   }
 
   /**
    * Called for a due partition once its end offset is known. Returns true, and counts the stall as reported, if it has
    * pending records.
    */
-  tell(partition: GroupPartition, nowMs: number): boolean {
+  confirm(partition: GroupPartition, nowMs: number): boolean {
     const mark = this.#marks.get(partition)
     if (mark === undefined) return false
     mark.sinceMs = nowMs
-    mark.isTold = hasWaiting(partition)
-    return mark.isTold
+    mark.isReported = hasWaiting(partition)
+    return mark.isReported
   }
 }
 

@@ -41,7 +41,7 @@ export class Job<K, V> {
   /** True once the lock has expired. Another worker may have the record. */
   isLost = false
   /** True once a warning has reported that the handler is stuck. */
-  isToldStuck = false
+  isReportedStuck = false
   /** Restores the record from a backup that no handler sees. */
   readonly #spare: RecordAgain<K, V>
   /** Created lazily, because most handlers never read their signal. */

@@ -113,15 +113,15 @@ export class QueueRun<K, V> {
     for (const job of this.#running) job.abort()
     if (!(await this.#idle.until(isIdle, { timeout: { clock, ms: abortedMsMax } }))) {
       const why = `Their signal was aborted after stopTimeoutMs (${options.stopTimeoutMs}), and run returns when they finish.`
-      this.#tellStuck([...this.#running], why)
+      this.#reportStuck([...this.#running], why)
     }
     await this.#idle.until(isIdle)
     // Fetching stops only now, because the records of a dropped response stay locked until the worker leaves.
     await fetcher.stopFetching()
-    const isTold = await fetcher.changed.until(() => fetcher.isQuiet(), {
+    const isFlushed = await fetcher.changed.until(() => fetcher.isQuiet(), {
       timeout: { clock, ms: this.#failure === undefined ? flushMs : flushMs / 10 },
     })
-    if (!isTold)
+    if (!isFlushed)
       this.#warn(
         'queue-end-not-told',
         'Brokers were not reached in time: some processed records will be redelivered.',
@@ -146,15 +146,16 @@ export class QueueRun<K, V> {
       this.#handBackUntil(nowMs - unbegunMsMax)
       this.#fetcher.renew(nowMs - pauseMs)
       const stuck = [...this.#running].filter(
-        ({ isToldStuck, takenAtMs }) => !isToldStuck && nowMs - takenAtMs >= options.stuckAfterMs,
+        ({ isReportedStuck, takenAtMs }) =>
+          !isReportedStuck && nowMs - takenAtMs >= options.stuckAfterMs,
       )
       const why = `They have run for stuckAfterMs (${options.stuckAfterMs}), and still hold the locks on their records.`
-      this.#tellStuck(stuck, why)
+      this.#reportStuck(stuck, why)
     }
   }
 
-  #tellStuck(jobs: readonly Job<K, V>[], why: string): void {
-    for (const job of jobs) job.isToldStuck = true
+  #reportStuck(jobs: readonly Job<K, V>[], why: string): void {
+    for (const job of jobs) job.isReportedStuck = true
     if (jobs.length > 0)
       this.#warn('queue-handlers-stuck', `Handlers are still running: ${recordsText(jobs)}. ${why}`)
   }

@@ -68,12 +68,12 @@ export class ShareFetcher<K, V> {
   readonly changed = new Notifier()
   readonly #deps: ShareFetcherDeps<K, V>
   readonly #fetches: Lifecycle
-  readonly #tellings: Lifecycle
+  readonly #acknowledgements: Lifecycle
   readonly #partitions = new Map<string, SharedPartition<K, V>>()
   /** Topics whose partitions the worker has seen. */
   readonly #met = new Set<TopicHandle<K, V>>()
   readonly #fetching = new Set<NodeId>()
-  readonly #telling = new Set<NodeId>()
+  readonly #acknowledging = new Set<NodeId>()
   #next: { readonly atMs: number; readonly timer: Timer } | undefined
   #missingSinceMs: number | undefined
   #headStartUntilMs = 0
@@ -81,12 +81,12 @@ export class ShareFetcher<K, V> {
   constructor(deps: ShareFetcherDeps<K, V>) {
     this.#deps = deps
     this.#fetches = lifecycleOf(deps.fail)
-    this.#tellings = lifecycleOf(deps.fail)
+    this.#acknowledgements = lifecycleOf(deps.fail)
   }
 
   /** True if no request is in flight and no acknowledgement is pending. */
   isQuiet(): boolean {
-    if (this.#fetching.size + this.#telling.size > 0) return false
+    if (this.#fetching.size + this.#acknowledging.size > 0) return false
     return [...this.#partitions.values()].every(({ hasWords }) => !hasWords)
   }
 
@@ -110,7 +110,7 @@ export class ShareFetcher<K, V> {
 
   /** Sends the requests that are due, after this event loop turn or after `ms`. */
   lookSoon(ms = 0): void {
-    if (this.#next?.atMs === 0 || this.#tellings.isClosing) return
+    if (this.#next?.atMs === 0 || this.#acknowledgements.isClosing) return
     const { clock } = this.#deps.cluster.ports
     const atMs = ms === 0 ? 0 : clock.nowMs() + ms
     if (this.#next !== undefined && this.#next.atMs <= atMs) return
@@ -130,7 +130,7 @@ export class ShareFetcher<K, V> {
   /** Aborts all requests, and makes the leaders release any acquired records that the worker never received. */
   async leave(): Promise<void> {
     this.#next?.timer.cancel()
-    await Promise.all([this.#fetches.close(), this.#tellings.close()])
+    await Promise.all([this.#fetches.close(), this.#acknowledgements.close()])
     const wish = { partitions: [], recordCountMax: 0, waitMsMax: 0, isLeaving: true } as const
     const leaving = Array.from(this.#byLeader().keys(), async (leader) =>
       this.#request(leader, wish, { timeoutMs: leaveMs }),
@@ -146,9 +146,13 @@ export class ShareFetcher<K, V> {
     for (const [leader, all] of byLeader) {
       for (const { retryAtMs } of all) if (retryAtMs > nowMs) this.lookSoon(retryAtMs - nowMs)
       const ready = all.filter(({ retryAtMs }) => retryAtMs <= nowMs)
-      const toTell = ready.filter(({ hasWords, isTelling }) => hasWords && !isTelling)
-      if (toTell.length > 0 && !this.#telling.has(leader))
-        this.#tellings.spawn('tell', async (signal) => this.#tell(leader, toTell, signal))
+      const toAcknowledge = ready.filter(
+        ({ hasWords, isAcknowledging }) => hasWords && !isAcknowledging,
+      )
+      if (toAcknowledge.length > 0 && !this.#acknowledging.has(leader))
+        this.#acknowledgements.spawn('tell', async (signal) =>
+          this.#sendAcknowledgements(leader, toAcknowledge, signal),
+        )
       if (ready.length > 0 && !this.#fetching.has(leader)) unasked.set(leader, ready)
     }
     if (recordCountMax > 0) this.#fetchFrom(unasked, { recordCountMax, nowMs })
@@ -300,28 +304,28 @@ export class ShareFetcher<K, V> {
     })
   }
 
-  async #tell(
+  async #sendAcknowledgements(
     leader: NodeId,
     targets: readonly SharedPartition<K, V>[],
     signal: AbortSignal,
   ): Promise<void> {
-    this.#telling.add(leader)
-    for (const partition of targets) partition.isTelling = true
-    const told = targets.map((partition) => ({ partition, words: partition.takeWords() }))
-    const partitions = told.map(({ partition, words }) => entryOf(partition, words))
+    this.#acknowledging.add(leader)
+    for (const partition of targets) partition.isAcknowledging = true
+    const sent = targets.map((partition) => ({ partition, words: partition.takeWords() }))
+    const partitions = sent.map(({ partition, words }) => entryOf(partition, words))
     const wish = { partitions, recordCountMax: 0, waitMsMax: 0 }
     const outcome = await this.#request(leader, wish, { timeoutMs: responseTimeoutMs, signal })
     if (signal.aborted) return
     const responses = byKey(outcome)
-    for (const { partition, words } of told) {
+    for (const { partition, words } of sent) {
       const response = responses.get(partition.source.key)
       const error = outcome.ok ? response?.acknowledgeError : outcome
-      partition.isTelling = false
+      partition.isAcknowledging = false
       if (error === undefined)
         this.#deps.lost(partition.onAcknowledged(words, response?.lost ?? []))
       else this.#failed(partition, words, error)
     }
-    this.#telling.delete(leader)
+    this.#acknowledging.delete(leader)
     this.lookSoon()
   }
 

@@ -17,7 +17,7 @@ export class SharedPartition<K, V> {
    * True while an acknowledgement request is in flight. There is only one at a time, so acknowledgements arrive in
    * order.
    */
-  isTelling = false
+  isAcknowledging = false
   /** True if the worker has returned an unstarted record of this partition and has not fetched from it since. */
   isPassedOver = false
   /** After a failure, the partition is omitted from requests until this time. */

@@ -26,7 +26,7 @@ type Turn = { readonly bytes: Uint8Array } | { readonly neighbours: readonly Ran
 interface RangeToRead {
   readonly position: number
   readonly end: number
-  readonly tell: (turn: Turn) => void
+  readonly resolve: (turn: Turn) => void
 }
 
 export class SegmentReads {
@@ -59,12 +59,12 @@ export class SegmentReads {
       )
       lend(bytes.buffer, [slice, ...others])
       for (const [index, range] of neighbours.entries())
-        range.tell({ bytes: present(others[index], 'the bytes of a neighbour') })
+        range.resolve({ bytes: present(others[index], 'the bytes of a neighbour') })
       return slice
     } catch (cause) {
       if (neighbours.length === 0) throw cause
       this.#activeCount += neighbours.length
-      for (const range of neighbours) range.tell({ neighbours: [] })
+      for (const range of neighbours) range.resolve({ neighbours: [] })
       return await this.#readFile(fileId, position, length)
     } finally {
       this.#activeCount -= 1
@@ -75,8 +75,8 @@ export class SegmentReads {
   async #turnOf(fileId: number, place: Pick<RangeToRead, 'position' | 'end'>): Promise<Turn> {
     if (this.#waitingCount >= waitingCountMax) throw new GateFullError('too many reads are pending')
     this.#waitingCount += 1
-    const turn = new Promise<Turn>((tell) => {
-      const range = { ...place, tell }
+    const turn = new Promise<Turn>((resolve) => {
+      const range = { ...place, resolve }
       const others = this.#waiting.get(fileId)
       if (others === undefined) this.#waiting.set(fileId, [range])
       else others.push(range)
@@ -96,7 +96,7 @@ export class SegmentReads {
       if (others.length > 0) this.#waiting.set(fileId, others)
       this.#waitingCount -= ranges.length - others.length
       this.#activeCount += 1
-      oldest.tell({ neighbours })
+      oldest.resolve({ neighbours })
     }
   }
 

@@ -236,7 +236,7 @@ async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promis
   const logs = image.logs.map((log) => ({ ...log, row: judged(log, opening) }))
   // Persist the unclean flags before anything is permanently truncated, so that a later crash cannot lose them.
   const unclean = logs.filter(({ row }, index) => row !== image.logs[index]?.row)
-  tellDamage(opening, unclean.length)
+  logCorruption(opening, unclean.length)
   for (const { row } of unclean) losses.logIds.add(row.logId)
   losses.isTableHoled ||= image.isHoled
   const operations = [...image.repairs, ...unclean.map(({ row }) => put(logRow(row)))]
@@ -265,7 +265,10 @@ async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promis
 }
 
 /** Logs why logs are unclean. An unclean replica cannot become leader until it has caught up from an intact one. */
-function tellDamage({ deps, image, rings, hasFailed }: OpeningDirectory, logCount: number): void {
+function logCorruption(
+  { deps, image, rings, hasFailed }: OpeningDirectory,
+  logCount: number,
+): void {
   const damaged = rings.filter(({ isHoled }) => isHoled).map(({ mode }) => mode)
   const why = image.isHoled
     ? 'rows of the segment table are missing'

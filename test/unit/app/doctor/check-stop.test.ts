@@ -73,9 +73,9 @@ test.each<[string, StopFacts, readonly string[]]>([
 })
 
 test('each reason not to stop names the node that is missing', () => {
-  const told = (known: StopFacts): string =>
+  const firstFailure = (known: StopFacts): string =>
     checkStop(1, known).find(({ isOk }) => !isOk)?.message ?? ''
-  expect(told(facts([1]))).toContain('wait for broker 2, 3')
-  expect(told(facts([1, 2]))).toContain('wait until broker 3 is in sync')
-  expect(told(facts([1, 2, 3], { lagMs: 60_000 }))).toContain('Controller 2 is down')
+  expect(firstFailure(facts([1]))).toContain('wait for broker 2, 3')
+  expect(firstFailure(facts([1, 2]))).toContain('wait until broker 3 is in sync')
+  expect(firstFailure(facts([1, 2, 3], { lagMs: 60_000 }))).toContain('Controller 2 is down')
 })

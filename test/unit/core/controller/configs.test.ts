@@ -144,11 +144,11 @@ test('a minimum compaction lag above the maximum is rejected on create and on al
 
 test('a config set at the wrong level gets its synonym as a suggestion', () => {
   const clerk = withTopic()
-  const told = (resource: ConfigResource, key: string): string =>
+  const responseOf = (resource: ConfigResource, key: string): string =>
     JSON.stringify(clerk.configure(resource, key, '5000'))
-  expect(told(topic, 'message.max.bytes')).toContain('did you mean max.message.bytes?')
-  expect(told(cluster, 'max.message.bytes')).toContain('did you mean message.max.bytes?')
-  expect(told(cluster, 'segment.ms')).toContain('did you mean log.roll.ms?')
+  expect(responseOf(topic, 'message.max.bytes')).toContain('did you mean max.message.bytes?')
+  expect(responseOf(cluster, 'max.message.bytes')).toContain('did you mean message.max.bytes?')
+  expect(responseOf(cluster, 'segment.ms')).toContain('did you mean log.roll.ms?')
 })
 
 test('an unchanged value writes no record', () => {

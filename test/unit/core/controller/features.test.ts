@@ -51,14 +51,14 @@ test('an unsupported level and an unknown feature are rejected', () => {
 })
 
 /** A voter that has fetched from the leader. It reports no `metadata.version` unless overridden. */
-function controller(id: number, told: Partial<FollowingController> = {}): FollowingController {
+function controller(id: number, overrides: Partial<FollowingController> = {}): FollowingController {
   const progress = { logEndOffset: offset(9), lagMs: 0, lastFetchMs: 0 }
   return {
     nodeId: nodeId(id),
     directoryId: directoryId(idOf(`c${id}`)),
     ...progress,
     isVoter: true,
-    ...told,
+    ...overrides,
   }
 }
 

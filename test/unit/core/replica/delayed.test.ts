@@ -30,7 +30,7 @@ test('after a leader change, an append is unsure until the new leader commits it
   const stage = appended()
   stage.image({ leader: 2, leaderEpoch: 2, partitionEpoch: 2 })
   expect(appendVerdict(stage.partition, stage.log, parked)).toBe('unsure')
-  stage.partition.leaderToldHighWatermark(offset(10))
+  stage.partition.updateFollowerHighWatermark(offset(10))
   expect(appendVerdict(stage.partition, stage.log, parked)).toBe('done')
 })
 
@@ -40,7 +40,7 @@ test('a truncated append is lost, even if other records reuse its offsets', () =
   stage.log.truncateTo(8)
   expect(appendVerdict(stage.partition, stage.log, parked)).toBe('lost')
   stage.log.append(5, 2)
-  stage.partition.leaderToldHighWatermark(offset(13))
+  stage.partition.updateFollowerHighWatermark(offset(13))
   expect(appendVerdict(stage.partition, stage.log, parked)).toBe('lost')
 })
 

@@ -142,7 +142,7 @@ export class Trio {
     })
     const taken = leading.log.records.slice(position.fetchOffset)
     follower.log.records.push(...taken)
-    follower.partition.leaderToldHighWatermark(leading.partition.highWatermark())
+    follower.partition.updateFollowerHighWatermark(leading.partition.highWatermark())
     return `takes ${taken.length}`
   }
 

@@ -60,8 +60,8 @@ const value = 'they have no value'
 const foreignKey = 'they have no foreign key'
 const late = 'they arrived too late'
 
-function taskOf(builder: StreamsBuilder): { readonly task: Task; readonly told: Set<string> } {
-  const told = new Set<string>()
+function taskOf(builder: StreamsBuilder): { readonly task: Task; readonly reasons: Set<string> } {
+  const reasons = new Set<string>()
   const task = new Task(
     {
       part: { nodes: builder.build().subtopologies.flatMap(({ nodes }) => nodes) },
@@ -71,11 +71,11 @@ function taskOf(builder: StreamsBuilder): { readonly task: Task; readonly told: 
       isCaching: false,
       emit: () => undefined,
       rows: () => new MemoryRows(),
-      dropped: (_, reason) => told.add(reason),
+      dropped: (_, reason) => reasons.add(reason),
     },
     0,
   )
-  return { task, told }
+  return { task, reasons }
 }
 
 test.each([
@@ -99,14 +99,14 @@ test.each([
     builder.stream(name.includes('history') ? topic('unused', texts) : texts),
     builder,
   )
-  const { task, told } = taskOf(builder)
+  const { task, reasons } = taskOf(builder)
   const record = { key: utf8('a'), value: utf8('x'), timestampMs: 10 * dayMs, headers: [] }
   task.process('texts', record, 0)
   task.process('texts', { ...record, key: undefined }, 0)
   task.process('texts', { ...record, value: undefined }, 0)
   task.process('texts', { ...record, timestampMs: 0 }, 0)
   task.process('texts', { ...record, key: utf8('b'), value: utf8('y') }, 0)
-  expect([...told].sort()).toEqual([...expected].sort())
+  expect([...reasons].sort()).toEqual([...expected].sort())
 })
 
 test('a timestamp that a processor forwards is validated like a source timestamp', () => {
@@ -120,7 +120,7 @@ test('a timestamp that a processor forwards is validated like a source timestamp
     .process(() => ({ timestampMs }) => {
       seen.push(timestampMs)
     })
-  const { task, told } = taskOf(builder)
+  const { task, reasons } = taskOf(builder)
   const forward = (timeMs: number) => () => {
     const record = { key: utf8('a'), value: utf8(String(timeMs)), timestampMs: dayMs, headers: [] }
     task.process('texts', record, dayMs)
@@ -129,5 +129,5 @@ test('a timestamp that a processor forwards is validated like a source timestamp
   for (const timeMs of [Number.NaN, 0.5, -5])
     expect(forward(timeMs)).toThrow('not an integer in milliseconds')
   expect(seen).toEqual([dayMs + 1, 0])
-  expect([...told]).toEqual(['their timestamp is too far in the future'])
+  expect([...reasons]).toEqual(['their timestamp is too far in the future'])
 })

@@ -31,7 +31,7 @@ test('authorized operations are returned only if the client requests them', () =
         : ({ code: 'TOPIC_AUTHORIZATION_FAILED', message: '' } as const),
   }
   const value = { brokers: [], clusterId: 'c', topics: [{ name: 't', partitions: [] }] }
-  const told = (isRequested: boolean): unknown => {
+  const responseFor = (isRequested: boolean): unknown => {
     const metadataRequest = {
       topics: [{ name: 't' }],
       includeTopicAuthorizedOperations: isRequested,
@@ -39,10 +39,10 @@ test('authorized operations are returned only if the client requests them', () =
     return planned(metadata, metadataRequest, { ok: true, value }, { topics: names }).at(-1)
   }
   const operations = (1 << 3) | (1 << 8)
-  expect(told(true)).toMatchObject({
+  expect(responseFor(true)).toMatchObject({
     response: { topics: [{ topicAuthorizedOperations: operations }] },
   })
-  expect(told(false)).not.toHaveProperty('response.topics.0.topicAuthorizedOperations')
+  expect(responseFor(false)).not.toHaveProperty('response.topics.0.topicAuthorizedOperations')
   const request = { endpointType: 1, includeClusterAuthorizedOperations: true }
   const outcome = { ok: true, value } as const
   expect(planned(describeCluster, request, outcome, { topics: names }).at(-1)).toMatchObject({

@@ -182,12 +182,13 @@ test('CreateTopics returns the same configs as DescribeConfigs', () => {
     value: { resources: [{ resource: { type: 'broker', name: '1' }, entries }] },
   } as const
   const newTopic = { name: 't', configs: configs['topic/t'] }
-  const told = createdConfigs(newTopic, { name: 't', replicationFactor: 3 }, ofBroker).configs ?? []
+  const returned =
+    createdConfigs(newTopic, { name: 't', replicationFactor: 3 }, ofBroker).configs ?? []
   const row = ({ name, value }: { readonly name: string; readonly value: string | null }) => [
     name,
     value,
   ]
-  expect(told.map(row)).toEqual(described(configs).map(row))
+  expect(returned.map(row)).toEqual(described(configs).map(row))
   const rejected = { ok: false, code: 'CLUSTER_AUTHORIZATION_FAILED', message: '' } as const
   expect(createdConfigs(newTopic, { name: 't' }, rejected)).toEqual({
     configs: null,

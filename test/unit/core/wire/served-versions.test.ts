@@ -15,14 +15,20 @@ const others = {
 }
 
 test('the advertised versions match Kafka’s, apart from the listed differences', () => {
-  const told = kafkaApis.map(({ schema, versions, toldFrom }) => {
+  const advertised = kafkaApis.map(({ schema, versions, advertisedMinVersion }) => {
     const [min = '', max = min] = (versions ?? schema.versions).split('-')
-    return { name: schema.name, told: `${toldFrom ?? min}-${max}`, kafkas: schema.versions }
+    return {
+      name: schema.name,
+      advertised: `${advertisedMinVersion ?? min}-${max}`,
+      kafkas: schema.versions,
+    }
   })
-  const different = told.filter(
-    ({ told: ours, kafkas }) => ours !== kafkas && ours !== `${kafkas}-${kafkas}`,
+  const different = advertised.filter(
+    ({ advertised: ours, kafkas }) => ours !== kafkas && ours !== `${kafkas}-${kafkas}`,
   )
-  expect(Object.fromEntries(different.map(({ name, told: ours }) => [name, ours]))).toEqual(others)
+  expect(Object.fromEntries(different.map(({ name, advertised: ours }) => [name, ours]))).toEqual(
+    others,
+  )
 })
 
 /** The Kafka broker APIs that Sluice does not serve. They are not advertised, so clients never send them. */

@@ -61,7 +61,7 @@ test('DescribeProducers returns each producer’s last timestamp and open transa
   const idOf = (name: string): TopicId | undefined => (name === 'orders' ? topic : undefined)
   const facts = { wallMs: () => 5000, topics: { idOf, nameOf: () => undefined } }
   const outcome = { ok: true, value: { partitions: [{ producers }] } } as const
-  const told = { producerId: 7, producerEpoch: 2, lastTimestamp: 4900, coordinatorEpoch: -1 }
+  const expected = { producerId: 7, producerEpoch: 2, lastTimestamp: 4900, coordinatorEpoch: -1 }
   expect(planned(describeProducers, request, outcome, facts)).toMatchObject([
     { partitions: [{ topicId: topic, partition: 3 }] },
     {
@@ -73,8 +73,8 @@ test('DescribeProducers returns each producer’s last timestamp and open transa
                 partitionIndex: 3,
                 errorCode: 0,
                 activeProducers: [
-                  { ...told, lastSequence: -1, currentTxnStartOffset: -1 },
-                  { ...told, lastSequence: 4, currentTxnStartOffset: 9 },
+                  { ...expected, lastSequence: -1, currentTxnStartOffset: -1 },
+                  { ...expected, lastSequence: 4, currentTxnStartOffset: 9 },
                 ],
               },
             ],

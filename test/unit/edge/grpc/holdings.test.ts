@@ -90,16 +90,16 @@ test('when the pool is exhausted, each connection still gets exactly its fair sh
 test('unread responses pause the connections above their fair share until memory is released', () => {
   const holdings = holdingsOf(12 * mib)
   const [greedy, modest] = [holdings.open(), holdings.open()]
-  let told = 0
+  let notifiedCount = 0
   greedy.watch(() => {
-    told += 1
+    notifiedCount += 1
   })
   greedy.add(6 * mib)
   expect(greedy.isFull()).toBe(false)
   modest.add(2.5 * mib)
   expect([greedy.isFull(), modest.isFull()]).toEqual([true, true])
   modest.add(-mib)
-  expect([told, greedy.isFull(), modest.isFull()]).toEqual([1, false, false])
+  expect([notifiedCount, greedy.isFull(), modest.isFull()]).toEqual([1, false, false])
 })
 
 test('a waiting connection proceeds when memory is released, and closing a connection releases all its memory', () => {

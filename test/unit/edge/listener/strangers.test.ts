@@ -49,10 +49,10 @@ async function produce(peer: KafkaPeer): Promise<number> {
 }
 
 test('a flood of idle connections neither locks out new clients nor evicts authenticated ones', async () => {
-  const told: string[] = []
+  const events: string[] = []
   const listener = await serve(
     { produce: async () => Promise.resolve(producedAt(4)) },
-    { logins, topics, telemetry: { log: (_, event) => told.push(event) } },
+    { logins, topics, telemetry: { log: (_, event) => events.push(event) } },
   )
   const { port } = listener.endpoint
   const early = await KafkaPeer.connect(port)
@@ -71,7 +71,7 @@ test('a flood of idle connections neither locks out new clients nor evicts authe
   expect(await produce(late)).toBe(7)
   expect(await produce(early)).toBe(7)
   expect(idle.filter(({ destroyed }) => !destroyed).length).toBeGreaterThan(strangerCountMax / 2)
-  expect(told).toEqual(['client-refused'])
+  expect(events).toEqual(['client-refused'])
   for (const socket of idle) socket.destroy()
   for (const peer of [early, late]) await peer[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })

@@ -224,8 +224,8 @@ test('a restore stops at a corrupt object, and resumes once it is repaired or sk
     await stopsAt(4)
     mended.undo()
     await stopsAt(8)
-    const told: Damage[] = []
-    const skipping = { ...options, onSkipped: (one: Damage) => told.push(one) }
+    const reported: Damage[] = []
+    const skipping = { ...options, onSkipped: (one: Damage) => reported.push(one) }
     // A failing store has lost no data, so nothing may be skipped.
     stage.store.faults = ({ operation }) => (operation === 'read' ? 'refused' : undefined)
     await expect(restoreTopic(stage.client, from, skipping)).rejects.toMatchObject({
@@ -233,7 +233,7 @@ test('a restore stops at a corrupt object, and resumes once it is repaired or sk
     })
     stage.store.faults = () => undefined
     const { skipped, partitions } = await restoreTopic(stage.client, from, skipping)
-    expect(skipped).toEqual(told)
+    expect(skipped).toEqual(reported)
     expect(skipped.map(({ offsets }) => offsets?.from)).toEqual(lost.map((one) => one.from))
     // The flipped bit loses one block, not the entire object.
     expect(skipped[1]?.offsets?.to).toBeLessThan(16)

@@ -138,8 +138,9 @@ test('ListOffsets succeeds immediately after a topic is created', async () => {
       question: { type: 'latest' } as const,
     }))
     const outcome = await stage.request(1, 'list-offsets', { partitions })
-    const told = outcome.ok && outcome.value.partitions.map((one) => one.error?.code ?? one.offset)
-    expect(told).toEqual(partitions.map(() => 0))
+    const results =
+      outcome.ok && outcome.value.partitions.map((one) => one.error?.code ?? one.offset)
+    expect(results).toEqual(partitions.map(() => 0))
   })
 })
 

@@ -216,20 +216,23 @@ test.each([
     'exactly, after a listener that differs only in case',
     (one: Endpoint) => [{ ...inSmall(one), port: 1 }, one],
   ],
-])('a follower finds a leader that spells the inter-broker listener %s', async (_name, told) => {
-  const between: Between = async (api, ask, request) => {
-    const { endpoints = [] } = request as { readonly endpoints?: readonly Endpoint[] }
-    if (api === 'register-broker')
-      Object.assign(request as object, { endpoints: endpoints.flatMap(told) })
-    return ask()
-  }
-  await onBrokers(
-    2,
-    async (stage) => {
-      await stage.produce(1, await stage.topic('t', [1, 2]))
-      expect(stage.replica(2, 't')?.log.endOffset()).toBe(1)
-    },
-    {},
-    (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, between) }),
-  )
-})
+])(
+  'a follower finds a leader that spells the inter-broker listener %s',
+  async (_name, advertised) => {
+    const between: Between = async (api, ask, request) => {
+      const { endpoints = [] } = request as { readonly endpoints?: readonly Endpoint[] }
+      if (api === 'register-broker')
+        Object.assign(request as object, { endpoints: endpoints.flatMap(advertised) })
+      return ask()
+    }
+    await onBrokers(
+      2,
+      async (stage) => {
+        await stage.produce(1, await stage.topic('t', [1, 2]))
+        expect(stage.replica(2, 't')?.log.endOffset()).toBe(1)
+      },
+      {},
+      (_, __, ports) => ({ ...ports, transport: transportBehind(ports.transport, between) }),
+    )
+  },
+)

@@ -11,12 +11,12 @@ test('a traceparent set by the sender or by a subscriber reaches the handler, wh
     const { topic, headers } = message as SendMessage
     headers['traceparent'] = `of ${topic}`
   }
-  const tell = (what: string) => (message: unknown) => {
+  const recordAs = (what: string) => (message: unknown) => {
     heard.push(`${what} ${(message as HandleMessage).group}`)
   }
   const sends = channel('sluice:producer:send')
   const { start, asyncEnd } = tracingChannel('sluice:consumer:handle')
-  const [begins, ends] = [tell('begins'), tell('ends')]
+  const [begins, ends] = [recordAs('begins'), recordAs('ends')]
   sends.subscribe(addParent)
   start.subscribe(begins)
   asyncEnd.subscribe(ends)

@@ -214,9 +214,9 @@ test('an onEvent callback that mutates its event affects neither the client nor 
   await using client = cluster.client({ logger })
   await client.admin.createTopic('t', { partitions: 1 })
   await client.producer().send('t', { value: 'x' })
-  const told = new Set<string>()
+  const eventTypes = new Set<string>()
   const onEvent = (event: { readonly type: string }): void => {
-    told.add(event.type)
+    eventTypes.add(event.type)
     for (const list of Object.values<unknown>(event).filter(Array.isArray)) {
       for (const item of list)
         if (typeof item === 'object') Object.assign(item, { topic: 'spoilt' })
@@ -234,7 +234,7 @@ test('an onEvent callback that mutates its event affects neither the client nor 
   for await (const _ of consumer.subscribe('t')) break
   expect(consumer.assignment()).toEqual([{ topic: 't', partition: 0 }])
   await consumer.close()
-  expect([...told]).toEqual(['tasks-moved', 'assigned', 'revoked'])
+  expect([...eventTypes]).toEqual(['tasks-moved', 'assigned', 'revoked'])
   expect(JSON.stringify(lines)).toMatch(/"taken":\["0_0"\].*"places":\[\{"topic":"t"/)
   expect(JSON.stringify(lines)).not.toContain('spoilt')
 })

@@ -217,7 +217,7 @@ async function endOf(
 ): Promise<string> {
   let rejectedAtMs = 0
   let hear = (): void => undefined
-  const told = new Promise<void>((resolve) => (hear = resolve))
+  const warned = new Promise<void>((resolve) => (hear = resolve))
   const logger = warningsTo(({ reason }) => {
     if (String(reason).includes(words)) hear()
   })
@@ -240,7 +240,7 @@ async function endOf(
   const end = await Promise.race([
     ended,
     // A call may warn just before it ends.
-    told.then(async () => (finalCodes.includes(code) ? ended : 'says why')),
+    warned.then(async () => (finalCodes.includes(code) ? ended : 'says why')),
     timeUp.then(() => 'waits without a warning'),
   ])
   await client.close({ timeoutMs: 0 }).catch(() => undefined)

@@ -332,10 +332,10 @@ test('records of a transaction that could not start are redelivered', async () =
 test('a transaction fails after its partitions were lost, even if only a background commit saw the error', async () => {
   await onTestCluster(1, async ({ cluster, newClient, until }) => {
     // A new member commits its start offset.
-    let isTold = false
+    let wasRejected = false
     const transport = onTheWayBack(cluster.clientPorts().transport, (api) => {
-      if (isTold || api !== 'commit-offsets') return undefined
-      isTold = true
+      if (wasRejected || api !== 'commit-offsets') return undefined
+      wasRejected = true
       return reject('UNKNOWN_MEMBER_ID', 'join again')
     })
     const client = newClient({}, { transport })
@@ -346,7 +346,7 @@ test('a transaction fails after its partitions were lost, even if only a backgro
     for await (const batch of consumer.batches('orders')) {
       const copying = producer.transaction(async (transaction) => {
         transaction.commitOffsets(consumer)
-        await until(() => isTold)
+        await until(() => wasRejected)
         for (const { value } of batch) await transaction.send('orders', { value })
       })
       await expect(copying).rejects.toMatchObject({ code: 'UNKNOWN_MEMBER_ID' })

@@ -108,8 +108,8 @@ test('a coordinator that was replaced without knowing it lets no transaction beg
     const ended = await stage.request(old, 'end-transaction', end)
     await move(followers)
     const stateOf = async () => {
-      const told = await stage.request(next, 'describe-transactions', { transactionalIds: [transactionalId] }) // prettier-ignore
-      return told.ok ? told.value.transactions[0]?.transaction?.state : undefined
+      const described = await stage.request(next, 'describe-transactions', { transactionalIds: [transactionalId] }) // prettier-ignore
+      return described.ok ? described.value.transactions[0]?.transaction?.state : undefined
     }
     while ((await stateOf()) !== 'complete-commit') await stage.sleep(20)
     lines('heal', [other], [old])

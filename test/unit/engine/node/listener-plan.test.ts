@@ -28,11 +28,11 @@ test('a listener advertises its bound port, or its configured address', () => {
   const [client] = planListeners(plain)
   const bound = { listener: 'CLIENT', host: '::1', port: 4444 }
   expect(client && advertise(client, bound)).toEqual(bound)
-  const told = settingsWith({
+  const advertised = settingsWith({
     listeners: 'CLIENT://0.0.0.0:0,CONTROLLER://h:7093',
     'advertised.listeners': 'CLIENT://me.example:0',
   })
-  const [outside] = planListeners(told)
+  const [outside] = planListeners(advertised)
   expect(outside && advertise(outside, bound)).toEqual({ ...bound, host: 'me.example' })
 })
 
@@ -42,10 +42,10 @@ test('settings may spell a listener name in any case, and it is advertised as sp
   fc.assert(
     fc.property(
       fc.tuple(names, names, names, names, names),
-      ([own, told, mapped, named, keyed]) => {
+      ([own, advertised, mapped, named, keyed]) => {
         const settings = settingsWith({
           listeners: `${own[0]}://:1,${own[1]}://:2`,
-          'advertised.listeners': `${told[0]}://a:1,${told[1]}://b:2`,
+          'advertised.listeners': `${advertised[0]}://a:1,${advertised[1]}://b:2`,
           'listener.security.protocol.map': `${mapped[0]}:SSL,${mapped[1]}:SASL_SSL`,
           'inter.broker.listener.name': named[0],
           'controller.listener.names': named[1],

@@ -82,8 +82,8 @@ for (const isCut of [false, true])
         await again.producer().send('new', { value: 'also kept' })
         expect(await valuesOf(stage, 'new')).toEqual(['also kept'])
         if (!isCut) {
-          const [told] = await again.admin.explain({ type: 'controller', name: '' })
-          expect(told?.why).toContain('most voters were lost')
+          const [explanation] = await again.admin.explain({ type: 'controller', name: '' })
+          expect(explanation?.why).toContain('most voters were lost')
         }
         await again.close()
       },

@@ -52,7 +52,7 @@ function entry(
 async function onSecured(work: (secured: Secured) => Promise<void>): Promise<void> {
   const lines: AuditLine[] = []
   const audit = {
-    tell: (line: AuditLine) => lines.push(line),
+    record: (line: AuditLine) => lines.push(line),
     close: async () => Promise.resolve(),
   }
   const run = async (stage: BrokerStage): Promise<void> => {

@@ -288,10 +288,10 @@ test('a node that the controller denies reports the reason and its principal', a
       'super.users': 'User:O=Example,CN=node-1',
     })
     await format(yard, 'one', settings)
-    const told: unknown[] = []
+    const reasons: unknown[] = []
     const telemetry: Ports['telemetry'] = {
       log: (_, event, fields) => {
-        if (event === 'broker-not-registered') told.push(fields?.['reason'])
+        if (event === 'broker-not-registered') reasons.push(fields?.['reason'])
       },
     }
     const ports = { ...yard.ports('one'), telemetry }
@@ -300,7 +300,7 @@ test('a node that the controller denies reports the reason and its principal', a
     const reason: unknown = expect.stringMatching(
       /super\.users\. .*User:ANONYMOUS lacks the permission cluster-action/,
     )
-    expect(told).toEqual([reason])
+    expect(reasons).toEqual([reason])
     expect(node.whyNotServing()).toEqual(reason)
     await node.close()
   })

@@ -105,10 +105,10 @@ test('a directory with a corrupt file names the file and how to recover', async 
     await (await world.open()).close()
     world.kill()
     for (const slot of [0, 4096]) world.machine.disk.flipBit(`${world.path}/mark`, slot + 20)
-    const told = `${world.path} cannot be opened: both slots of ${world.path}/mark are corrupt. Repair the disk or restore the file, or move the whole directory away and format a new one`
+    const expected = `${world.path} cannot be opened: both slots of ${world.path}/mark are corrupt. Repair the disk or restore the file, or move the whole directory away and format a new one`
     await expect(world.open()).rejects.toMatchObject({
       code: 'corrupt',
-      message: expect.stringContaining(told) as string,
+      message: expect.stringContaining(expected) as string,
     })
   })
 })

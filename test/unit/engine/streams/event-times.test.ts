@@ -255,11 +255,11 @@ test('random events give the same results however their topics are interleaved',
 })
 
 test('dropped records are logged at the 1st, 10th and 100th occurrence of each cause', () => {
-  const told: unknown[] = []
-  const leftOut = new LeftOut({ log: (_level, _event, fields) => told.push(fields?.['reason']) })
+  const reasons: unknown[] = []
+  const leftOut = new LeftOut({ log: (_level, _event, fields) => reasons.push(fields?.['reason']) })
   for (let count = 0; count < 99; count++) leftOut.saw('sums', 'they have no key', undefined)
   leftOut.failed(new OperatorError('names', 'process', new Error('no name')), undefined)
-  expect(told).toEqual([
+  expect(reasons).toEqual([
     'sums is dropping records: they have no key; 1 so far, first: a punctuation record',
     'sums is dropping records: they have no key; 10 so far, first: a punctuation record',
     'names is dropping records: it could not process them: no name; 1 so far, first: a punctuation record',

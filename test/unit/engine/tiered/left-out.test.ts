@@ -61,12 +61,12 @@ test.each(Object.entries(causes))('%s: it is logged once', async (_, cause) => {
     await stage.send(0, 5)
     await stage.leftBrokers(replicas, 5)
     await leaveOut(stage)
-    const told = (): readonly string[] =>
+    const loggedLevels = (): readonly string[] =>
       stage.on.cluster.telemetry
         .lines()
         .flatMap(({ level, fields }) => (reason.test(String(fields['reason'])) ? level : []))
-    await stage.on.until(() => told().length > 0)
+    await stage.on.until(() => loggedLevels().length > 0)
     await stage.on.sleep(1000)
-    expect(told()).toEqual([expect.stringMatching(/warn|error/)])
+    expect(loggedLevels()).toEqual([expect.stringMatching(/warn|error/)])
   })
 })

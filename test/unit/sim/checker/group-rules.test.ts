@@ -15,7 +15,7 @@ const terms: GroupTerms = {
 }
 
 /** A heartbeat that took 2 ms. */
-function told(member: string, atMs: number, owns?: readonly string[]): GroupEvent {
+function heartbeat(member: string, atMs: number, owns?: readonly string[]): GroupEvent {
   return { type: 'told', member, sentAtMs: atMs - 2, atMs, ...(owns && { owns }) }
 }
 
@@ -56,48 +56,62 @@ function rulesBroken(
 
 describe('valid histories pass', () => {
   test('a partition moves after its owner revokes it, and the next owner resumes at the committed offset', () => {
-    const first = [told('a', 10, [partition]), read(12), began('a', 0), ...done(0, 1)]
+    const first = [heartbeat('a', 10, [partition]), read(12), began('a', 0), ...done(0, 1)]
     const handOver = [
       committed('a', 20, 2),
-      told('a', 30, []),
+      heartbeat('a', 30, []),
       keeps('a', 31),
-      told('b', 40, [partition]),
+      heartbeat('b', 40, [partition]),
     ]
     expect(rulesBroken([...first, ...handOver, read(42, 2), began('b', 2)])).toEqual([])
   })
 
   test('a silent member loses its partition when its session expires, and its records are reprocessed', () => {
-    const silent = [told('a', 10, [partition]), began('a', 0), ...done(0)]
-    expect(rulesBroken([...silent, told('b', 109, [partition]), read(110), began('b', 0)])).toEqual(
-      [],
-    )
+    const silent = [heartbeat('a', 10, [partition]), began('a', 0), ...done(0)]
+    expect(
+      rulesBroken([...silent, heartbeat('b', 109, [partition]), read(110), began('b', 0)]),
+    ).toEqual([])
   })
 
   test('a member whose connection broke loses its partition unless it reconnects', () => {
-    const moves = [told('a', 10, [partition]), told('b', 51, [partition])]
+    const moves = [heartbeat('a', 10, [partition]), heartbeat('b', 51, [partition])]
     expect(rulesBroken(moves, {}, [30])).toEqual([])
     expect(rulesBroken(moves, {}, [40])).toEqual(['G2'])
     expect(
-      rulesBroken([told('a', 10, [partition]), told('a', 35), ...moves.slice(1)], {}, [30]),
+      rulesBroken(
+        [heartbeat('a', 10, [partition]), heartbeat('a', 35), ...moves.slice(1)],
+        {},
+        [30],
+      ),
     ).toEqual(['G2'])
   })
 
   test('a member that does not revoke in time loses its partition despite its heartbeats', () => {
-    const slow = [told('a', 10, [partition]), told('a', 20, []), told('a', 500), told('a', 550)]
-    expect(rulesBroken([...slow, told('b', 560, [partition])])).toEqual([])
+    const slow = [
+      heartbeat('a', 10, [partition]),
+      heartbeat('a', 20, []),
+      heartbeat('a', 500),
+      heartbeat('a', 550),
+    ]
+    expect(rulesBroken([...slow, heartbeat('b', 560, [partition])])).toEqual([])
   })
 
   test('offsets of a group without members may expire', () => {
-    const left = [told('a', 10, [partition]), ...done(0), committed('a', 20, 1), leaves('a', 30)]
+    const left = [
+      heartbeat('a', 10, [partition]),
+      ...done(0),
+      committed('a', 20, 1),
+      leaves('a', 30),
+    ]
     expect(
-      rulesBroken([...left, told('b', 50, [partition]), read(60)], { offsetsExpire: true }),
+      rulesBroken([...left, heartbeat('b', 50, [partition]), read(60)], { offsetsExpire: true }),
     ).toEqual([])
   })
 
   // Seed 179829117973976 of the scenario `groups`.
   test('one commit from before the expiry may arrive after its member has rejoined, but not a second', () => {
-    const before = [told('a', 10, [partition]), ...done(0, 1, 2, 3), committed('a', 20, 1)]
-    const anew = [leaves('a', 300), told('a', 310, [partition]), read(320)]
+    const before = [heartbeat('a', 10, [partition]), ...done(0, 1, 2, 3), committed('a', 20, 1)]
+    const anew = [leaves('a', 300), heartbeat('a', 310, [partition]), read(320)]
     const late = [...before, ...anew, committed('a', 330, 4), committed('a', 340, 2)]
     expect(rulesBroken(late, { offsetsExpire: true })).toEqual([])
     expect(rulesBroken([...late, committed('a', 350, 1)], { offsetsExpire: true })).toEqual(['G1'])
@@ -106,36 +120,43 @@ describe('valid histories pass', () => {
 
 describe('each invariant detects its own violation', () => {
   test('G1: the committed offset goes back', () => {
-    const forth = [told('a', 10, [partition]), ...done(0, 1, 2), committed('a', 20, 3)]
+    const forth = [heartbeat('a', 10, [partition]), ...done(0, 1, 2), committed('a', 20, 3)]
     expect(rulesBroken([...forth, committed('a', 30, 1)])).toEqual(['G1'])
   })
 
   test('G2: a partition has two owners', () => {
-    expect(rulesBroken([told('a', 10, [partition]), told('b', 50, [partition])])).toEqual(['G2'])
+    expect(rulesBroken([heartbeat('a', 10, [partition]), heartbeat('b', 50, [partition])])).toEqual(
+      ['G2'],
+    )
   })
 
   test('G2: a member that lost its partition commits for it', () => {
     const moved = [
-      told('a', 10, [partition]),
-      told('a', 20, []),
+      heartbeat('a', 10, [partition]),
+      heartbeat('a', 20, []),
       keeps('a', 21),
-      told('b', 30, [partition]),
+      heartbeat('b', 30, [partition]),
     ]
     expect(rulesBroken([...moved, committed('a', 40, 0)])).toEqual(['G2'])
   })
 
   test('G3: offsets expire though the group has members', () => {
-    const staying = [told('a', 10, [partition]), ...done(0), committed('a', 20, 1), told('a', 90)]
+    const staying = [
+      heartbeat('a', 10, [partition]),
+      ...done(0),
+      committed('a', 20, 1),
+      heartbeat('a', 90),
+    ]
     expect(rulesBroken([...staying, read(100)], { offsetsExpire: true })).toEqual(['G3'])
   })
 
   test('G4: an accepted commit is lost', () => {
-    const staying = [told('a', 10, [partition]), ...done(0), committed('a', 20, 1)]
+    const staying = [heartbeat('a', 10, [partition]), ...done(0), committed('a', 20, 1)]
     expect(rulesBroken([...staying, read(30)])).toEqual(['G4'])
   })
 
   test('L8: the next owner starts past an unprocessed record', () => {
-    const first = [told('a', 10, [partition]), began('a', 0), ...done(0, 2), leaves('a', 30)]
-    expect(rulesBroken([...first, told('b', 50, [partition]), began('b', 3)])).toEqual(['L8'])
+    const first = [heartbeat('a', 10, [partition]), began('a', 0), ...done(0, 2), leaves('a', 30)]
+    expect(rulesBroken([...first, heartbeat('b', 50, [partition]), began('b', 3)])).toEqual(['L8'])
   })
 })

@@ -80,10 +80,10 @@ async function decommission(
     const sinceMs = performance.now()
     const { brokers } = await client.admin.describeCluster()
     const meant = brokersMeant(brokers, broker)
-    let isTold = false
+    let isNotified = false
     while (isInService(await client.admin.describeCluster(), meant)) {
-      if (!isTold) shell.note(`Broker ${broker} is empty. ${stop}. Waiting for it to stop.`)
-      isTold = true
+      if (!isNotified) shell.note(`Broker ${broker} is empty. ${stop}. Waiting for it to stop.`)
+      isNotified = true
       const late = `Broker ${broker} is empty but still running. ${stop}, then run this command again.`
       await pauseLooking(shell, sinceMs, late)
     }

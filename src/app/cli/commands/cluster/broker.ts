@@ -12,7 +12,7 @@ import { addDrainCommands } from './broker-drain.ts'
 import { withState } from '../../unavailable-nodes.ts'
 import { fanOutOptions, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
-import { tell } from '../../findings.ts'
+import { printFindings } from '../../findings.ts'
 import { Shell } from '../../shell.ts'
 import { type BrokerState, brokerStateOf } from '../../../operations/node-status.ts'
 import { wholeNumber } from '../../../operations/integers.ts'
@@ -100,7 +100,7 @@ async function safeToStop(id: string, _: object, command: Command): Promise<void
     brokerOf(known, wanted)
     return gatherStop(client, { id: wanted, known, ...fanOutOptions(shell) })
   })
-  tell(shell, checkStop(wanted, facts))
+  printFindings(shell, checkStop(wanted, facts))
 }
 
 /** Throws `CommandError` if no broker has this ID. */

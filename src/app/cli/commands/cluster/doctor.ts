@@ -8,7 +8,7 @@ import { systemClock } from '../../../../edge/system/system-clock.ts'
 import { probeTimeoutMs, gatherCluster } from '../../../doctor/gather-cluster.ts'
 import { withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
-import { tell } from '../../findings.ts'
+import { printFindings } from '../../findings.ts'
 import { Shell } from '../../shell.ts'
 import type { SourceOptions } from '../../source-options.ts'
 import { clientTls } from '../../tls.ts'
@@ -55,14 +55,17 @@ async function diagnose(
   }
   if (group !== undefined) throw new CommandError('USAGE', '--group needs --no-loss TOPIC.')
   const { checkCluster } = await import('../../../doctor/check-cluster.ts')
-  tell(shell, checkCluster(await withClient(shell, async ({ admin }) => gatherCluster(admin))))
+  printFindings(
+    shell,
+    checkCluster(await withClient(shell, async ({ admin }) => gatherCluster(admin))),
+  )
 }
 
 async function noLoss(shell: Shell, topic: string, group: string | undefined): Promise<void> {
   const { checkNoLoss } = await import('../../../doctor/check-no-loss.ts')
   const { gatherNoLoss } = await import('../../../doctor/gather-no-loss.ts')
   const facts = await withClient(shell, async ({ admin }) => gatherNoLoss(admin, topic, group))
-  tell(shell, checkNoLoss(facts))
+  printFindings(shell, checkNoLoss(facts))
   shell.note(
     'Producers lose no records with the defaults (acks=all and retries), if they wait for each acknowledgement or for flush().',
   )
@@ -82,7 +85,7 @@ async function connect(address: string | undefined, _: object, command: Command)
   const checked = await Promise.all(
     parsed.addresses.map(async (each) => checkConnection(each, { timeoutMs, probe })),
   )
-  tell(shell, checked.flat())
+  printFindings(shell, checked.flat())
 }
 
 async function migrate(
@@ -100,7 +103,7 @@ async function migrate(
   const source = await gatherSource(sourceAccessOf(options, shell), chosen)
   if (source instanceof Error)
     throw new CommandError('FAILED', `Cannot query the source cluster: ${source.message}.`)
-  tell(
+  printFindings(
     shell,
     checkMigrate(source, await withClient(shell, async ({ admin }) => gatherTarget(admin))),
   )

@@ -80,7 +80,7 @@ async function upgrade(words: readonly string[], _: object, command: Command): P
     if (words.length === 0) warnOfOldBrokers(shell, byBroker)
     return wanted
   })
-  tell(shell, levels)
+  printLevels(shell, levels)
 }
 
 /**
@@ -99,7 +99,7 @@ async function downgrade(words: readonly string[], _: object, command: Command):
   const shell = Shell.of(command)
   const levels = levelsOf(words)
   await withClient(shell, async ({ admin }) => admin.updateFeatures(levels, { mayLower: true }))
-  tell(shell, levels)
+  printLevels(shell, levels)
 }
 
 function levelsOf(words: readonly string[]): Readonly<Record<string, number>> {
@@ -112,7 +112,7 @@ function levelsOf(words: readonly string[]): Readonly<Record<string, number>> {
   )
 }
 
-function tell(shell: Shell, levels: Readonly<Record<string, number>>): void {
+function printLevels(shell: Shell, levels: Readonly<Record<string, number>>): void {
   const named = Object.entries(levels).map(([name, level]) => `${name} is at level ${level}`)
   shell.printResult(levels, `${named.join(', ')}.`)
 }

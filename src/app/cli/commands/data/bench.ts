@@ -97,7 +97,14 @@ async function write(
   })
   const { acknowledged, failed, seconds, recordsPerSecond, latencyMs } = report.json()
   const mibPerSecond = rateOf(acknowledged * size, seconds)
-  await tell(shell, { acknowledged, failed, seconds, recordsPerSecond, mibPerSecond, latencyMs })
+  await printFigures(shell, {
+    acknowledged,
+    failed,
+    seconds,
+    recordsPerSecond,
+    mibPerSecond,
+    latencyMs,
+  })
   const failure = report.failure()
   if (failure !== undefined) throw failure
 }
@@ -131,10 +138,10 @@ async function read(
       mibPerSecond: rateOf(bytes, seconds),
     }
   })
-  await tell(shell, figures)
+  await printFigures(shell, figures)
 }
 
-async function tell(
+async function printFigures(
   shell: Shell,
   figures: Readonly<Record<string, number | Readonly<Record<string, number>>>>,
 ): Promise<void> {

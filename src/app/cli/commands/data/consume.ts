@@ -151,7 +151,7 @@ async function read(client: Client, shell: Shell, reading: Reading): Promise<voi
   const watching = watchLeaders(client, topic, {
     waitsFor: () => [...ends.keys()],
     heardAtMs: () => heardAtMs,
-    tell: (text) => {
+    note: (text) => {
       shell.note(text)
     },
     signal: over.signal,
