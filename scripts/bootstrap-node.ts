@@ -23,7 +23,7 @@ import { protocolVersions } from '../src/core/api/hello.ts'
 import { type DescribeQuorumResponse } from '../src/core/api/quorum.ts'
 import { readProperties, writeProperties } from '../src/core/config/properties.ts'
 import { type Settings } from '../src/core/config/settings.ts'
-import { nodeCallerLogin } from '../src/edge/grpc/login/node-caller.ts'
+import { nodeAuthenticator } from '../src/edge/grpc/login/node-caller.ts'
 import { GrpcTransport } from '../src/edge/grpc/transport.ts'
 import { openNodeTls } from '../src/edge/tls/node-tls.ts'
 import { clusterAt } from '../src/engine/node/directories.ts'
@@ -233,11 +233,11 @@ interface NodeClient {
 function createNodeClient(settings: Settings, id: number): NodeClient {
   const { clock, telemetry } = storagePorts()
   const callerTls = openNodeTls(settings, { clock, telemetry }).caller
-  const callerLogin = nodeCallerLogin(settings)
+  const authenticatorFor = nodeAuthenticator(settings)
   return {
     id,
     settings,
-    transport: new GrpcTransport({ clock, telemetry, callerTls, callerLogin }),
+    transport: new GrpcTransport({ clock, telemetry, callerTls, authenticatorFor }),
   }
 }
 

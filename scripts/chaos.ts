@@ -32,9 +32,9 @@ async function main(): Promise<number> {
       },
     })
     const only = values.only?.split(',')
-    const stranger = only?.find((kind) => faultKinds.every((known) => known !== kind))
-    if (stranger !== undefined)
-      throw new Error(`--only takes ${faultKinds.join(', ')}, not '${stranger}'`)
+    const unknownKind = only?.find((kind) => faultKinds.every((known) => known !== kind))
+    if (unknownKind !== undefined)
+      throw new Error(`--only takes ${faultKinds.join(', ')}, not '${unknownKind}'`)
     const say = (line: string): void => {
       console.log(line)
     }

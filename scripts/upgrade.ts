@@ -23,9 +23,11 @@ async function main(): Promise<number> {
     },
   })
   const orders = values.order ?? (values.all ? allOrders : mainOrders)
-  const stranger = orders.find((order) => !allOrders.includes(order))
-  if (stranger !== undefined)
-    throw new Error(`--order takes the letters of nnN or of bbbccC in any order, not '${stranger}'`)
+  const unknownOrder = orders.find((order) => !allOrders.includes(order))
+  if (unknownOrder !== undefined)
+    throw new Error(
+      `--order takes the letters of nnN or of bbbccC in any order, not '${unknownOrder}'`,
+    )
   const names = releases.map(({ name }) => name)
   if (values.from !== undefined && !names.includes(values.from))
     throw new Error(`--from takes ${names.join(' or ')}, not '${values.from}'`)

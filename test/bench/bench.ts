@@ -150,8 +150,8 @@ function chosenCases(): readonly Case[] {
     (name) => cases.find((load) => load.name === name) ?? usage(`unknown case ${name}`),
   )
   if (named.length > 0) return named
-  const stranger = positionals.find((name) => versusSuites.every((suite) => suite !== name))
-  if (stranger !== undefined) usage(`suite ${stranger} does not support --against`)
+  const unknownSuite = positionals.find((name) => versusSuites.every((suite) => suite !== name))
+  if (unknownSuite !== undefined) usage(`suite ${unknownSuite} does not support --against`)
   return cases.filter(({ suite }) => positionals.length === 0 || positionals.includes(suite))
 }
 
@@ -186,8 +186,8 @@ async function alone(): Promise<readonly Row[]> {
     positionals.length === 0
       ? Object.keys(suites).filter((name) => name !== 'endurance' && !(name in besideKafka))
       : positionals
-  const stranger = chosen.find((name) => suites[name] === undefined)
-  if (stranger !== undefined) usage(`unknown suite ${stranger}`)
+  const unknownSuite = chosen.find((name) => suites[name] === undefined)
+  if (unknownSuite !== undefined) usage(`unknown suite ${unknownSuite}`)
   const rows: Row[] = []
   for (const name of chosen) {
     process.stderr.write(`${name} …\n`)

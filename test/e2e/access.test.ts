@@ -283,8 +283,8 @@ const beginnings: readonly (readonly [string | ((client: Client) => Promise<unkn
 ]
 
 test('the first denial lists all ACLs that the operation needs, and no weaker ones', async () => {
-  const login = { username: 'dee', password: 'own' }
-  await admin.admin.users.set(login.username, login.password)
+  const credentials = { username: 'dee', password: 'own' }
+  await admin.admin.users.set(credentials.username, credentials.password)
   await admin.admin.createTopic('lost', { partitions: 1 })
   await admin.admin.acls.add([
     { principal: 'User:dee', operation: 'read', resourceType: 'topic', name: 'lost' },
@@ -299,7 +299,7 @@ test('the first denial lists all ACLs that the operation needs, and no weaker on
   const denialOf = async (work: (typeof beginnings)[number][0]): Promise<string> => {
     if (typeof work === 'string')
       return (await sluice(work.split(' '), { env, input: 'no\n' })).stderr
-    await using client = new Client({ bootstrap: running.bootstrap, sasl: login })
+    await using client = new Client({ bootstrap: running.bootstrap, sasl: credentials })
     return await work(client).then(() => 'done', String)
   }
   const expectNamed = async (when: string): Promise<void> => {

@@ -117,8 +117,8 @@ test('the HTTP port identifies callers by certificate, and rejects all others', 
   expect(await (await fetch(`http://${place}/node`)).json()).toMatchObject({
     error: { code: 'CERTIFICATE_REQUIRED' },
   })
-  using stranger = new Authority('somebody else')
-  const untrusted = text(stranger.issue('other', { subject: '/CN=alice' }))
+  using otherCa = new Authority('somebody else')
+  const untrusted = text(otherCa.issue('other', { subject: '/CN=alice' }))
   await expect(request('/node', untrusted)).rejects.toThrow(ended)
 })
 
@@ -127,11 +127,11 @@ test('a client that is untrusted, or does not trust the cluster, gets the reason
   expect(plaintext).toMatch(/This port is encrypted: connect with TLS.*--tls-ca.*tls: \{ ca \}/)
   expect(plaintext).not.toContain('cluster up')
   expect(await trouble({ ca: authority.text })).toContain('requires a client certificate')
-  const stranger = new Authority('somebody else')
-  expect(await trouble({ ...own, ca: stranger.text })).toContain('signed by an untrusted CA')
-  const mallory = text(stranger.issue('mallory', { subject: '/CN=alice' }))
+  const otherCa = new Authority('somebody else')
+  expect(await trouble({ ...own, ca: otherCa.text })).toContain('signed by an untrusted CA')
+  const mallory = text(otherCa.issue('mallory', { subject: '/CN=alice' }))
   expect(await trouble({ ...own, cert: mallory })).toContain('may not trust the client certificate')
-  stranger[Symbol.dispose]()
+  otherCa[Symbol.dispose]()
   expect(await trouble({ ...own, serverName: 'elsewhere' })).toContain(
     'does not match the host name elsewhere',
   )

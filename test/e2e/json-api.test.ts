@@ -202,7 +202,7 @@ test('no HTTP response contains a password from a setting, a user or an invalid 
     `{"password":${mark}}`,
     `"${mark}"`,
   ]
-  const logins = [
+  const authorizations = [
     `Basic ${btoa(`ann:${mark}`)}`,
     `Basic ${mark}`,
     `Bearer ${mark}`,
@@ -216,7 +216,7 @@ test('no HTTP response contains a password from a setting, a user or an invalid 
       [`${user}?dryRun=true`, { body }],
     ]),
     [`${user}?password=${mark}`],
-    ...logins.map((authorization): Parameters<typeof responseTo> => [
+    ...authorizations.map((authorization): Parameters<typeof responseTo> => [
       'POST /api/v1/session',
       { headers: { authorization } },
     ]),

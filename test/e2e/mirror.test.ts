@@ -164,9 +164,9 @@ test('a topic migrates with its group under every SASL mechanism, and migrates b
   const quotas = 'Quotas are not copied: 1, the first of user ann.'
   expect(doctor.stdout).toContain(quotas)
   const producer = there.producer()
-  const logins = [{}, { 'sasl.mechanism': 'PLAIN' }, byToken(password)]
-  for (const [index, login] of logins.entries()) {
-    const started = await run('mirror', 'start', ...from(login), '--topics', 'ord.*')
+  const mechanisms = [{}, { 'sasl.mechanism': 'PLAIN' }, byToken(password)]
+  for (const [index, properties] of mechanisms.entries()) {
+    const started = await run('mirror', 'start', ...from(properties), '--topics', 'ord.*')
     expect(started.stdout).toContain(': orders.')
     expect(started.stderr).toContain(quotas)
     expect(started.stderr).toMatch(

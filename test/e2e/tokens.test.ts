@@ -17,12 +17,12 @@ import { startTemporaryCluster, type TemporaryCluster } from '../processes/tempo
 type KeyPair = Awaited<ReturnType<typeof generateKeyPair>>
 
 let keys: KeyPair
-let strangers: KeyPair
+let untrustedKeys: KeyPair
 let issuer: Server
 let running: TemporaryCluster
 
 beforeAll(async () => {
-  ;[keys, strangers] = await Promise.all([generateKeyPair('RS256'), generateKeyPair('RS256')])
+  ;[keys, untrustedKeys] = await Promise.all([generateKeyPair('RS256'), generateKeyPair('RS256')])
   const key = { ...(await exportJWK(keys.publicKey)), kid: 'one', alg: 'RS256' }
   issuer = createServer((_, response) => {
     response.setHeader('content-type', 'application/json')
@@ -98,7 +98,7 @@ test('a token authenticates its subject, unless it is expired, forged, or has th
     await tokenFor('ann', { seconds: -5 }),
     await tokenFor('ann', { audience: 'others' }),
     await tokenFor('ann', { issuer: 'https://other.example' }),
-    await tokenFor('ann', { by: strangers }),
+    await tokenFor('ann', { by: untrustedKeys }),
     'nonsense',
   ]
   for (const token of wrong) expect(await codeWith(token)).toBe('SASL_AUTHENTICATION_FAILED')
@@ -113,7 +113,7 @@ test('over HTTP, a token has the ACLs of its subject, and its session expires wi
     (await fetch(`${api}/topics/orders`, { headers: { authorization } })).status
   expect(await statusWith(`Bearer ${await tokenFor('ann')}`)).toBe(200)
   expect(await statusWith(`Bearer ${await tokenFor('bob')}`)).toBe(403)
-  expect(await statusWith(`Bearer ${await tokenFor('ann', { by: strangers })}`)).toBe(401)
+  expect(await statusWith(`Bearer ${await tokenFor('ann', { by: untrustedKeys })}`)).toBe(401)
   expect(await statusWith(`Bearer ${await tokenFor('ann', { seconds: -5 })}`)).toBe(401)
 
   const headers = { authorization: `Bearer ${await tokenFor('ann', { seconds: 6 })}` }

@@ -12,7 +12,7 @@ import { type ObjectStore, ObjectStoreFault } from '../../src/engine/ports/objec
 import { until } from '../chaos/until.ts'
 import { objectStoreContract } from '../contract/object-store-contract.ts'
 import { sluice, sluiceProcess } from '../processes/command.ts'
-import { hasS3Server, type S3Server, s3Login, startS3Server } from '../processes/s3-server.ts'
+import { hasS3Server, type S3Server, s3Credentials, startS3Server } from '../processes/s3-server.ts'
 import { startTemporaryCluster } from '../processes/temporary-cluster.ts'
 
 const { signal } = new AbortController()
@@ -82,7 +82,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
     test('wrong credentials or a missing bucket are reported with advice and without secrets, and an AWS profile works', async () => {
       const list = async (url: string, env: Readonly<Record<string, string>>) =>
         sluiceProcess(['backup', 'list', '--store', url, '--endpoint', server.endpoint], {
-          env: { ...s3Login, ...env },
+          env: { ...s3Credentials, ...env },
         })
       const wrong = await list(freshUrl(), { AWS_SECRET_ACCESS_KEY: 'marked-secret' })
       expect(wrong).toMatchObject({
@@ -94,7 +94,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
       const folder = await mkdtemp(join(tmpdir(), 'sluice-profile-'))
       try {
         const file = join(folder, 'credentials')
-        const { AWS_ACCESS_KEY_ID: key, AWS_SECRET_ACCESS_KEY: secret } = s3Login
+        const { AWS_ACCESS_KEY_ID: key, AWS_SECRET_ACCESS_KEY: secret } = s3Credentials
         await writeFile(
           file,
           `[backup]\naws_access_key_id=${key}\naws_secret_access_key=${secret}\n`,
@@ -149,7 +149,7 @@ describe.runIf(process.env['INTEROP'] === 'all' && hasS3Server())(
       await using second = await startTemporaryCluster({ nodeCount: 1 })
       const restore = ['backup', 'restore', '--all', '--store', url, '--endpoint', server.endpoint]
       const restored = await sluiceProcess([...restore, '--bootstrap', second.bootstrap], {
-        env: s3Login,
+        env: s3Credentials,
       })
       expect(restored).toMatchObject({
         status: 0,

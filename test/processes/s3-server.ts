@@ -46,7 +46,7 @@ export interface S3Server extends AsyncDisposable {
  * The environment for every process that uses the server. Without keys, the AWS SDK would query the instance metadata
  * service.
  */
-export const s3Login = {
+export const s3Credentials = {
   AWS_ACCESS_KEY_ID: 'test-key',
   AWS_SECRET_ACCESS_KEY: 'test-secret',
   AWS_EC2_METADATA_DISABLED: 'true',
@@ -54,7 +54,7 @@ export const s3Login = {
 
 // Set at module load, because pooled command processes may start before the server, and pass their environment to
 // nodes.
-Object.assign(process.env, s3Login)
+Object.assign(process.env, s3Credentials)
 
 const host = '127.0.0.1'
 const bucket = 'records'
@@ -110,7 +110,7 @@ export async function startS3Server(): Promise<S3Server> {
 
 async function argumentsOf(folder: string, s3Port: number): Promise<readonly string[]> {
   const credentials = [
-    { accessKey: s3Login.AWS_ACCESS_KEY_ID, secretKey: s3Login.AWS_SECRET_ACCESS_KEY },
+    { accessKey: s3Credentials.AWS_ACCESS_KEY_ID, secretKey: s3Credentials.AWS_SECRET_ACCESS_KEY },
   ]
   const identities = [{ name: 'test', credentials, actions: ['Admin', 'Read', 'Write', 'List'] }]
   await writeFile(join(folder, 's3.json'), JSON.stringify({ identities }))

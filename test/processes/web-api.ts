@@ -19,10 +19,12 @@ export class WebApi {
   readonly #headers: Readonly<Record<string, string>>
 
   /** `credentials` has the form `name:password`. */
-  constructor(address: string, login?: string) {
+  constructor(address: string, credentials?: string) {
     this.#address = address
     this.#headers =
-      login === undefined ? {} : { authorization: `Basic ${Buffer.from(login).toString('base64')}` }
+      credentials === undefined
+        ? {}
+        : { authorization: `Basic ${Buffer.from(credentials).toString('base64')}` }
   }
 
   /** Calls an endpoint. On an error response, rejects with its status, code and message. */

@@ -59,7 +59,7 @@ export async function walkLocking(report: (line: string) => void): Promise<numbe
     await roll(walk, { round: 2, by: locked, movesVoters: true })
     await work(walk, locked)
     await roll(walk, { round: 3, by: locked })
-    await keepsStrangersOut(open, locked)
+    await expectAccessDenied(open, locked)
     await roll(walk, { round: 2, by: locked })
     await work(walk, open)
     await roll(walk, { round: 1, by: locked, movesVoters: true })
@@ -205,10 +205,10 @@ async function grant({ report }: Walk, locked: Way): Promise<void> {
   report(`suggested and granted: sluice ${wanted}`)
 }
 
-async function keepsStrangersOut(open: Way, locked: Way): Promise<void> {
-  const { sasl: _login, ...withoutLogin } = locked.client
+async function expectAccessDenied(open: Way, locked: Way): Promise<void> {
+  const { sasl: _login, ...withoutCredentials } = locked.client
   await using plain = quietClient({ ...open.client, connectTimeoutMs: 1000 }, 'plain')
-  await using nameless = quietClient(withoutLogin, 'nameless')
+  await using nameless = quietClient(withoutCredentials, 'nameless')
   await using known = quietClient(locked.client, 'known')
   await assert.rejects(plain.admin.listTopics(), { code: 'BROKER_UNREACHABLE' })
   await assert.rejects(nameless.admin.listTopics(), { code: 'SASL_AUTHENTICATION_FAILED' })

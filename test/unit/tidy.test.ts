@@ -125,9 +125,9 @@ test('every script that package.json names exists', () => {
 
 test('unit test directories mirror the directories that they test', () => {
   const units = sources.filter((file) => file.startsWith('test/unit/') && file !== self)
-  const strangers = units.filter((file) => {
+  const orphans = units.filter((file) => {
     const folder = dirname(file).replace('test/unit/', '')
     return !['.', 'src'].some((parent) => existsSync(join(root, parent, folder)))
   })
-  expect(strangers).toEqual([])
+  expect(orphans).toEqual([])
 })

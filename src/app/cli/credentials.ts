@@ -10,7 +10,7 @@ import { CommandError } from '../operations/failure.ts'
 type Note = (text: string) => void
 
 /** A command's credentials, in the form of the SDK's `sasl` option. */
-export type CommandLogin =
+export type CommandCredentials =
   | { readonly username: string; readonly password: string }
   | { readonly token: () => string }
 
@@ -18,10 +18,10 @@ export type CommandLogin =
  * Returns the credentials from `--token-file`, or from `--user NAME` with a password file or `SLUICE_PASSWORD`. Returns
  * undefined if neither option is set.
  */
-export function loginOf(
+export function credentialsOf(
   options: Readonly<Record<string, unknown>>,
   note: Note,
-): CommandLogin | undefined {
+): CommandCredentials | undefined {
   const { user, passwordFile, tokenFile } = options
   // The file is read for every authentication, because a token is renewed by replacing the file.
   if (typeof tokenFile === 'string') return { token: () => tokenIn(tokenFile) }

@@ -6,7 +6,7 @@ import { styleText } from 'node:util'
 import { type Command } from 'commander'
 import { CommandError, exitStatus } from '../operations/failure.ts'
 import { type TlsFiles, tlsFilesOf } from './tls.ts'
-import { type CommandLogin, loginOf } from './credentials.ts'
+import { type CommandCredentials, credentialsOf } from './credentials.ts'
 import { visible } from './terminal-escape.ts'
 import { keepWarning, type Warning } from './warning.ts'
 import { watchReader } from './closed-output.ts'
@@ -20,7 +20,7 @@ export interface GlobalOptions {
   /** Undefined for plaintext connections. */
   readonly tls: TlsFiles | undefined
   /** Undefined if the command does not authenticate. */
-  readonly login: CommandLogin | undefined
+  readonly login: CommandCredentials | undefined
 }
 
 export interface Table {
@@ -46,7 +46,7 @@ export class Shell {
       timeoutMs: typeof timeout === 'string' ? durationMs(timeout, '--timeout') : undefined,
       quiet: quiet === true,
       tls: tlsFilesOf(options),
-      login: loginOf(options, (text) => remarks.push(text)),
+      login: credentialsOf(options, (text) => remarks.push(text)),
     })
     for (const remark of remarks) shell.note(remark)
     return shell

@@ -6,14 +6,14 @@
 import { readFileSync } from 'node:fs'
 import {
   type SourceAccess,
-  type SourceLogin,
+  type SourceCredentials,
   sourceMechanisms,
   type SourceTls,
 } from '../../core/api/mirrors.ts'
 import { readProperties, remarksOnEscapes } from '../../core/config/properties.ts'
 import { unquoted } from '../../core/config/value.ts'
 import { parseSecretReference } from '../../core/security/secret-reference.ts'
-import { readLoginOptions } from '../../core/security/node-login.ts'
+import { readJaasOptions } from '../../core/security/node-login.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
 import { Certificates, type Store } from '../../edge/tls/certificates.ts'
 import { CertificateProblem } from '../../edge/tls/store.ts'
@@ -66,7 +66,7 @@ export function sourceAccessOf(
     )
   return {
     from,
-    ...(protocol.startsWith('SASL_') && { login: loginOf(properties) }),
+    ...(protocol.startsWith('SASL_') && { login: credentialsOf(properties) }),
     ...(protocol.endsWith('SSL') && { tls: tlsOf(properties) }),
   }
 }
@@ -90,7 +90,7 @@ function withoutQuotes(properties: Properties, shell: Pick<Shell, 'note'>): Prop
 }
 
 /** Java clients put their credentials in `sasl.jaas.config`, while librdkafka uses separate keys. */
-function loginOf(properties: Properties): SourceLogin {
+function credentialsOf(properties: Properties): SourceCredentials {
   const named = (properties['sasl.mechanism'] ?? properties['sasl.mechanisms'] ?? 'GSSAPI').trim()
   const mechanism = sourceMechanisms.find((one) => one === named.toUpperCase())
   if (mechanism === undefined)
@@ -101,7 +101,7 @@ function loginOf(properties: Properties): SourceLogin {
     throw usage(
       'sasl.jaas.config cannot be a reference as a whole: use one for its password or clientSecret.',
     )
-  const options = readLoginOptions(properties['sasl.jaas.config'] ?? '')
+  const options = readJaasOptions(properties['sasl.jaas.config'] ?? '')
   if (options === undefined) throw usage('sasl.jaas.config is malformed: check its quotes.')
   const first = (option: string, ...keys: readonly string[]): string | undefined =>
     options.get(option) ??

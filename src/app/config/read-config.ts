@@ -42,12 +42,12 @@ const depthMax = 16
 
 /** Reads and validates the settings. Throws `StartFailure('INVALID_CONFIG')` with a one-sentence message. */
 export async function readConfig(input: ConfigInput): Promise<ReadConfig> {
-  const { layer: environment, strangers } = environmentLayer(process.env, reserved)
+  const { layer: environment, unknownVariables } = environmentLayer(process.env, reserved)
   const layers: SettingLayer[] = [
     { source: 'flag', where: '--set', values: Object.fromEntries((input.set ?? []).map(pairOf)) },
     environment,
   ]
-  const remarks = strangers.map(
+  const remarks = unknownVariables.map(
     (name) => `The environment variable ${name} is not a known setting.`,
   )
   if (input.file !== undefined) {
@@ -156,9 +156,9 @@ function flatten(node: unknown, path: readonly string[], values: Map<string, str
 
 function checkRoles(settings: Settings): void {
   const roles = settings['process.roles']
-  const stranger = roles.find((role) => role !== 'broker' && role !== 'controller')
-  if (stranger !== undefined)
-    throw invalid(`Setting process.roles accepts broker and controller, not '${stranger}'.`)
+  const unknownRole = roles.find((role) => role !== 'broker' && role !== 'controller')
+  if (unknownRole !== undefined)
+    throw invalid(`Setting process.roles accepts broker and controller, not '${unknownRole}'.`)
   if (roles.length === 0)
     throw invalid('Setting process.roles is empty: specify broker, controller or both.')
 }

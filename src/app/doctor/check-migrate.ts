@@ -203,7 +203,7 @@ function checkPeople(
     .filter(({ protocolType }) => protocolType === 'share')
     .map(({ groupId }) => groupId)
   const aclCount = surveyed.rights?.acls.length ?? 0
-  const strangers = surveyed.logins?.users.filter((name) => !users.includes(name)) ?? []
+  const missingUsers = surveyed.logins?.users.filter((name) => !users.includes(name)) ?? []
   const when = (holds: boolean, check: string, message: string): readonly Finding[] =>
     holds ? [bad(check, message)] : []
   return [
@@ -225,9 +225,9 @@ function checkPeople(
       `${leftOutAclCount} ACLs apply to the cluster resource or to unsupported features and are not migrated: add the ones you need manually.`,
     ),
     ...when(
-      strangers.length > 0,
+      missingUsers.length > 0,
       'users',
-      `Kafka does not export passwords. Set a password in this cluster for: ${someOf(strangers, 20)}.`,
+      `Kafka does not export passwords. Set a password in this cluster for: ${someOf(missingUsers, 20)}.`,
     ),
     ...quotaProblems.map((problem) => bad('quotas', problem)),
   ]

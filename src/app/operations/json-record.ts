@@ -83,12 +83,12 @@ export function jsonOf(record: PrintableRecord): object {
  */
 export function recordOfJson(line: Uint8Array, encoded: EncodedSides = {}): RecordToSend {
   const json = parse(line)
-  const stranger = Object.keys(json).find((name) => !fields.includes(name))
-  if (stranger !== undefined) {
-    const near = nearestWord(stranger, fields)
+  const unknownField = Object.keys(json).find((name) => !fields.includes(name))
+  if (unknownField !== undefined) {
+    const near = nearestWord(unknownField, fields)
     const hint = near === undefined ? '' : `, did you mean ${near}?`
     throw invalid(
-      `unknown record field ${JSON.stringify(stranger)}${hint} (--format lines takes each line as a value)`,
+      `unknown record field ${JSON.stringify(unknownField)}${hint} (--format lines takes each line as a value)`,
     )
   }
   if (!('value' in json)) throw invalid('the record has no value: use null for a tombstone')

@@ -4,8 +4,8 @@
  */
 import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { asyncCallOrigins } from '../../edge/system/async-call-origins.ts'
-import { type CallerLogin, PasswordLogin } from '../../edge/grpc/login/caller-login.ts'
-import { TokenLogin } from '../../edge/grpc/login/token-login.ts'
+import { type ClientAuthenticator, ScramAuthenticator } from '../../edge/grpc/login/caller-login.ts'
+import { TokenAuthenticator } from '../../edge/grpc/login/token-login.ts'
 import { GrpcTransport } from '../../edge/grpc/transport.ts'
 import { keepFreedMemory } from '../../edge/system/freed-memory.ts'
 import { useNativeCrc32c } from '../../edge/system/native-crc32c.ts'
@@ -178,7 +178,7 @@ function hostPorts(
 ): Omit<ClientPorts, 'telemetry'> {
   const clock = systemClock()
   const tls = callerTlsOf(options.tls, { clock, telemetry })
-  const login = options.sasl && checkedLogin(options.sasl)
+  const credentials = options.sasl && checkedCredentials(options.sasl)
   return {
     clock,
     entropy: systemEntropy(),
@@ -186,7 +186,7 @@ function hostPorts(
       clock,
       telemetry,
       callerTls: () => tls,
-      callerLogin: () => login,
+      authenticatorFor: () => credentials,
       ...(options.forceGarbageCollection === true && { onResponse: noteReceived }),
     }),
     compressor: nativeCompressor(),
@@ -197,17 +197,17 @@ function hostPorts(
 }
 
 /** Validates the `sasl` option, since untyped callers may pass anything. */
-function checkedLogin({
+function checkedCredentials({
   username,
   password,
   token,
-}: Readonly<Record<string, unknown>>): CallerLogin {
+}: Readonly<Record<string, unknown>>): ClientAuthenticator {
   if (typeof username === 'string' && typeof password === 'string' && username !== '')
-    return new PasswordLogin({ username, password })
+    return new ScramAuthenticator({ username, password })
   if (typeof token === 'string' && token !== '')
-    return new TokenLogin(async () => Promise.resolve(token))
+    return new TokenAuthenticator(async () => Promise.resolve(token))
   if (typeof token === 'function')
-    return new TokenLogin(async () => (token as () => string | Promise<string>)())
+    return new TokenAuthenticator(async () => (token as () => string | Promise<string>)())
   const message = "sasl takes { username: 'ann', password: '…' } or { token: '…' }"
   throw new SluiceError('INVALID_ARGUMENT', message)
 }

@@ -146,13 +146,13 @@ function registered<T>(
         'registry must be true or { register, subject }: the client always uses its cluster’s registry',
       )
     const registry = given === true ? {} : { ...given }
-    const [stranger] = [
+    const [unknownOption] = [
       ...Object.keys(options).filter((name) => name !== 'registry' && !names.includes(name)),
       ...Object.keys(registry)
         .filter((name) => name !== 'register' && name !== 'subject')
         .map((name) => `registry.${name}`),
     ]
-    if (stranger !== undefined) throw new Error(`there is no option ${stranger}`)
+    if (unknownOption !== undefined) throw new Error(`there is no option ${unknownOption}`)
     return schemaSerde(make(), registry)
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause)

@@ -90,7 +90,12 @@ export class HttpPort {
    */
   invite(): void {
     const rules = this.#started && anonymousRules(httpProtection(this.#started).rules)
-    if (rules === undefined || rules.needsLogin || rules.needsCertificate || rules.opensToOthers)
+    if (
+      rules === undefined ||
+      rules.requiresCredentials ||
+      rules.needsCertificate ||
+      rules.opensToOthers
+    )
       return
     if (/^(127\.|localhost$|\[?::1\]?$)/.test(this.#host)) return
     const address = this.address.replace(/^(0\.0\.0\.0|\[?::\]?):(?=\d+$)/, '127.0.0.1:')

@@ -5,13 +5,13 @@
 import { hostname } from 'node:os'
 import { type AdmissionRules } from '../../core/web/admission.ts'
 import { type ServerTls } from '../../edge/tls/entrance.ts'
-import { type Logins } from '../../engine/ports/logins.ts'
+import { type Authenticator } from '../../engine/ports/logins.ts'
 import { type OpenedListener } from './system-ports.ts'
 import { type SystemNode } from './system-node.ts'
 
 export interface HttpProtection {
   readonly rules: AdmissionRules
-  readonly logins: Logins | undefined
+  readonly logins: Authenticator | undefined
   readonly tls: ServerTls | undefined
 }
 
@@ -21,23 +21,23 @@ export function httpProtection({ node, settings, listeners }: SystemNode): HttpP
   // Among listeners with the same authentication, prefer one with TLS.
   const sorted = own.toSorted((one, other) => Number(!!other.tls) - Number(!!one.tls))
   const model =
-    sorted.find(({ listen }) => listen.logins !== undefined) ??
+    sorted.find(({ listen }) => listen.authenticator !== undefined) ??
     sorted.find(({ tls }) => tls?.clientAuth === 'required') ??
     sorted[0]
   const other = listeners.find(({ tls }) => tls !== undefined)?.tls
   const tls = model?.tls ?? (other && { ...other, clientAuth: 'none' as const })
-  const logins = model?.listen.logins
+  const logins = model?.listen.authenticator
   const names = [...settings['http.host.names'], ...node.endpoints().map(({ host }) => host)]
   return {
     logins,
     tls,
     rules: {
-      needsLogin: logins !== undefined,
+      requiresCredentials: logins !== undefined,
       needsCertificate: tls?.clientAuth === 'required',
       allowsAnonymous: settings['http.anonymous.enable'] && own.some(isOpen),
       hasTls: tls !== undefined,
       opensToOthers: settings['http.remote.access.enable'],
-      takesPlainLogins: settings['http.plaintext.login.enable'],
+      allowsPlaintextAuth: settings['http.plaintext.login.enable'],
       hostNames: [...names, hostname(), settings['http.listener'].replace(/:\d+$/, '')].map(
         (name) => name.toLowerCase(),
       ),
@@ -46,5 +46,5 @@ export function httpProtection({ node, settings, listeners }: SystemNode): HttpP
 }
 
 function isOpen({ listen, tls }: OpenedListener): boolean {
-  return listen.logins === undefined && tls?.clientAuth !== 'required'
+  return listen.authenticator === undefined && tls?.clientAuth !== 'required'
 }

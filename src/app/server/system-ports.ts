@@ -4,7 +4,7 @@ import { nativeCompressor } from '../../edge/compression/codecs.ts'
 import { limitedCompressor } from '../../edge/compression/limited-compressor.ts'
 import { itemLimitsOf } from '../../core/config/memory-plan.ts'
 import { memoryLimits } from '../../edge/system/memory-limits.ts'
-import { nodeCallerLogin } from '../../edge/grpc/login/node-caller.ts'
+import { nodeAuthenticator } from '../../edge/grpc/login/node-caller.ts'
 import { SocketListeners } from '../../edge/listener/listeners.ts'
 import { GrpcTransport } from '../../edge/grpc/transport.ts'
 import { kafkaLines } from '../../edge/kafka/lines.ts'
@@ -55,7 +55,7 @@ export function systemPorts(
     clock,
     telemetry,
     callerTls: tls.caller,
-    callerLogin: nodeCallerLogin(own),
+    authenticatorFor: nodeAuthenticator(own),
   })
   const compressor = limitedCompressor(nativeCompressor())
   const entropy = systemEntropy()

@@ -14,7 +14,7 @@ import { addressText } from '../../core/client/address.ts'
 import { clusterName, type ResourceType } from '../../core/security/acl.ts'
 import { HttpError, type WebCaller, type WebRequest } from '../../edge/http/routes.ts'
 import { type AdmissionRules } from '../../core/web/admission.ts'
-import { type WebLogins } from '../../edge/http/web-logins.ts'
+import { type WebAuthenticator } from '../../edge/http/web-logins.ts'
 import { partitionLeaders } from '../../engine/client/door-client.ts'
 import { errorOfRejection, rejectionOf } from '../../engine/client/errors.ts'
 import { type PartitionLeaders } from '../../engine/ports/partition-leaders.ts'
@@ -36,7 +36,7 @@ interface NodePart {
 /** The connections and services that all HTTP requests of a node share. */
 export class NodeReach {
   /** Creates and ends console sessions. */
-  readonly logins: WebLogins
+  readonly logins: WebAuthenticator
   readonly rules: AdmissionRules
   /** The kind of secret that the heap of this process may contain, if any. */
   readonly secretInHeap: () => string | undefined

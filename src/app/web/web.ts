@@ -5,7 +5,7 @@ import { itemLimitsOf } from '../../core/config/memory-plan.ts'
 import { ItemBudget } from '../../edge/listener/item-budget.ts'
 import { memoryLimits } from '../../edge/system/memory-limits.ts'
 import { WebServer } from '../../edge/http/web-door.ts'
-import { WebLogins } from '../../edge/http/web-logins.ts'
+import { WebAuthenticator } from '../../edge/http/web-logins.ts'
 import { SluiceError } from '../../engine/client/errors.ts'
 import { CommandError, describeFailure } from '../operations/failure.ts'
 import { httpProtection } from '../server/http-protection.ts'
@@ -26,7 +26,7 @@ interface WebOptions extends Pick<NodeReach, 'secretInHeap'> {
 export function openWeb(started: SystemNode, { takeKey, secretInHeap }: WebOptions): Web {
   const { clock, telemetry } = started.ports
   const protection = httpProtection(started)
-  const logins = new WebLogins({ clock, logins: protection.logins, takeKey })
+  const logins = new WebAuthenticator({ clock, logins: protection.logins, takeKey })
   const shared = new NodeReach(started, { logins, rules: protection.rules, secretInHeap })
   if (shared.listen.topics !== undefined) shared.part(Surveyor)
   const server = new WebServer({

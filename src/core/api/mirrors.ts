@@ -39,14 +39,14 @@ export const sourceMechanisms = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAU
  * SASL credentials for the source. For OAUTHBEARER, `username` and `password` are the client ID and secret for
  * `tokenUrl`.
  */
-const sourceLogin = shape({
+const sourceCredentials = shape({
   mechanism: storedWord(sourceMechanisms),
   username: text,
   password: text,
   tokenUrl: optional(text),
   scope: optional(text),
 })
-export type SourceLogin = Value<typeof sourceLogin>
+export type SourceCredentials = Value<typeof sourceCredentials>
 
 /**
  * TLS settings for the source. Certificates and the key are PEM strings or references
@@ -65,7 +65,7 @@ export type SourceTls = Value<typeof sourceTls>
  * Connection settings for the source. `login` and `tls` hold secrets, which must never appear in a response, log or
  * error.
  */
-const sourceAccess = { from: text, login: optional(sourceLogin), tls: optional(sourceTls) }
+const sourceAccess = { from: text, login: optional(sourceCredentials), tls: optional(sourceTls) }
 export type SourceAccess = Value<ReturnType<typeof shape<typeof sourceAccess>>>
 
 /**

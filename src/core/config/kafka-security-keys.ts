@@ -5,7 +5,7 @@
  * ignored.
  */
 import { accessSettings } from './access-settings.ts'
-import { hasLogin, isEncrypted, protocolOf } from './security-protocol.ts'
+import { usesSasl, isEncrypted, protocolOf } from './security-protocol.ts'
 import { securitySettings } from './security-settings.ts'
 import { type Settings } from './settings.ts'
 
@@ -49,7 +49,7 @@ const missing: Readonly<Record<string, Missing>> = {
       `${kafka}.oauthbearer.OAuthBearerValidatorCallbackHandler`,
       `${kafka}.oauthbearer.secured.OAuthBearerValidatorCallbackHandler`,
     ],
-    counts: (settings) => hasListener(settings, hasLogin),
+    counts: (settings) => hasListener(settings, usesSasl),
     instead: 'users are stored in the cluster metadata. Remove the setting',
   },
   'sasl.oauthbearer.jwt.validator.class': {

@@ -71,7 +71,7 @@ export function settingOfListener<K extends SettingKey>(
  * The lifetime of a SASL session. The override for the mechanism takes precedence, then that for the listener, then the
  * node's value.
  */
-export function loginMsMaxOf(settings: Settings, listener: string, mechanism: string): number {
+export function maxReauthMsOf(settings: Settings, listener: string, mechanism: string): number {
   const key = 'connections.max.reauth.ms'
   const own = settings[listenerSettingKey({ listener: `${listener}.${mechanism}`, key }, settings)]
   return typeof own === 'number' ? own : settingOfListener(settings, listener, key)

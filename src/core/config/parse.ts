@@ -64,7 +64,7 @@ interface Given {
  * Matches credentials in a URL (`https://ann:secret@host`), but not a port followed by a path
  * (`https://host:8443/a@b`).
  */
-const loginInAddress = /:\/\/[^\s/:@,]+:(?!\d+[/,])\S*@/
+const credentialsInUrl = /:\/\/[^\s/:@,]+:(?!\d+[/,])\S*@/
 
 function hintsAtKeys(key: string): string {
   return key.startsWith('remote.')
@@ -75,8 +75,8 @@ function hintsAtKeys(key: string): string {
 /** Applies the layers, highest precedence first, over the defaults. */
 export function parseSettings(layers: readonly SettingLayer[]): ParsedSettings {
   for (const layer of layers) {
-    const stranger = Object.keys(layer.values).find((key) => !isKnown(key))
-    if (stranger !== undefined) return { ok: false, message: strange(stranger, layer) }
+    const unknownKey = Object.keys(layer.values).find((key) => !isKnown(key))
+    if (unknownKey !== undefined) return { ok: false, message: strange(unknownKey, layer) }
   }
   const given = layers.map((layer) => ({ layer, values: givenIn(layer) }))
   const ofNode = parseGiven(Object.keys(settings).filter(isSettingKey), given)
@@ -113,7 +113,7 @@ function parseGiven(
       continue
     }
     const { source, where } = found.layer
-    if (!isSecret(setting) && loginInAddress.test(one.raw))
+    if (!isSecret(setting) && credentialsInUrl.test(one.raw))
       return {
         ok: false,
         message: `Setting ${one.name} in ${where} must not contain a password in an address, because its value is visible to other users.${hintsAtKeys(key)}`,
@@ -152,18 +152,18 @@ function withListenersRespelled(sourced: readonly SourcedSetting[]): readonly So
 export function environmentLayer(
   environment: Readonly<Record<string, string | undefined>>,
   reserved: readonly string[],
-): { readonly layer: SettingLayer; readonly strangers: readonly string[] } {
+): { readonly layer: SettingLayer; readonly unknownVariables: readonly string[] } {
   const known = [...Object.keys(settings), ...kafkaKeys]
   const keys = new Map(known.map((key) => [key.replaceAll('.', '_').toLowerCase(), key]))
   const values: Record<string, string> = {}
-  const strangers: string[] = []
+  const unknownVariables: string[] = []
   for (const [name, value] of Object.entries(environment)) {
     if (value === undefined || !name.startsWith(prefix) || reserved.includes(name)) continue
     if (isOfKubernetes(name.slice(prefix.length), value)) continue
     const word = name.slice(prefix.length).toLowerCase()
     const key = keys.get(word) ?? listenerKeyOf(word, keys) ?? word.replaceAll('_', '.')
     if (isKnown(key) || nearest(key) !== undefined) values[key] = value
-    else strangers.push(name)
+    else unknownVariables.push(name)
   }
   const layer = {
     source: 'environment',
@@ -171,7 +171,7 @@ export function environmentLayer(
     values,
     nameOf: variableOf,
   } as const
-  return { layer, strangers }
+  return { layer, unknownVariables }
 }
 
 const prefix = 'SLUICE_'
@@ -191,8 +191,8 @@ function listenerKeyOf(word: string, keys: ReadonlyMap<string, string>): string 
   const before = rest.slice(0, -end.length - 1)
   const [, listener = before, way] =
     /^(.+)_(scram_sha_256|scram_sha_512|plain|gssapi|oauthbearer)$/.exec(before) ?? []
-  const isLogin = way !== undefined && /^(sasl|connections)_/.test(end)
-  const place = isLogin ? `${listener}.${way.replaceAll('_', '-')}` : before
+  const hasMechanism = way !== undefined && /^(sasl|connections)_/.test(end)
+  const place = hasMechanism ? `${listener}.${way.replaceAll('_', '-')}` : before
   return `listener.name.${place}.${keys.get(end) ?? ''}`
 }
 

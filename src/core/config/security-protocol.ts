@@ -16,7 +16,7 @@ export function isEncrypted(protocol: SecurityProtocol): boolean {
 }
 
 /** Whether clients must authenticate with SASL before they send other requests. */
-export function hasLogin(protocol: SecurityProtocol): boolean {
+export function usesSasl(protocol: SecurityProtocol): boolean {
   return protocol === 'SASL_PLAINTEXT' || protocol === 'SASL_SSL'
 }
 
@@ -40,9 +40,9 @@ export function wrongProtocolMap(
 ): string | undefined {
   const key = 'listener.security.protocol.map'
   const pairs = settings[key].map(pairOf)
-  const stranger = pairs.findIndex(([, protocol]) => protocolNamed(protocol) === undefined)
-  if (stranger >= 0)
-    return `${key} must be NAME:PROTOCOL with one of ${securityProtocols.join(', ')}, not '${settings[key][stranger] ?? ''}'`
+  const invalidIndex = pairs.findIndex(([, protocol]) => protocolNamed(protocol) === undefined)
+  if (invalidIndex >= 0)
+    return `${key} must be NAME:PROTOCOL with one of ${securityProtocols.join(', ')}, not '${settings[key][invalidIndex] ?? ''}'`
   const names = pairs.map(([name]) => name)
   const twice = names.find((name, index) => names.indexOf(name) !== index)
   if (twice !== undefined) return `${key} lists ${twice} twice`

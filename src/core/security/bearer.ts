@@ -10,7 +10,7 @@ export function bearerMessage(token: string): Uint8Array {
 }
 
 /** The fields of the client's initial response. */
-export interface BearerLogin {
+export interface BearerCredentials {
   readonly token: string
   /** The authorization identity (`authzid`). If absent, the client acts as the token's subject. */
   readonly actsAs?: string
@@ -20,7 +20,7 @@ const form =
   /^[ny],(?:a=([^,\u0001]*))?,\u0001(?:[^\u0001]+\u0001)*?auth=Bearer +([\w.~+/=-]+)\u0001(?:[^\u0001]+\u0001)*\u0001$/i
 
 /** Returns undefined if the message has no token or requests channel binding. */
-export function readBearer(bytes: Uint8Array): BearerLogin | undefined {
+export function readBearer(bytes: Uint8Array): BearerCredentials | undefined {
   try {
     const [, actsAs = '', token] = form.exec(textOf(bytes)) ?? []
     if (token === undefined) return undefined

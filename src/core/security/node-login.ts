@@ -1,6 +1,6 @@
 /** Parses `sasl.jaas.config` for the user name and password with which a node authenticates to other nodes. */
 
-export interface NodeLogin {
+export interface PasswordCredentials {
   readonly username: string
   readonly password: string
 }
@@ -29,15 +29,15 @@ const commentOrQuoted = new RegExp(
  * `org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="secret";`. Returns
  * undefined if it is malformed or lacks a user name or password.
  */
-export function readNodeLogin(text: string): NodeLogin | undefined {
-  const options = readLoginOptions(text)
+export function readJaasCredentials(text: string): PasswordCredentials | undefined {
+  const options = readJaasOptions(text)
   const username = options?.get('username')
   const password = options?.get('password')
   return username === undefined || password === undefined ? undefined : { username, password }
 }
 
 /** Returns all `name=value` options of a JAAS configuration, or undefined if it is malformed. */
-export function readLoginOptions(whole: string): ReadonlyMap<string, string> | undefined {
+export function readJaasOptions(whole: string): ReadonlyMap<string, string> | undefined {
   // In `password=ab//cd;` the slashes do not start a comment. A comment would swallow the semicolon, so Kafka has no
   // valid reading of it.
   const text = whole.replaceAll(commentOrQuoted, (found, comment: string | undefined) =>

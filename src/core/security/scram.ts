@@ -91,7 +91,7 @@ export class ScramServer {
   /** `nonce` must be a fresh random string without a comma. */
   constructor(
     digests: Digests,
-    login: {
+    exchange: {
       readonly mechanism: ScramMechanism
       readonly first: ClientFirst
       readonly salting: Salting
@@ -99,10 +99,10 @@ export class ScramServer {
     },
   ) {
     this.#digests = digests
-    this.#mechanism = login.mechanism
-    this.#first = login.first
-    this.#salting = login.salting
-    this.#nonce = login.first.nonce + login.nonce
+    this.#mechanism = exchange.mechanism
+    this.#first = exchange.first
+    this.#salting = exchange.salting
+    this.#nonce = exchange.first.nonce + exchange.nonce
   }
 
   /** Returns the server-first-message. */
@@ -150,17 +150,17 @@ export class ScramClient {
 
   constructor(
     digests: Digests,
-    login: {
+    exchange: {
       readonly mechanism: ScramMechanism
       readonly username: string
       readonly nonce: string
     },
   ) {
     this.#digests = digests
-    this.#mechanism = login.mechanism
-    this.#nonce = login.nonce
-    const name = login.username.replaceAll('=', '=3D').replaceAll(',', '=2C')
-    this.#bare = `n=${name},r=${login.nonce}`
+    this.#mechanism = exchange.mechanism
+    this.#nonce = exchange.nonce
+    const name = exchange.username.replaceAll('=', '=3D').replaceAll(',', '=2C')
+    this.#bare = `n=${name},r=${exchange.nonce}`
   }
 
   first(): Uint8Array {

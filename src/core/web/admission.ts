@@ -14,7 +14,7 @@ export interface WebRejection {
 /** A node's admission rules, derived from its settings. */
 export interface AdmissionRules {
   /** Callers must present a password or an access token. */
-  readonly needsLogin: boolean
+  readonly requiresCredentials: boolean
   /** Callers must present a client certificate. */
   readonly needsCertificate: boolean
   /** `http.anonymous.enable` is set, and a client listener also accepts unauthenticated clients. */
@@ -24,7 +24,7 @@ export interface AdmissionRules {
   /** `http.remote.access.enable`. */
   readonly opensToOthers: boolean
   /** `http.plaintext.login.enable`. */
-  readonly takesPlainLogins: boolean
+  readonly allowsPlaintextAuth: boolean
   /** The node's host names, in lowercase. `*` matches any name. */
   readonly hostNames: readonly string[]
 }
@@ -84,7 +84,9 @@ export function checkOrigin(
  * without authentication.
  */
 export function anonymousRules(rules: AdmissionRules): AdmissionRules {
-  return rules.allowsAnonymous ? { ...rules, needsLogin: false, needsCertificate: false } : rules
+  return rules.allowsAnonymous
+    ? { ...rules, requiresCredentials: false, needsCertificate: false }
+    : rules
 }
 
 /**
@@ -113,8 +115,8 @@ export function checkCaller(
       'CERTIFICATE_REQUIRED',
       'This cluster requires a client certificate: use HTTPS and present one.',
     )
-  if (rules.needsLogin) {
-    if (visit.isLocal || visit.isEncrypted || rules.takesPlainLogins) return undefined
+  if (rules.requiresCredentials) {
+    if (visit.isLocal || visit.isEncrypted || rules.allowsPlaintextAuth) return undefined
     const next = rules.hasTls
       ? 'use HTTPS on the same port'
       : 'configure a SASL_SSL listener, or put a TLS-terminating proxy in front of this port and set http.plaintext.login.enable=true'

@@ -35,13 +35,13 @@ import { asBuffer, type WireMessage } from './codec/wire-bytes.ts'
 import { callerRequestCountMax, frameBytesMax, unaryTimeoutMsMax } from './limits.ts'
 import { type Mapping } from './mapping/mapping.ts'
 import { mappings } from './mapping/table.ts'
-import type { CallerLogin, Exchange } from './login/caller-login.ts'
-import { LoginGate } from './login/login-gate.ts'
+import type { ClientAuthenticator, Exchange } from './login/caller-login.ts'
+import { AuthenticationGate } from './login/login-gate.ts'
 import {
   authenticatePath,
   loginService,
   readSaslResult,
-  writeLogin,
+  writeSaslMessage,
 } from './login/login-messages.ts'
 import { helloResponseKey, helloKey, helloRejectionKey, sessionKey } from './metadata-keys.ts'
 import { honestWrites, type OutgoingFrames } from './outgoing-frames.ts'
@@ -57,7 +57,7 @@ export interface GrpcConnectionOptions {
   /** Absent for a plaintext connection. */
   readonly tls?: CallerTls | undefined
   /** Authenticates before the first request. Absent if the client does not use SASL. */
-  readonly login?: CallerLogin | undefined
+  readonly authenticator?: ClientAuthenticator | undefined
   /** Called once, when the connection fails or is closed. */
   readonly broken: (fault: TransportFault) => void
 }
@@ -78,7 +78,7 @@ export class Connection {
   #distrust: string | undefined
   #fault: TransportFault | undefined
   /** Absent if the client does not use SASL. */
-  readonly #gate: LoginGate | undefined
+  readonly #gate: AuthenticationGate | undefined
 
   constructor(options: GrpcConnectionOptions) {
     this.#options = options
@@ -100,11 +100,14 @@ export class Connection {
     const made = callerCredentials({ isQuiet: role === 'client', tls })
     this.#client = new Client(`dns:${address}`, made, clientOptions(role))
     options.frames.install(this.#client)
-    const { login } = options
+    const { authenticator } = options
     this.#gate =
-      login &&
-      new LoginGate(options.clock, async (timeoutMs, session) =>
-        login.logIn(async (message) => this.#authenticate(message, timeoutMs), session),
+      authenticator &&
+      new AuthenticationGate(options.clock, async (timeoutMs, session) =>
+        authenticator.authenticate(
+          async (message) => this.#authenticate(message, timeoutMs),
+          session,
+        ),
       )
   }
 
@@ -139,7 +142,7 @@ export class Connection {
       const staying = keepAlive(this.#options.clock)
       const call = this.#client.makeUnaryRequest(
         authenticatePath,
-        writeLogin,
+        writeSaslMessage,
         readSaslResult,
         message,
         options,

@@ -25,9 +25,9 @@ import {
   receiveBytesMax,
   registrationBytesMax,
 } from './limits.ts'
-import { registerLogin } from './login/login-handler.ts'
+import { registerAuthentication } from './login/login-handler.ts'
 import { loginService } from './login/login-messages.ts'
-import { ServerLogins } from './login/server-logins.ts'
+import { SaslSessions } from './login/server-logins.ts'
 import { type Mapping } from './mapping/mapping.ts'
 import { mappings } from './mapping/table.ts'
 import { registerPubSub, type PubSubServer, type PubSubOptions } from './plain/door.ts'
@@ -73,8 +73,14 @@ export class GrpcServer {
       ? options.messageBytesMax
       : otherBytesMax
     const frameBytesMax = receiveBytesMax(messageBytesMax)
-    const { strangers } = options.service
-    const sessions = new Sessions({ clock, holdings, flowControl, frameBytesMax, strangers })
+    const { pendingConnections } = options.service
+    const sessions = new Sessions({
+      clock,
+      holdings,
+      flowControl,
+      frameBytesMax,
+      pendingConnections,
+    })
     const server = new Server({
       interceptors: [limitDecompression((peer) => sessions.shareOf(peer))],
       'grpc.max_receive_message_length': frameBytesMax,
@@ -93,7 +99,7 @@ export class GrpcServer {
         ? registerPubSub(server, { ...options.pubSub, service, streams })
         : undefined
     for (const api of apisOfServices(listen.apis)) register({ server, service, streams }, api)
-    registerLogin(server, service)
+    registerAuthentication(server, service)
     registerHealth(server, { services, isServing: options.isServing ?? always, clock, streams })
     registerReflection(server, { services, streams })
     this.#injector = server.createConnectionInjector(ServerCredentials.createInsecure())
@@ -131,14 +137,14 @@ export class GrpcServer {
 function serviceOf(service: Service, sessions: Sessions): GrpcService {
   const shareOf = (peer: string): ConnectionShare => sessions.shareOf(peer)
   const { listen, clock } = service
-  const callers = new ServerLogins({
+  const callers = new SaslSessions({
     clock,
-    logins: listen.logins,
+    logins: listen.authenticator,
     connectionOf: shareOf,
-    loginMsMax: listen.loginMsMax ?? (() => 0),
+    loginMsMax: listen.sessionLifetimeMsMax ?? (() => 0),
     ownerOf: (peer) => sessions.principalOf(peer),
     loggedIn: (peer) => {
-      service.strangers.remove(peer)
+      service.pendingConnections.remove(peer)
       shareOf(peer).admit()
     },
   })

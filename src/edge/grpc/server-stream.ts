@@ -31,7 +31,7 @@ import {
   streamUnsentBytesMax,
 } from './limits.ts'
 import type { ConnectionShare } from '../listener/holdings.ts'
-import type { Stranger } from './login/server-logins.ts'
+import type { AuthenticationFailure } from './login/server-logins.ts'
 import type { Mapping } from './mapping/mapping.ts'
 import { RequestLife } from '../listener/request-life.ts'
 import { writeResponse } from './sent-answers.ts'
@@ -267,9 +267,9 @@ export class ServerStream<A extends ApiName> {
     this.drain()
   }
 
-  #turnAway(stranger: Stranger): void {
-    if (stranger.isOver === true) this.#options.call.emit('error', overStatus(stranger))
-    else this.#close(stranger)
+  #turnAway(failure: AuthenticationFailure): void {
+    if (failure.isOver === true) this.#options.call.emit('error', overStatus(failure))
+    else this.#close(failure)
   }
 
   #endWhenIdle(): void {

@@ -3,7 +3,7 @@
  */
 import type { Service } from '../listener/dispatch.ts'
 import type { ConnectionShare } from '../listener/holdings.ts'
-import type { ServerLogins } from './login/server-logins.ts'
+import type { SaslSessions } from './login/server-logins.ts'
 
 export interface GrpcService extends Service {
   /** Gives the peer's connection large flow control windows until the returned function is called. */
@@ -11,5 +11,5 @@ export interface GrpcService extends Service {
   /** Returns the memory account of the peer's connection. */
   readonly shareOf: (peer: string) => ConnectionShare
   /** Resolves the principal of a call. */
-  readonly callers: ServerLogins
+  readonly callers: SaslSessions
 }

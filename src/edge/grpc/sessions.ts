@@ -14,8 +14,8 @@ import { type FlowControl, type Inflow, newInflow } from './flow-control.ts'
 import { guardFrames } from './frame-guard.ts'
 import type { Holdings, ConnectionShare } from '../listener/holdings.ts'
 import { principalOf } from '../tls/entrance.ts'
-import { handshakeMsMax, strangerFrameBytesMax } from '../listener/limits.ts'
-import type { Strangers } from '../listener/strangers.ts'
+import { handshakeMsMax, unauthenticatedFrameBytesMax } from '../listener/limits.ts'
+import type { PendingConnections } from '../listener/strangers.ts'
 import { raiseWindow, windowAnnouncer } from './window.ts'
 
 export interface SessionsOptions {
@@ -23,7 +23,7 @@ export interface SessionsOptions {
   readonly holdings: Holdings
   readonly flowControl: FlowControl
   readonly frameBytesMax: number
-  readonly strangers: Strangers
+  readonly pendingConnections: PendingConnections
 }
 
 interface Connected {
@@ -53,12 +53,12 @@ export class Sessions {
       const peer = stream.session && peerOf(stream.session)
       const connected = peer === undefined ? undefined : this.#byPeer.get(peer)
       if (peer === undefined || connected === undefined) return
-      const { clock, frameBytesMax, flowControl, strangers } = this.#options
-      strangers.renew(peer) // Health checks do not require authentication.
+      const { clock, frameBytesMax, flowControl, pendingConnections } = this.#options
+      pendingConnections.renew(peer) // Health checks do not require authentication.
       const countUnread = (bytes: number): boolean => flowControl.add(connected.inflow, bytes)
       // A call may carry its own credentials together with a large Publish message.
-      const isStranger = strangers.has(peer) && headers.authorization === undefined
-      const callerBytesMax = isStranger ? strangerFrameBytesMax : frameBytesMax
+      const isUnauthenticated = pendingConnections.has(peer) && headers.authorization === undefined
+      const callerBytesMax = isUnauthenticated ? unauthenticatedFrameBytesMax : frameBytesMax
       const { share } = connected
       guardFrames(stream, { share, countUnread, frameBytesMax, callerBytesMax, clock })
     })
@@ -95,9 +95,9 @@ export class Sessions {
   }
 
   #begin(session: ServerHttp2Session): void {
-    const { clock, holdings, strangers } = this.#options
+    const { clock, holdings, pendingConnections } = this.#options
     const peer = peerOf(session)
-    const share = holdings.open({ requiresSasl: strangers.has(peer) })
+    const share = holdings.open({ requiresSasl: pendingConnections.has(peer) })
     const inflow = newInflow(windowAnnouncer(session))
     const principal = principalOf(session.socket)
     this.#byPeer.set(peer, { session, share, inflow, principal })

@@ -19,7 +19,7 @@ import type {
 } from '../../engine/ports/transport.ts'
 import { type CallerTls } from '../tls/caller.ts'
 import { Connection } from './connection.ts'
-import type { CallerLogin } from './login/caller-login.ts'
+import type { ClientAuthenticator } from './login/caller-login.ts'
 import { OutgoingFrames } from './outgoing-frames.ts'
 import { returnReadsOfCallers } from './spent-reads.ts'
 import { warnOfUntestedGrpc } from './tested-grpc.ts'
@@ -28,7 +28,7 @@ export interface GrpcTransportOptions {
   readonly clock: Clock
   readonly telemetry: Telemetry
   /** Returns the authenticator for the named listener of another node. If absent or undefined, SASL is not used. */
-  readonly callerLogin?: (listener: string | undefined) => CallerLogin | undefined
+  readonly authenticatorFor?: (listener: string | undefined) => ClientAuthenticator | undefined
   /**
    * Returns the TLS options for the named listener of another node. If absent or undefined, the connection is
    * plaintext.
@@ -136,7 +136,7 @@ class GrpcChannel implements Channel {
   }
 
   #connect(): Connection {
-    const { clock, telemetry, frames, callerTls, callerLogin, levelOf } = this.#surroundings
+    const { clock, telemetry, frames, callerTls, authenticatorFor, levelOf } = this.#surroundings
     const { host, port } = this.#options
     const connection = new Connection({
       connect: this.#options,
@@ -144,7 +144,7 @@ class GrpcChannel implements Channel {
       frames,
       onResponse: this.#surroundings.onResponse,
       tls: callerTls?.(this.#options.listener),
-      login: callerLogin?.(this.#options.listener),
+      authenticator: authenticatorFor?.(this.#options.listener),
       broken: (fault) => {
         const { code, message } = fault
         telemetry.log(levelOf(fault), 'connection-ended', { host, port, code, message })

@@ -31,11 +31,11 @@ import {
   type WebCaller,
   type WebRequest,
 } from './routes.ts'
-import { type WebLogins } from './web-logins.ts'
+import { type WebAuthenticator } from './web-logins.ts'
 
 export interface WebServerOptions<Reach> {
   readonly rules: AdmissionRules
-  readonly logins: WebLogins
+  readonly logins: WebAuthenticator
   readonly telemetry: Telemetry
   /** Limits the large bodies that are in memory together. */
   readonly bodyBudget: ItemBudget
@@ -132,18 +132,18 @@ export class WebServer<Reach> {
 
   /** Runs the access checks and returns the client's principal. Throws `HttpRefusal`. */
   async #admit(request: IncomingMessage, { audience }: RouteFamily<Reach>): Promise<string> {
-    const { logins } = this.#options
+    const { logins: authenticator } = this.#options
     const visit = visitOf(request)
     const authorization = headerOf(request, 'authorization')
-    const rules = logins.hasCredentials(authorization)
+    const rules = authenticator.hasCredentials(authorization)
       ? this.#options.rules
       : anonymousRules(this.#options.rules)
     throwIf(checkOrigin(rules, visit, audience === 'page'))
     if (audience === 'page') return anonymous
     if (audience === 'local') throwIf(checkLocalOnly(visit))
-    throwIf(checkCaller(rules, visit, audience === 'all' || logins.isInvited(authorization)))
-    if (!rules.needsLogin) return principalOf(request.socket) ?? anonymous
-    return logins.identify(authorization, peerOf(request.socket))
+    throwIf(checkCaller(rules, visit, audience === 'all' || authenticator.isInvited(authorization)))
+    if (!rules.requiresCredentials) return principalOf(request.socket) ?? anonymous
+    return authenticator.identify(authorization, peerOf(request.socket))
   }
 
   async #stream(

@@ -11,13 +11,13 @@ import { createHash, randomBytes } from 'node:crypto'
 import { anonymous } from '../../core/api/request-context.ts'
 import { bearerMessage } from '../../core/security/bearer.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
-import { type Logins } from '../../engine/ports/logins.ts'
+import { type Authenticator } from '../../engine/ports/logins.ts'
 import { HttpError } from './routes.ts'
 
-export interface WebLoginsOptions {
+export interface WebAuthenticatorOptions {
   readonly clock: Clock
   /** Absent if the cluster does not use SASL. */
-  readonly logins: Logins | undefined
+  readonly logins: Authenticator | undefined
   /** Returns true if `key` is the printed key. The key is valid only once. */
   readonly takeKey: (key: string) => boolean
 }
@@ -31,15 +31,15 @@ interface Session {
 const sessionCountMax = 1000
 const idleMsMax = 12 * 3_600_000
 
-export class WebLogins {
-  readonly #options: WebLoginsOptions
+export class WebAuthenticator {
+  readonly #options: WebAuthenticatorOptions
   /**
    * Sessions in least recently used order. They are keyed by token hash, so that lookup timing reveals nothing about a
    * token.
    */
   readonly #sessions = new Map<string, Session>()
 
-  constructor(options: WebLoginsOptions) {
+  constructor(options: WebAuthenticatorOptions) {
     this.#options = options
   }
 
@@ -68,18 +68,20 @@ export class WebLogins {
     const given = partsOf(authorization)
     const { scheme, value } =
       given.scheme === 'session' ? partsOf(this.#session(given.value)?.authorization ?? '') : given
-    const login =
+    const exchange =
       scheme === 'basic'
         ? logins.beginByPassword?.(peer)
         : scheme === 'bearer'
           ? logins.begin('OAUTHBEARER', peer)
           : undefined
-    if (login === undefined) {
+    if (exchange === undefined) {
       const token = logins.mechanisms.includes('OAUTHBEARER') ? ', or an access token (Bearer)' : ''
       const message = `This cluster requires authentication: send a user name and password (Basic)${token}. While a running cluster is being secured, http.anonymous.enable=true accepts requests without credentials.`
       throw HttpError.denial({ status: 401, code: 'LOGIN_REQUIRED', message })
     }
-    const outcome = await login.evaluate(scheme === 'basic' ? plainOf(value) : bearerMessage(value))
+    const outcome = await exchange.evaluate(
+      scheme === 'basic' ? plainOf(value) : bearerMessage(value),
+    )
     if (outcome.ok) return outcome.value.principal ?? anonymous
     const status = outcome.code === 'SASL_AUTHENTICATION_FAILED' ? 401 : 503
     throw new HttpError(status, outcome.code, outcome.message)

@@ -18,7 +18,7 @@ import { WireWriter } from '../../core/wire/writer.ts'
 import { systemPasswords } from '../system/system-passwords.ts'
 import { dispatch, failureOf, type Service } from '../listener/dispatch.ts'
 import type { ConnectionShare } from '../listener/holdings.ts'
-import { strangerFrameBytesMax } from '../listener/limits.ts'
+import { unauthenticatedFrameBytesMax } from '../listener/limits.ts'
 import { RequestLife } from '../listener/request-life.ts'
 import { AdmissionQueue } from './admission-queue.ts'
 import { ResponseQueue } from './answers.ts'
@@ -34,7 +34,7 @@ import {
   throttleMs,
   unsentBytesMax,
 } from './limits.ts'
-import { KafkaLogin, type SaslReply } from './login.ts'
+import { KafkaAuthenticator, type SaslReply } from './login.ts'
 import type { RejectionLog } from '../listener/refusals.ts'
 import { type ServedApi, type ServedApis } from './served-apis.ts'
 
@@ -66,7 +66,7 @@ export class KafkaConnection {
   readonly #shareSessions = new ShareSessions()
   readonly #lives = new Set<RequestLife>()
   /** Absent if the listener does not use SASL. */
-  readonly #login: KafkaLogin | undefined
+  readonly #authenticator: KafkaAuthenticator | undefined
   readonly #stopWatching: () => void
   /** When bytes were last received or sent. */
   #movedAtMs: number
@@ -84,16 +84,20 @@ export class KafkaConnection {
     this.peer = `${socket.remoteAddress ?? ''}:${socket.remotePort ?? 0}`
     this.#socket = socket
     this.#options = options
-    const { logins, loginMsMax = () => 0 } = service.listen
+    const { authenticator: logins, sessionLifetimeMsMax = () => 0 } = service.listen
     const loggedIn = (): void => {
-      service.strangers.remove(this.peer)
+      service.pendingConnections.remove(this.peer)
       share.admit()
     }
     const { clock } = service
-    const login = logins && new KafkaLogin({ logins, loginMsMax, clock, peer: this.peer, loggedIn })
-    this.#login = login
+    const authenticator =
+      logins &&
+      new KafkaAuthenticator({ logins, sessionLifetimeMsMax, clock, peer: this.peer, loggedIn })
+    this.#authenticator = authenticator
     this.#frames = new Frames(() =>
-      login === undefined || login.principal !== undefined ? frameBytesMax : strangerFrameBytesMax,
+      authenticator === undefined || authenticator.principal !== undefined
+        ? frameBytesMax
+        : unauthenticatedFrameBytesMax,
     )
     this.#admission = new AdmissionQueue({
       budget: service.itemBudget,
@@ -193,8 +197,8 @@ export class KafkaConnection {
   #admit(frame: Uint8Array): boolean {
     const { served, share, service } = this.#options
     if (this.#isEnding) return true
-    if (this.#login?.isBare === true) {
-      this.#onRawToken(this.#login, frame)
+    if (this.#authenticator?.isBare === true) {
+      this.#onRawToken(this.#authenticator, frame)
       return true
     }
     const budget = service.itemBudget
@@ -206,7 +210,10 @@ export class KafkaConnection {
 
   /** Responds with an error where the API has a field for one, and closes the connection otherwise. */
   #reject({ reason, error }: InvalidRequest): void {
-    if (error === undefined || (this.#login !== undefined && this.#principal() === undefined)) {
+    if (
+      error === undefined ||
+      (this.#authenticator !== undefined && this.#principal() === undefined)
+    ) {
       this.#disconnect(reason)
       return
     }
@@ -216,7 +223,7 @@ export class KafkaConnection {
 
   #begin({ header, api, request, itemCount }: DecodedRequest, frameBytes: number): void {
     const { served, share, service } = this.#options
-    const login = this.#login
+    const authenticator = this.#authenticator
     const { nodeId, endpoint } = service.listen
     const hello = { clientId: header.clientId ?? '' }
     const facts = {
@@ -239,18 +246,18 @@ export class KafkaConnection {
       releaseItems()
     }
     const exchange = { header, api, life, send }
-    if (login !== undefined) {
-      const saslResult = login.handle(header, request)
+    if (authenticator !== undefined) {
+      const saslResult = authenticator.handle(header, request)
       if (saslResult !== undefined) {
         this.#respondToSasl(exchange, saslResult)
         return
       }
-      if (!login.isOpen(api.schema.key)) {
+      if (!authenticator.isOpen(api.schema.key)) {
         this.#disconnect(`it sent ${api.schema.name} before authenticating`)
         send([])
         return
       }
-      if (login.isOver) {
+      if (authenticator.isOver) {
         send([])
         this.drain()
         return
@@ -274,7 +281,9 @@ export class KafkaConnection {
   }
 
   #principal(): string | undefined {
-    return this.#login === undefined ? this.#options.principal : this.#login.principal
+    return this.#authenticator === undefined
+      ? this.#options.principal
+      : this.#authenticator.principal
   }
 
   /** Responds to a SASL request. The connection is closed after a failed authentication, as in Kafka. */
@@ -297,10 +306,10 @@ export class KafkaConnection {
     )
   }
 
-  #onRawToken(login: KafkaLogin, message: Uint8Array): void {
+  #onRawToken(authenticator: KafkaAuthenticator, message: Uint8Array): void {
     const { service } = this.#options
     const send = this.#responses.expect()
-    login.handleRawToken(message).then(
+    authenticator.handleRawToken(message).then(
       (bytes) => {
         if (bytes === undefined) this.#isEnding = true
         const length = new Uint8Array(4)

@@ -42,7 +42,7 @@ export class KafkaServer {
     const connection = new KafkaConnection(socket, {
       service,
       frameBytesMax,
-      share: holdings.open({ requiresSasl: service.listen.logins !== undefined }),
+      share: holdings.open({ requiresSasl: service.listen.authenticator !== undefined }),
       served: this.#served,
       rejections: this.#rejections,
       principal: principalOf(socket),

@@ -4,7 +4,7 @@
  */
 import { connect, type Socket } from 'node:net'
 import { MalformedBytesError } from '../../base/bytes.ts'
-import { type SourceLogin, type SourceTls } from '../../core/api/mirrors.ts'
+import { type SourceCredentials, type SourceTls } from '../../core/api/mirrors.ts'
 import { addressText } from '../../core/client/address.ts'
 import { type Clock } from '../../engine/ports/clock.ts'
 import { TransportFault } from '../../engine/ports/fault.ts'
@@ -190,8 +190,8 @@ function certificatesOf(tls: SourceTls, clock: Clock): Certificates {
   return certificates
 }
 
-async function fetchToken(login: SourceLogin): Promise<string> {
-  const { username, password, tokenUrl = '', scope } = login
+async function fetchToken(sourceAuth: SourceCredentials): Promise<string> {
+  const { username, password, tokenUrl = '', scope } = sourceAuth
   const rejection = (what: string): TransportFault =>
     new TransportFault('rejected', `the token endpoint of the source ${what}`)
   if (!/^https?:\/\//.test(tokenUrl)) throw rejection('is not an http or https URL')

@@ -14,8 +14,8 @@ import type { RequestHeader } from '../../core/wire/header.ts'
 import { apiVersionsApi } from '../../core/wire/schemas/cluster.ts'
 import { saslAuthenticateApi, saslHandshakeApi } from '../../core/wire/schemas/security.ts'
 import type { Clock } from '../../engine/ports/clock.ts'
-import type { Login, Logins, LoginStep } from '../../engine/ports/logins.ts'
-import { loginMs } from '../listener/login-time.ts'
+import type { SaslExchange, Authenticator, SaslStep } from '../../engine/ports/logins.ts'
+import { sessionLifetimeMs } from '../listener/login-time.ts'
 import type { ListenOptions } from '../../engine/ports/transport.ts'
 
 /** The result of a SASL request. */
@@ -24,8 +24,10 @@ export type SaslReply =
   /** The node cannot verify credentials yet. The connection is closed, and the client reconnects. */
   | 'later'
 
-export interface LoginOptions extends Required<Pick<ListenOptions, 'loginMsMax'>> {
-  readonly logins: Logins
+export interface KafkaAuthenticatorOptions extends Required<
+  Pick<ListenOptions, 'sessionLifetimeMsMax'>
+> {
+  readonly logins: Authenticator
   readonly clock: Clock
   /** The client's address and port. */
   readonly peer: string
@@ -36,20 +38,20 @@ export interface LoginOptions extends Required<Pick<ListenOptions, 'loginMsMax'>
 const noBytes = new Uint8Array(0)
 
 /** The result of a successful authentication. */
-interface DoneLogin {
+interface SaslSession {
   readonly principal: string
   readonly mechanism: string
   readonly endsAtMs: number
 }
 
-export class KafkaLogin {
-  readonly #options: LoginOptions
+export class KafkaAuthenticator {
+  readonly #options: KafkaAuthenticatorOptions
   /** The SASL exchange in progress. */
-  #talk: { readonly mechanism: string; readonly login: Login } | undefined
-  #session: DoneLogin | undefined
+  #talk: { readonly mechanism: string; readonly exchange: SaslExchange } | undefined
+  #session: SaslSession | undefined
   #hasBareMessages = false
 
-  constructor(options: LoginOptions) {
+  constructor(options: KafkaAuthenticatorOptions) {
     this.#options = options
   }
 
@@ -100,12 +102,12 @@ export class KafkaLogin {
     const { logins, peer } = this.#options
     const { mechanisms } = logins
     const isSame = this.#session === undefined || this.#session.mechanism === mechanism
-    const login =
+    const exchange =
       isSame && mechanisms.includes(mechanism) ? logins.begin(mechanism, peer) : undefined
-    this.#talk = login && { mechanism, login }
+    this.#talk = exchange && { mechanism, exchange }
     const code = isSame ? 'UNSUPPORTED_SASL_MECHANISM' : 'ILLEGAL_SASL_STATE'
-    const errorCode = login === undefined ? errorNumber(code) : 0
-    return { response: { errorCode, mechanisms }, isRejected: login === undefined }
+    const errorCode = exchange === undefined ? errorNumber(code) : 0
+    return { response: { errorCode, mechanisms }, isRejected: exchange === undefined }
   }
 
   async #goOn({ authBytes }: Read<typeof saslAuthenticateApi.request>): Promise<SaslReply> {
@@ -116,16 +118,19 @@ export class KafkaLogin {
       ...errorFields(outcome.ok ? undefined : outcome),
       authBytes: outcome.ok ? outcome.value.bytes : noBytes,
       sessionLifetimeMs: isDone
-        ? loginMs(outcome.value, this.#options.loginMsMax(this.#session?.mechanism ?? ''))
+        ? sessionLifetimeMs(
+            outcome.value,
+            this.#options.sessionLifetimeMsMax(this.#session?.mechanism ?? ''),
+          )
         : 0,
     }
     return { response, isRejected: !outcome.ok }
   }
 
-  async #step(message: Uint8Array): Promise<Outcome<LoginStep>> {
+  async #step(message: Uint8Array): Promise<Outcome<SaslStep>> {
     const talk = this.#talk
     if (talk === undefined) return reject('ILLEGAL_SASL_STATE', 'SaslHandshake must be sent first')
-    const outcome = await talk.login.evaluate(message)
+    const outcome = await talk.exchange.evaluate(message)
     if (!outcome.ok || outcome.value.principal === undefined) return outcome
     const { principal } = outcome.value
     if (this.#session !== undefined && this.#session.principal !== principal)
@@ -134,7 +139,10 @@ export class KafkaLogin {
         `This connection is authenticated as ${this.#session.principal}: a different user requires a separate connection.`,
       )
     const { clock } = this.#options
-    const lifetimeMs = loginMs(outcome.value, this.#options.loginMsMax(talk.mechanism))
+    const lifetimeMs = sessionLifetimeMs(
+      outcome.value,
+      this.#options.sessionLifetimeMsMax(talk.mechanism),
+    )
     const endsAtMs = lifetimeMs === 0 ? Infinity : clock.nowMs() + lifetimeMs
     this.#session = { principal, mechanism: talk.mechanism, endsAtMs }
     this.#talk = undefined

@@ -10,7 +10,7 @@ import { TransportFault } from '../../engine/ports/fault.ts'
 import { type ServerTls, peerOf, TlsAcceptor } from '../tls/entrance.ts'
 import { backlogCountMax, connectionCountMax, handshakeMsMax } from './limits.ts'
 import { openFileCountMax } from './open-files.ts'
-import type { Strangers } from './strangers.ts'
+import type { PendingConnections } from './strangers.ts'
 
 /** The parts of a listener that receive its connections. */
 export interface Takers {
@@ -21,7 +21,7 @@ export interface Takers {
   readonly tls: ServerTls | undefined
   /** Called with the reason when a connection is rejected. */
   readonly onRejected: (peer: string, why: string) => void
-  readonly strangers: Strangers
+  readonly pendingConnections: PendingConnections
   /**
    * Returns how long a new connection from this address is throttled by its `connection_creation_rate` quota, or 0 to
    * accept it.
@@ -63,7 +63,7 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
   }
   const takers = { ...accept, grpc }
   const acceptor = accept.tls && createTlsAcceptor(takers, accept.tls)
-  const { strangers, earlyMs, onRejected } = accept
+  const { pendingConnections, earlyMs, onRejected } = accept
   const server = createServer((socket) => {
     const peer = peerOf(socket)
     sockets.set(peer, socket)
@@ -72,20 +72,20 @@ export async function bind(endpoint: Endpoint, accept: Takers): Promise<BoundPor
     }
     socket.once('close', () => {
       if (sockets.get(peer) === socket) sockets.delete(peer)
-      strangers.remove(peer)
+      pendingConnections.remove(peer)
     })
     const tooEarlyMs = earlyMs(socket.remoteAddress ?? '')
     if (tooEarlyMs > 0) {
       // Hold the connection before closing it. Otherwise the client would reconnect immediately.
       socket.on('error', () => undefined)
-      strangers.add(peer, end, Math.min(tooEarlyMs, earlyMsMax))
+      pendingConnections.add(peer, end, Math.min(tooEarlyMs, earlyMsMax))
       onRejected(
         peer,
         'its address opens connections faster than its quota connection_creation_rate',
       )
       return
     }
-    strangers.add(peer, end)
+    pendingConnections.add(peer, end)
     if (acceptor !== undefined) {
       lookAtHead(socket, (head) => {
         acceptor.accept(socket, head)

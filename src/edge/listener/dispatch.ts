@@ -10,14 +10,14 @@ import type { Telemetry } from '../../engine/ports/telemetry.ts'
 import type { ListenOptions } from '../../engine/ports/transport.ts'
 import type { ItemBudget } from './item-budget.ts'
 import type { RequestLife } from './request-life.ts'
-import type { Strangers } from './strangers.ts'
+import type { PendingConnections } from './strangers.ts'
 
 /** The per-listener state that every request uses, whichever protocol it arrived on. */
 export interface Service {
   readonly listen: ListenOptions
   readonly clock: Clock
   readonly telemetry: Telemetry
-  readonly strangers: Strangers
+  readonly pendingConnections: PendingConnections
   readonly itemBudget: ItemBudget
 }
 

@@ -36,8 +36,8 @@ export interface HoldingsOptions {
 
 const fairBytesMin = 64 * 1024
 /** Enough for a password exchange or an access token of typical length. */
-const shortLoginBytes = 16 * 1024
-const strangersPart = 1 / 16
+const shortSaslMessageBytes = 16 * 1024
+const unauthenticatedFraction = 1 / 16
 
 /** Shared by all listeners of a node. */
 export class Holdings {
@@ -47,7 +47,7 @@ export class Holdings {
   #shareCount = 0
   #bytes = 0
   /** The part of `#bytes` that unauthenticated connections hold. */
-  #strangerBytes = 0
+  #unauthenticatedBytes = 0
   #timer: Timer | undefined
 
   constructor(options: HoldingsOptions) {
@@ -69,20 +69,21 @@ export class Holdings {
    * `ConnectionMemory.markAuthenticated`.
    */
   open({ requiresSasl = false } = {}): ConnectionShare {
-    let isStranger = requiresSasl
-    if (!isStranger) this.#shareCount += 1
+    let isUnauthenticated = requiresSasl
+    if (!isUnauthenticated) this.#shareCount += 1
     return new ConnectionShare(this.#options.connectionBytesMax, {
       add: (bytes) => {
         this.#bytes += bytes
-        if (isStranger) this.#strangerBytes += bytes
+        if (isUnauthenticated) this.#unauthenticatedBytes += bytes
         if (bytes < 0) this.#wake()
       },
       hasRoom: (held, bytes) =>
-        (!isStranger || this.#hasRoomForStranger(held + bytes)) && this.#hasRoom(held, bytes),
+        (!isUnauthenticated || this.#hasUnauthenticatedCapacity(held + bytes)) &&
+        this.#hasRoom(held, bytes),
       admit: (held) => {
-        if (!isStranger) return
-        isStranger = false
-        this.#strangerBytes -= held
+        if (!isUnauthenticated) return
+        isUnauthenticated = false
+        this.#unauthenticatedBytes -= held
         this.#shareCount += 1
         this.#wake()
       },
@@ -93,13 +94,16 @@ export class Holdings {
         return () => this.#arriving.delete(frame)
       },
       close: () => {
-        if (!isStranger) this.#shareCount -= 1
+        if (!isUnauthenticated) this.#shareCount -= 1
       },
     })
   }
 
-  #hasRoomForStranger(bytes: number): boolean {
-    return bytes <= shortLoginBytes || this.#strangerBytes < this.bytesMax * strangersPart
+  #hasUnauthenticatedCapacity(bytes: number): boolean {
+    return (
+      bytes <= shortSaslMessageBytes ||
+      this.#unauthenticatedBytes < this.bytesMax * unauthenticatedFraction
+    )
   }
 
   #hasRoom(held: number, bytes: number): boolean {

@@ -26,13 +26,13 @@ export const backlogCountMax = 4096
 export const handshakeMsMax = 10_000
 
 /** Pending connections per listener (`pending-connections.ts`). */
-export const strangerCountMax = 1000
+export const pendingConnectionCountMax = 1000
 
 /** A connection that has not authenticated within this time is closed. */
-export const strangerMsMax = 30_000
+export const authenticationTimeoutMs = 30_000
 
 /** Largest frame of an unauthenticated client (Kafka's `sasl.server.max.receive.size`). */
-export const strangerFrameBytesMax = 512 * 1024
+export const unauthenticatedFrameBytesMax = 512 * 1024
 
 /** Items that a connection may have in flight when the node's item budget is used up (`item-budget.ts`). */
 export const connectionItemCount = 1000

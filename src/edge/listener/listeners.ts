@@ -15,12 +15,12 @@ import { KafkaServer } from '../kafka/door.ts'
 import { type ServerTls, peerOf } from '../tls/entrance.ts'
 import { bind, type BoundPort } from './bind.ts'
 import { Holdings } from './holdings.ts'
-import { connectionBytesMax, frameStallMsMax, strangerCountMax } from './limits.ts'
+import { connectionBytesMax, frameStallMsMax, pendingConnectionCountMax } from './limits.ts'
 import { RejectionLog } from './refusals.ts'
 import { ItemBudget } from './item-budget.ts'
 import { requestItemCountMax } from '../../core/api/request-limits.ts'
 import type { ItemLimits } from '../../core/config/memory-plan.ts'
-import { Strangers } from './strangers.ts'
+import { PendingConnections } from './strangers.ts'
 
 export interface SocketListenersOptions extends Pick<
   GrpcServerOptions,
@@ -102,14 +102,14 @@ class SocketListener implements Listener {
     const { clock, telemetry, holdings, itemBudget } = options
     const { endpoint, topics, protocol = 'PLAINTEXT' } = listen
     const rejections = new RejectionLog(options)
-    const strangers = new Strangers(clock, (peer) => {
-      const why = `more than ${strangerCountMax} connections are unauthenticated or have sent no request, and its address has the most of them`
+    const pendingConnections = new PendingConnections(clock, (peer) => {
+      const why = `more than ${pendingConnectionCountMax} connections are unauthenticated or have sent no request, and its address has the most of them`
       rejections.add(peer, why)
     })
-    const service = { listen, clock, telemetry, strangers, itemBudget }
+    const service = { listen, clock, telemetry, pendingConnections, itemBudget }
     // Without SASL, a connection stops being pending as soon as it is passed to a protocol server.
     const begin = (socket: Socket): void => {
-      if (listen.logins === undefined) strangers.remove(peerOf(socket))
+      if (listen.authenticator === undefined) pendingConnections.remove(peerOf(socket))
     }
     const grpc = new GrpcServer({ ...options, service })
     const kafka = topics && new KafkaServer({ service, topics, holdings })
@@ -120,7 +120,7 @@ class SocketListener implements Listener {
       onRejected: (peer, why) => {
         rejections.add(peer, why)
       },
-      strangers,
+      pendingConnections,
       earlyMs: listen.earlyMs ?? (() => 0),
       grpc: (socket) => {
         begin(socket)

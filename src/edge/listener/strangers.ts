@@ -5,18 +5,18 @@
  * opens them is evicted first.
  */
 import type { Clock, Timer } from '../../engine/ports/clock.ts'
-import { strangerCountMax, strangerMsMax } from './limits.ts'
+import { pendingConnectionCountMax, authenticationTimeoutMs } from './limits.ts'
 
-interface Stranger {
+interface PendingConnection {
   readonly end: () => void
   timer: Timer
 }
 
-export class Strangers {
+export class PendingConnections {
   readonly #clock: Clock
   readonly #crowdedOut: (peer: string) => void
   /** Keyed by address, then by port, oldest first. */
-  readonly #byAddress = new Map<string, Map<string, Stranger>>()
+  readonly #byAddress = new Map<string, Map<string, PendingConnection>>()
   #count = 0
 
   /** `onEvicted` is called for each peer that is evicted by a new connection. */
@@ -26,14 +26,14 @@ export class Strangers {
   }
 
   /** Registers a new connection. `peer` is its address and port, and `end` closes it. */
-  add(peer: string, end: () => void, msMax = strangerMsMax): void {
+  add(peer: string, end: () => void, msMax = authenticationTimeoutMs): void {
     this.remove(peer) // The port may be reused from a connection whose close has not been noticed yet.
     const { address, port } = placeOf(peer)
-    const others = this.#byAddress.get(address) ?? new Map<string, Stranger>()
+    const others = this.#byAddress.get(address) ?? new Map<string, PendingConnection>()
     this.#byAddress.set(address, others)
     others.set(port, { end, timer: this.#clock.after(msMax, end) })
     this.#count += 1
-    if (this.#count > strangerCountMax) this.#endOne()
+    if (this.#count > pendingConnectionCountMax) this.#endOne()
   }
 
   has(peer: string): boolean {
@@ -44,19 +44,19 @@ export class Strangers {
   /** Restarts the deadline of a client that makes calls which need no authentication. */
   renew(peer: string): void {
     const { address, port } = placeOf(peer)
-    const stranger = this.#byAddress.get(address)?.get(port)
-    if (stranger === undefined) return
-    stranger.timer.cancel()
-    stranger.timer = this.#clock.after(strangerMsMax, stranger.end)
+    const connection = this.#byAddress.get(address)?.get(port)
+    if (connection === undefined) return
+    connection.timer.cancel()
+    connection.timer = this.#clock.after(authenticationTimeoutMs, connection.end)
   }
 
   /** Stops tracking a connection that is no longer pending or has closed. */
   remove(peer: string): void {
     const { address, port } = placeOf(peer)
     const others = this.#byAddress.get(address)
-    const stranger = others?.get(port)
-    if (others === undefined || stranger === undefined) return
-    stranger.timer.cancel()
+    const connection = others?.get(port)
+    if (others === undefined || connection === undefined) return
+    connection.timer.cancel()
     others.delete(port)
     if (others.size === 0) this.#byAddress.delete(address)
     this.#count -= 1

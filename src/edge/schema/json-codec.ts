@@ -63,6 +63,6 @@ export function jsonCheck(
 
 function sentenceOf(error: ErrorObject | undefined): string {
   const path = error?.instancePath.slice(1).replaceAll('/', '.') ?? ''
-  const stranger: unknown = error?.params['additionalProperty']
-  return `${path === '' ? 'the value' : path} ${error?.message ?? 'does not match the schema'}${typeof stranger === 'string' ? `: ${stranger}` : ''}`
+  const unknownProperty: unknown = error?.params['additionalProperty']
+  return `${path === '' ? 'the value' : path} ${error?.message ?? 'does not match the schema'}${typeof unknownProperty === 'string' ? `: ${unknownProperty}` : ''}`
 }

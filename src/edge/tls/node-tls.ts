@@ -116,11 +116,11 @@ function sourcesOf(settings: Settings, listener: string): CertificateOptions {
 
 /** Converts Kafka's protocol and cipher suite names to Node's TLS options. Throws `CertificateProblem`. */
 function allowedTls(protocols: readonly string[], suites: readonly string[]): AllowedTls {
-  const stranger = protocols.find((name) => !/^(TLSv1(\.[123])?|SSLv3|SSLv2Hello)$/.test(name))
+  const invalid = protocols.find((name) => !/^(TLSv1(\.[123])?|SSLv3|SSLv2Hello)$/.test(name))
   const enabled = (['TLSv1.2', 'TLSv1.3'] as const).filter((name) => protocols.includes(name))
-  if (stranger !== undefined || enabled.length === 0)
+  if (invalid !== undefined || enabled.length === 0)
     throw new CertificateProblem(
-      `Setting ssl.enabled.protocols needs TLSv1.2, TLSv1.3 or both${stranger === undefined ? '' : `, not ${stranger}`}.`,
+      `Setting ssl.enabled.protocols needs TLSv1.2, TLSv1.3 or both${invalid === undefined ? '' : `, not ${invalid}`}.`,
     )
   const known = new Set(getCiphers())
   // Java lists this signalling value among its cipher suites.

@@ -366,11 +366,11 @@ export class ClusterView {
       return await this.requestAt(address, 'metadata', request, options)
     } catch (cause) {
       if (!(cause instanceof TransportFault) || cause.code !== 'rejected') throw cause
-      const stranger = this.#connect(address, undefined)
+      const probe = this.#connect(address, undefined)
       try {
-        return await stranger.request('metadata', request, options)
+        return await probe.request('metadata', request, options)
       } finally {
-        await stranger.close()
+        await probe.close()
       }
     }
   }

@@ -3,7 +3,7 @@ import {
   type AlterMirrorRequest,
   type MirroredTopicStatus,
   type MirrorStatus,
-  type SourceLogin,
+  type SourceCredentials,
   type SourceTls,
   type StartMirrorResponse,
 } from '../../core/api/mirrors.ts'
@@ -38,7 +38,7 @@ export interface NewMirror {
    * SASL credentials. Default: none. A literal `password` is stored in the metadata log in clear text. To avoid that, give a reference
    * that each broker resolves: `${env:NAME}`, `${file:PATH}` or `${file:PATH:KEY}`, within the brokers' `mirror.secrets.*` settings.
    */
-  readonly login?: SourceLogin
+  readonly login?: SourceCredentials
   /**
    * TLS settings, as PEM strings. `{}` trusts the CAs that Node.js trusts. Each string can be a reference, as in
    * `login`. Default: plaintext connections.

@@ -146,8 +146,11 @@ export class SourceCluster {
     await link.open()
     const response = await orFault(link.request(metadataApi, request, { min: 7, max: 12 }))
     if (response instanceof TransportFault) {
-      const mayNeedLogin = response.code === 'disconnected' && this.#access.login === undefined
-      const hint = mayNeedLogin ? ': if it requires authentication, set security.protocol' : ''
+      const mayNeedAuthentication =
+        response.code === 'disconnected' && this.#access.login === undefined
+      const hint = mayNeedAuthentication
+        ? ': if it requires authentication, set security.protocol'
+        : ''
       throw new TransportFault(response.code, `${response.message}${hint}`)
     }
     const clusterId = response.clusterId ?? ''

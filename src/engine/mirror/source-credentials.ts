@@ -2,16 +2,16 @@
  * Resolves the secret references in a source's credentials. Nothing is cached, so a rotated secret applies to the next
  * connection.
  */
-import { type SourceLogin, type SourceTls } from '../../core/api/mirrors.ts'
+import { type SourceCredentials, type SourceTls } from '../../core/api/mirrors.ts'
 import { parseSecretReference } from '../../core/security/secret-reference.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Secrets } from '../ports/secrets.ts'
 
 /** Rejects with `TransportFault`. */
-export async function resolveLogin(
-  login: SourceLogin,
+export async function resolveCredentials(
+  login: SourceCredentials,
   secrets: Secrets | undefined,
-): Promise<SourceLogin> {
+): Promise<SourceCredentials> {
   return { ...login, password: (await valueOf(login.password, secrets)) ?? login.password }
 }
 

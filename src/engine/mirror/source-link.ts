@@ -7,7 +7,7 @@
  */
 import { toBase64 } from '../../base/base64.ts'
 import { MalformedBytesError, utf8 } from '../../base/bytes.ts'
-import { type SourceAccess, type SourceLogin } from '../../core/api/mirrors.ts'
+import { type SourceAccess, type SourceCredentials } from '../../core/api/mirrors.ts'
 import { type Address, addressText } from '../../core/client/address.ts'
 import { bearerMessage } from '../../core/security/bearer.ts'
 import { ScramClient, type ScramMechanism } from '../../core/security/scram.ts'
@@ -20,7 +20,7 @@ import { TransportFault } from '../ports/fault.ts'
 import { type KafkaLine } from '../ports/kafka-lines.ts'
 import { type Ports } from '../ports/ports.ts'
 import { Gate } from '../runtime/gate.ts'
-import { resolveLogin, resolveTls } from './source-credentials.ts'
+import { resolveCredentials, resolveTls } from './source-credentials.ts'
 
 export type SourcePorts = Pick<Ports, 'clock' | 'kafka' | 'passwords' | 'secrets'>
 
@@ -96,14 +96,15 @@ export class SourceLink {
     if (kafka === undefined) throw this.#fault('refused', 'is outside of this cluster’s network')
     const known = this.#line?.isOpen() === true ? this.#line : undefined
     if (known !== undefined && clock.nowMs() < this.#renewAtMs) return known
-    const login = this.#access.login && (await resolveLogin(this.#access.login, secrets))
+    const credentials =
+      this.#access.login && (await resolveCredentials(this.#access.login, secrets))
     const tls = this.#access.tls && (await resolveTls(this.#access.tls, secrets))
     this.#throwIfClosed()
     const line = known ?? kafka.open({ ...this.address, tls })
     this.#line = line
     try {
       if (known === undefined) await this.#greet(line)
-      if (login !== undefined) await this.#logIn(line, login)
+      if (credentials !== undefined) await this.#authenticate(line, credentials)
       return line
     } catch (cause) {
       line.close()
@@ -122,8 +123,8 @@ export class SourceLink {
     this.#served = (await this.#exchange(line, apiVersionsApi, request, { min: 0, max: 0 })).apiKeys
   }
 
-  async #logIn(line: KafkaLine, login: SourceLogin): Promise<void> {
-    const { mechanism, username, password } = login
+  async #authenticate(line: KafkaLine, credentials: SourceCredentials): Promise<void> {
+    const { mechanism, username, password } = credentials
     const startedAtMs = this.#ports.clock.nowMs()
     const isOffered = this.newestVersion(saslHandshakeApi) >= 1
     const offered = isOffered
@@ -137,25 +138,26 @@ export class SourceLink {
     const send = async (authBytes: Uint8Array): Promise<Uint8Array> => {
       const versions = { min: 0, max: 2 }
       const response = await this.#exchange(line, saslAuthenticateApi, { authBytes }, versions)
-      if (response.errorCode !== 0) throw this.#authenticationFault(login)
+      if (response.errorCode !== 0) throw this.#authenticationFault(credentials)
       const { sessionLifetimeMs: lifetimeMs } = response
       this.#renewAtMs = lifetimeMs > 0 ? startedAtMs + renewalShare * lifetimeMs : Infinity
       return response.authBytes
     }
     if (mechanism === 'PLAIN') await send(utf8(`\0${username}\0${password}`))
     else if (mechanism === 'OAUTHBEARER') {
-      const token = (await this.#ports.kafka?.token(login)) ?? ''
+      const token = (await this.#ports.kafka?.token(credentials)) ?? ''
       // A server rejects a token with a non-empty response (RFC 7628 §3.2.2).
-      if ((await send(bearerMessage(token))).length > 0) throw this.#authenticationFault(login)
-    } else await this.#scram({ ...login, mechanism }, send)
+      if ((await send(bearerMessage(token))).length > 0)
+        throw this.#authenticationFault(credentials)
+    } else await this.#scram({ ...credentials, mechanism }, send)
   }
 
   async #scram(
-    login: SourceLogin & { readonly mechanism: ScramMechanism },
+    credentials: SourceCredentials & { readonly mechanism: ScramMechanism },
     send: (authBytes: Uint8Array) => Promise<Uint8Array>,
   ): Promise<void> {
     const { passwords } = this.#ports
-    const { mechanism, username, password } = login
+    const { mechanism, username, password } = credentials
     if (passwords === undefined)
       throw this.#fault('rejected', 'needs password authentication, which is disabled here')
     const nonce = toBase64(passwords.random(nonceBytes))
@@ -193,7 +195,7 @@ export class SourceLink {
     }
   }
 
-  #authenticationFault({ username, mechanism }: SourceLogin): TransportFault {
+  #authenticationFault({ username, mechanism }: SourceCredentials): TransportFault {
     return this.#fault('rejected', `rejected the credentials of ${username} (${mechanism})`)
   }
 

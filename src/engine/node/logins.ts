@@ -7,7 +7,7 @@ import { toBase64 } from '../../base/base64.ts'
 import { equalBytes, utf8 } from '../../base/bytes.ts'
 import { reject, type Outcome, type Rejection } from '../../core/api/error-code.ts'
 import { type UserCredentials } from '../../core/metadata/image/image.ts'
-import { type NodeLogin } from '../../core/security/node-login.ts'
+import { type PasswordCredentials } from '../../core/security/node-login.ts'
 import { readBearer } from '../../core/security/bearer.ts'
 import { readPlain } from '../../core/security/plain.ts'
 import {
@@ -21,13 +21,13 @@ import {
   ScramServer,
 } from '../../core/security/scram.ts'
 import { type Clock } from '../ports/clock.ts'
-import { type Login, type Logins, type LoginStep } from '../ports/logins.ts'
+import { type SaslExchange, type Authenticator, type SaslStep } from '../ports/logins.ts'
 import { type Passwords } from '../ports/passwords.ts'
 import { type Tokens } from '../ports/tokens.ts'
 import { Gate } from '../runtime/gate.ts'
 import { sleep } from '../runtime/sleep.ts'
 
-export interface LoginOptions {
+export interface AuthenticatorOptions {
   readonly clock: Clock
   readonly passwords: Passwords
   /** Absent if token authentication is not available. */
@@ -35,7 +35,7 @@ export interface LoginOptions {
   /** The setting `sasl.enabled.mechanisms`. */
   readonly mechanisms: readonly string[]
   /** The inter-node credentials. Absent without `sasl.jaas.config`. */
-  readonly nodes: NodeLogin | undefined
+  readonly nodes: PasswordCredentials | undefined
   /** Looks up a user's credentials in the latest metadata image. */
   readonly user: (name: string) => UserCredentials | undefined
   /** Resolves to true once this node's metadata is current, or to false if that takes too long. */
@@ -69,9 +69,9 @@ const noBytes = new Uint8Array(0)
 /** Password hashing shares its threads with disk I/O, so one hash runs at a time and the queue is limited. */
 const hashingCountMax = 1000
 
-export class NodeLogins implements Logins {
+export class NodeAuthenticator implements Authenticator {
   readonly mechanisms: readonly string[]
-  readonly #options: LoginOptions
+  readonly #options: AuthenticatorOptions
   /** False if the settings allow only access tokens. The inter-node password is then the only one accepted. */
   readonly #takesPasswords: boolean
   readonly #hashing = new Gate({ widthMax: 1, queueCountMax: hashingCountMax })
@@ -86,7 +86,7 @@ export class NodeLogins implements Logins {
   /** A keyed hash of the last verified password, so that clients that send it with every call are cheap to check. */
   readonly #right = new WeakMap<ScramCredential, Uint8Array>()
 
-  constructor(options: LoginOptions) {
+  constructor(options: AuthenticatorOptions) {
     const { passwords, mechanisms } = options
     this.#options = options
     this.mechanisms = mechanisms
@@ -96,16 +96,16 @@ export class NodeLogins implements Logins {
     this.#secret = passwords.random(saltBytes)
   }
 
-  begin(mechanism: string): Login | undefined {
-    const login = this.#loginBy(mechanism)
+  begin(mechanism: string): SaslExchange | undefined {
+    const login = this.#beginMechanism(mechanism)
     return login && this.#bounded(login, mechanism)
   }
 
-  beginByPassword(): Login {
+  beginByPassword(): SaslExchange {
     return this.#bounded({ evaluate: async (bytes) => this.#checkPlain(bytes) }, 'PLAIN')
   }
 
-  #bounded(login: Login, mechanism: string): Login {
+  #bounded(login: SaslExchange, mechanism: string): SaslExchange {
     return {
       evaluate: async (bytes) =>
         bytes.length > (mechanism === 'OAUTHBEARER' ? tokenBytesMax : messageBytesMax)
@@ -114,7 +114,7 @@ export class NodeLogins implements Logins {
     }
   }
 
-  #loginBy(mechanism: string): Login | undefined {
+  #beginMechanism(mechanism: string): SaslExchange | undefined {
     const scram = scramMechanisms.find((each) => each === mechanism)
     // SCRAM is always accepted, because nodes and the SDK always use it. It never reveals the password.
     if (scram !== undefined) return this.#beginScram(scram)
@@ -126,7 +126,7 @@ export class NodeLogins implements Logins {
     return isPlain ? { evaluate: async (bytes) => this.#checkPlain(bytes) } : undefined
   }
 
-  async #checkToken(tokens: Tokens, bytes: Uint8Array): Promise<Outcome<LoginStep>> {
+  async #checkToken(tokens: Tokens, bytes: Uint8Array): Promise<Outcome<SaslStep>> {
     const login = readBearer(bytes)
     if (login === undefined) return this.#nonsense('OAUTHBEARER')
     const outcome = await tokens.check(login.token)
@@ -140,7 +140,7 @@ export class NodeLogins implements Logins {
     return outcome
   }
 
-  #beginScram(mechanism: ScramMechanism): Login {
+  #beginScram(mechanism: ScramMechanism): SaslExchange {
     let talk: { readonly server: ScramServer; readonly known: KnownUser } | undefined
     return {
       evaluate: async (bytes) => {
@@ -190,7 +190,7 @@ export class NodeLogins implements Logins {
     return credential
   }
 
-  async #checkPlain(bytes: Uint8Array): Promise<Outcome<LoginStep>> {
+  async #checkPlain(bytes: Uint8Array): Promise<Outcome<SaslStep>> {
     const login = readPlain(bytes)
     if (login === undefined) return this.#nonsense('PLAIN')
     const { username, password } = login
@@ -259,7 +259,7 @@ export class NodeLogins implements Logins {
   }
 }
 
-function done(name: string, bytes: Uint8Array): Outcome<LoginStep> {
+function done(name: string, bytes: Uint8Array): Outcome<SaslStep> {
   return { ok: true, value: { bytes, principal: `User:${name}` } }
 }
 

@@ -11,7 +11,7 @@ import { anonymous, ownNode, type RequestContext } from '../../core/api/request-
 import { type TopicNames } from '../../core/api/topic-names.ts'
 import { auditEvents, deniedEvent, topicMade } from '../../core/access/audit.ts'
 import { type Audit, type AuditLine } from '../ports/audit.ts'
-import { type Login, type Logins } from '../ports/logins.ts'
+import { type SaslExchange, type Authenticator } from '../ports/logins.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type RequestHandler } from '../ports/request-handler.ts'
 import { type ListenOptions } from '../ports/transport.ts'
@@ -116,26 +116,26 @@ export class NodeAudit {
   }
 
   /** Wraps the authenticator to audit failed attempts. Returns it unchanged if auditing is disabled. */
-  watchingLogins(logins: Logins | undefined): Logins | undefined {
+  wrapAuthenticator(logins: Authenticator | undefined): Authenticator | undefined {
     if (this.#ports.openAudit === undefined || logins === undefined) return logins
     const byPassword = logins.beginByPassword?.bind(logins)
     return {
       mechanisms: logins.mechanisms,
       begin: (mechanism, peer) => {
         const login = logins.begin(mechanism, peer)
-        return login && this.#watchingLogin(login, { mechanism, peer })
+        return login && this.#wrapExchange(login, { mechanism, peer })
       },
       ...(byPassword && {
         beginByPassword: (peer) =>
-          this.#watchingLogin(byPassword(peer), { mechanism: 'PLAIN', peer }),
+          this.#wrapExchange(byPassword(peer), { mechanism: 'PLAIN', peer }),
       }),
     }
   }
 
-  #watchingLogin(
-    login: Login,
+  #wrapExchange(
+    login: SaslExchange,
     { mechanism, peer = '' }: { readonly mechanism: string; readonly peer: string | undefined },
-  ): Login {
+  ): SaslExchange {
     const caller = { principal: anonymous, host: peer, client: '', request: 'login' } as const
     return {
       evaluate: async (bytes) => {

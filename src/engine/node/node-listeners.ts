@@ -3,8 +3,8 @@
  * authorization, in that order.
  */
 import { type Endpoint } from '../../core/api/endpoint.ts'
-import { loginMsMaxOf } from '../../core/config/listener-settings.ts'
-import { hasLogin } from '../../core/config/security-protocol.ts'
+import { maxReauthMsOf } from '../../core/config/listener-settings.ts'
+import { usesSasl } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { TransportFault } from '../ports/fault.ts'
 import { type Ports } from '../ports/ports.ts'
@@ -62,7 +62,7 @@ export class NodeListeners {
     const isOfBroker = planned.role === 'broker'
     const service = isOfBroker ? brokerService(targets) : controllerService(targets)
     const { endpoint, protocol } = planned
-    const { authority, logins } = security
+    const { authority, authenticator } = security
     const allowed = withRequestLimits(audit.watching(authorized(service.handler, authority)))
     const counted = counters.countingRequests(allowed)
     const limited = (handler: RequestHandler): RequestHandler =>
@@ -77,9 +77,10 @@ export class NodeListeners {
         limited(authority === undefined ? other : audit.watching(authorized(other, authority))),
       onHttpDenied: audit.httpDenied,
       interBrokerListener: settings['inter.broker.listener.name'],
-      ...(hasLogin(protocol) && {
-        logins: audit.watchingLogins(logins),
-        loginMsMax: (mechanism: string) => loginMsMaxOf(settings, endpoint.listener, mechanism),
+      ...(usesSasl(protocol) && {
+        authenticator: audit.wrapAuthenticator(authenticator),
+        sessionLifetimeMsMax: (mechanism: string) =>
+          maxReauthMsOf(settings, endpoint.listener, mechanism),
       }),
     }
     const topics = topicNamesOf(images)

@@ -3,25 +3,25 @@
  * requests, because such a cluster would never become ready.
  */
 import { anonymous, ownNode } from '../../core/api/request-context.ts'
-import { hasLogin, protocolOf } from '../../core/config/security-protocol.ts'
+import { usesSasl, protocolOf } from '../../core/config/security-protocol.ts'
 import { type Settings } from '../../core/config/settings.ts'
 import { Authorizer } from '../../core/access/authorizer.ts'
 import { idleSuperUsers, superUsersOf } from '../../core/controller/security/check-entry.ts'
-import { type NodeLogin, readNodeLogin } from '../../core/security/node-login.ts'
+import { type PasswordCredentials, readJaasCredentials } from '../../core/security/node-login.ts'
 import { scramMechanisms } from '../../core/security/scram.ts'
 import { acceptsAnyAudience, missingAudienceMessage } from '../../core/security/token-audience.ts'
-import { type Logins } from '../ports/logins.ts'
+import { type Authenticator } from '../ports/logins.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type MetadataPublisher } from '../quorum/metadata-publisher.ts'
 import { type Authority } from './authorized-handler.ts'
-import { NodeLogins } from './logins.ts'
+import { NodeAuthenticator } from './logins.ts'
 import { StartFailure } from './start-failure.ts'
 
 export interface NodeSecurity {
   /** Undefined if authorization is disabled. */
   readonly authority: Authority | undefined
   /** Undefined if the node cannot authenticate clients. */
-  readonly logins: Logins | undefined
+  readonly authenticator: Authenticator | undefined
 }
 
 export interface SecurityDeps {
@@ -37,8 +37,8 @@ const startMsMax = 10_000
 
 /** Throws `StartFailure` when the settings contradict each other. */
 export function nodeSecurity({ settings, ports, images, isPresent }: SecurityDeps): NodeSecurity {
-  const nodes = readNodeLogin(settings['sasl.jaas.config'])
-  checkLogins(settings, nodes)
+  const nodes = readJaasCredentials(settings['sasl.jaas.config'])
+  checkSaslSettings(settings, nodes)
   const mechanisms = settings['sasl.enabled.mechanisms']
   if (acceptsAnyAudience(mechanisms, settings['sasl.oauthbearer.expected.audience']))
     ports.telemetry.log('warn', 'oauth-audience-not-checked', { reason: missingAudienceMessage })
@@ -62,9 +62,9 @@ export function nodeSecurity({ settings, ports, images, isPresent }: SecurityDep
           }),
         }
       : undefined,
-    logins:
+    authenticator:
       passwords &&
-      new NodeLogins({
+      new NodeAuthenticator({
         clock,
         passwords,
         ...(tokens && { tokens }),
@@ -85,12 +85,14 @@ function listenersOfNodes(settings: Settings): readonly string[] {
   return [...between, ...settings['controller.listener.names']]
 }
 
-function checkLogins(settings: Settings, nodes: NodeLogin | undefined): void {
+function checkSaslSettings(settings: Settings, nodes: PasswordCredentials | undefined): void {
   const known: readonly string[] = [...scramMechanisms, 'PLAIN', 'OAUTHBEARER']
   const mechanisms = settings['sasl.enabled.mechanisms']
-  const stranger = mechanisms.find((mechanism) => !known.includes(mechanism))
-  if (stranger !== undefined || mechanisms.length === 0)
-    throw invalid(`sasl.enabled.mechanisms supports ${known.join(', ')}, not '${stranger ?? ''}'`)
+  const unsupported = mechanisms.find((mechanism) => !known.includes(mechanism))
+  if (unsupported !== undefined || mechanisms.length === 0)
+    throw invalid(
+      `sasl.enabled.mechanisms supports ${known.join(', ')}, not '${unsupported ?? ''}'`,
+    )
   const keys = settings['sasl.oauthbearer.jwks.endpoint.url']
   if (mechanisms.includes('OAUTHBEARER') && !/^(?:https?|file):\/\/./.test(keys))
     throw invalid(
@@ -100,7 +102,7 @@ function checkLogins(settings: Settings, nodes: NodeLogin | undefined): void {
     throw invalid(
       'sasl.jaas.config has no username and password: end it with username="admin" password="…";',
     )
-  const guarded = listenersOfNodes(settings).find((name) => hasLogin(protocolOf(settings, name)))
+  const guarded = listenersOfNodes(settings).find((name) => usesSasl(protocolOf(settings, name)))
   if (guarded !== undefined && nodes === undefined)
     throw invalid(
       `nodes authenticate to each other on the listener ${guarded}: set their credentials in sasl.jaas.config`,
@@ -121,14 +123,14 @@ function checkSuperUsers(superUsers: ReadonlySet<string>): void {
 
 function checkNodes(
   settings: Settings,
-  nodes: NodeLogin | undefined,
+  nodes: PasswordCredentials | undefined,
   superUsers: ReadonlySet<string>,
 ): void {
   for (const listener of listenersOfNodes(settings)) {
     const protocol = protocolOf(settings, listener)
     // With SSL, a node's principal comes from its certificate.
     if (protocol === 'SSL') continue
-    const principal = hasLogin(protocol) ? `User:${nodes?.username ?? ''}` : anonymous
+    const principal = usesSasl(protocol) ? `User:${nodes?.username ?? ''}` : anonymous
     if (superUsers.has(principal)) continue
     throw invalid(
       `with authorizer.class.name, nodes have to be super users, and on the listener ${listener} (${protocol}) they are ${principal}: ` +

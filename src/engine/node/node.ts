@@ -193,8 +193,10 @@ export class Node {
     const quorum = this.#quorum
     const { signal } = this.#background
     if (quorum !== undefined) await awaitQuorum(quorum, this.#options.ports, signal)
-    const stranger = quorum?.leadership().leaderId === undefined ? quorum?.refusal() : undefined
-    if (stranger !== undefined) throw new StartFailure(stranger.code, stranger.message)
+    const quorumRejection =
+      quorum?.leadership().leaderId === undefined ? quorum?.refusal() : undefined
+    if (quorumRejection !== undefined)
+      throw new StartFailure(quorumRejection.code, quorumRejection.message)
     const rejected = signal.aborted ? undefined : await this.#broker?.ready(signal)
     if (rejected !== undefined) {
       const isDuplicate = rejected.code === 'DUPLICATE_BROKER_REGISTRATION'

@@ -165,11 +165,11 @@ export class Repacker {
       if ('ok' in done) return { ...done, message: `${batch.name} ${done.message}` }
       if (done.bytes.length > batchBytesMax) return tooLarge(batch, done.bytes.length, config)
       // Validate outside the semaphore, so that a slow schema registry does not block other partitions.
-      const stranger = validates(config)
+      const schemaError = validates(config)
         ? await partition.validate?.({ ...batch, config, plain: done.plain })
         : undefined
-      if (stranger !== undefined)
-        return { ...stranger, message: `${batch.name} ${stranger.message}` }
+      if (schemaError !== undefined)
+        return { ...schemaError, message: `${batch.name} ${schemaError.message}` }
       leftBytes -= done.plain.length
       packed.push(done.bytes)
     }

@@ -2,7 +2,7 @@
  * The port for a node's connections to the brokers of another Kafka-protocol cluster, which mirrors use. Connections
  * carry opaque frames. Implemented by `edge/kafka/lines.ts` and by `sim/mirror`.
  */
-import { type SourceLogin, type SourceTls } from '../../core/api/mirrors.ts'
+import { type SourceCredentials, type SourceTls } from '../../core/api/mirrors.ts'
 
 export interface LineTarget {
   readonly host: string
@@ -26,5 +26,5 @@ export interface KafkaLines {
   /** Returns immediately. A failure to connect surfaces in the first `exchange`. */
   readonly open: (target: LineTarget) => KafkaLine
   /** Fetches an access token with the OAuth client credentials grant (RFC 6749 §4.4). Rejects with `TransportFault`. */
-  readonly token: (login: SourceLogin) => Promise<string>
+  readonly token: (credentials: SourceCredentials) => Promise<string>
 }

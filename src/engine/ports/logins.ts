@@ -5,7 +5,7 @@
 import { type Outcome } from '../../core/api/error-code.ts'
 
 /** The server's response to one SASL message. */
-export interface LoginStep {
+export interface SaslStep {
   readonly bytes: Uint8Array
   /** Set in the final step: the authenticated principal. */
   readonly principal?: string
@@ -14,18 +14,18 @@ export interface LoginStep {
 }
 
 /** One client's SASL exchange. Messages are processed one at a time. */
-export interface Login {
-  readonly evaluate: (bytes: Uint8Array) => Promise<Outcome<LoginStep>>
+export interface SaslExchange {
+  readonly evaluate: (bytes: Uint8Array) => Promise<Outcome<SaslStep>>
 }
 
-export interface Logins {
+export interface Authenticator {
   /** The enabled SASL mechanisms. */
   readonly mechanisms: readonly string[]
   /**
    * Starts an exchange, or returns undefined if the mechanism is not enabled. `peer` is the client's address, for the
    * audit log.
    */
-  readonly begin: (mechanism: string, peer?: string) => Login | undefined
+  readonly begin: (mechanism: string, peer?: string) => SaslExchange | undefined
   /** Starts a PLAIN exchange even if only SCRAM is enabled, because HTTP has no SCRAM. */
-  readonly beginByPassword?: (peer?: string) => Login
+  readonly beginByPassword?: (peer?: string) => SaslExchange
 }

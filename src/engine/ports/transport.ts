@@ -10,7 +10,7 @@ import { type TopicNames } from '../../core/api/topic-names.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type ClusterId, type NodeId } from '../../base/id.ts'
 import { type SecurityProtocol } from '../../core/config/security-protocol.ts'
-import { type Logins } from './logins.ts'
+import { type Authenticator } from './logins.ts'
 import { type RequestHandler } from './request-handler.ts'
 
 export interface RequestOptions {
@@ -77,12 +77,12 @@ export interface ListenOptions {
   /** The name of the listener that this node uses to reach other brokers. Defaults to this listener. */
   readonly interBrokerListener?: string
   /** Authenticates clients. Absent if the security protocol does not use SASL. */
-  readonly logins?: Logins | undefined
+  readonly authenticator?: Authenticator | undefined
   /**
    * The maximum lifetime of a session authenticated with this mechanism. If absent or 0, it lasts as long as the
    * connection.
    */
-  readonly loginMsMax?: (mechanism: string) => number
+  readonly sessionLifetimeMsMax?: (mechanism: string) => number
   /**
    * Applies the caller's quotas and ACLs to a request that this node forwards to another broker, which sees the node as its
    * caller. Absent: forwarded requests are not checked.

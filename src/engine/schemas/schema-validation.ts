@@ -78,9 +78,9 @@ export class SchemaValidation {
   async #validateSide(batch: BatchToValidate, side: Side): Promise<SchemaRejection | undefined> {
     const subject = subjectOf(batch.topic, side)
     const before = this.#known.get(subject)
-    const strangers = await this.#strangers(batch, side, before?.ids ?? new Set())
+    const unknownIds = await this.#findUnknownIds(batch, side, before?.ids ?? new Set())
     const nowMs = this.#clock.nowMs()
-    if (strangers.size === 0 && (before === undefined || nowMs - before.atMs < knownMs))
+    if (unknownIds.size === 0 && (before === undefined || nowMs - before.atMs < knownMs))
       return undefined
     const lookup = await this.#versionsOf(
       subject,
@@ -88,7 +88,7 @@ export class SchemaValidation {
     )
     const setting = validationKeys[side]
     if (!lookup.ok && isRetriable(lookup.code)) {
-      if (before === undefined || strangers.size > 0)
+      if (before === undefined || unknownIds.size > 0)
         return reject(
           'NOT_READY',
           `cannot be validated until the schemas of ${subject} are available (${setting}): ${lookup.message}`,
@@ -98,7 +98,7 @@ export class SchemaValidation {
     }
     const ids = new Set(lookup.ok ? lookup.value.versions.map(({ id }) => id) : [])
     this.#known.set(subject, { ids, atMs: nowMs })
-    const wrong = await this.#strangers(batch, side, ids)
+    const wrong = await this.#findUnknownIds(batch, side, ids)
     const [first] = wrong
     if (first === undefined) return undefined
     const [index, id] = first
@@ -109,20 +109,20 @@ export class SchemaValidation {
   }
 
   /** Finds the first records whose schema IDs are not in `ids`, keyed by their index in the batch. */
-  async #strangers(
+  async #findUnknownIds(
     { bytes, at, plain }: BatchToValidate,
     side: Side,
     ids: KnownIds['ids'],
   ): Promise<ReadonlyMap<number, number | undefined>> {
-    const strangers = new Map<number, number | undefined>()
+    const unknownIds = new Map<number, number | undefined>()
     const cursor = new RecordCursor().openInflated(bytes, at, plain)
     const isKey = side === 'key'
-    for (let index = 0; strangers.size < reportedCountMax && cursor.next(); index++) {
+    for (let index = 0; unknownIds.size < reportedCountMax && cursor.next(); index++) {
       const length = isKey ? cursor.keyBytes : cursor.valueBytes
       const id = schemaIdAt(plain, isKey ? cursor.keyAt : cursor.valueAt, length)
-      if (length >= 0 && !ids.has(id)) strangers.set(index, id)
+      if (length >= 0 && !ids.has(id)) unknownIds.set(index, id)
       if (index % recordsPerTurn === recordsPerTurn - 1) await sleep(this.#clock, 0)
     }
-    return strangers
+    return unknownIds
   }
 }

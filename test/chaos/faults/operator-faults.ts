@@ -7,7 +7,7 @@ import { type Client, SluiceError } from '../../../src/app/sdk/index.ts'
 import { present } from '../../../src/base/assert.ts'
 import { metadataVersionMax } from '../../../src/core/metadata/features.ts'
 import { quietClient } from '../clients/quiet-client.ts'
-import { loginMsMax, password } from '../stage/lock.ts'
+import { reauthMsMax, password } from '../stage/lock.ts'
 import { type Until } from '../until.ts'
 import { type Fault, mustBe } from './fault.ts'
 
@@ -85,7 +85,7 @@ export function withdrawal({ client: { admin }, until }: Operator): Fault {
             isLetIn(addresses[id - 1] ?? ''),
           )
           mustBe(!first, `broker ${id} rejects ${name} after its restart`)
-          await until(`the session of ${name} expires`, loginMsMax + limitMs, async () =>
+          await until(`the session of ${name} expires`, reauthMsMax + limitMs, async () =>
             (await isServed(guest)) ? undefined : true,
           )
         } finally {

@@ -299,7 +299,7 @@ class ContainerStage implements Stage {
       .withLabels(labels)
       .withNetworkMode(network)
       .withExposedPorts(...(node.isBroker ? [{ container: 17092, host: ports.grpc ?? 0 }] : []))
-      .withEnvironment({ ...variables, ...mounts.variables, ...options.store?.login })
+      .withEnvironment({ ...variables, ...mounts.variables, ...options.store?.credentials })
       .withBindMounts(mounts.binds)
       .withCommand([
         ...['start', '--config', 'cluster/container/node.properties', '--format-if-new'],

@@ -13,7 +13,7 @@ import { type FaultKind } from '../plan.ts'
 export const password = 'chaos'
 
 /** The interval at which nodes and clients must reauthenticate. */
-export const loginMsMax = 5000
+export const reauthMsMax = 5000
 
 const dayMs = 86_400_000
 
@@ -58,7 +58,7 @@ export class Lock {
       'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="${password}";`,
       'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
       'super.users': 'User:admin',
-      'connections.max.reauth.ms': String(loginMsMax),
+      'connections.max.reauth.ms': String(reauthMsMax),
     }
   }
 

@@ -5,13 +5,13 @@
  */
 import { seededRandom } from '../../../src/base/random.ts'
 import { type Violation } from '../../../src/sim/checker/history.ts'
-import { type S3Fault, s3Login, startS3Server } from '../../processes/s3-server.ts'
+import { type S3Fault, s3Credentials, startS3Server } from '../../processes/s3-server.ts'
 
 export interface ChaosStore extends AsyncDisposable {
   /** Listens on the address at which nodes reach this host, and returns the nodes' tiered storage settings. */
   readonly openAt: (address: string) => Promise<Readonly<Record<string, string>>>
   /** The credentials, as environment variables. Processes inherit them, but containers need them passed explicitly. */
-  readonly login: Readonly<Record<string, string>>
+  readonly credentials: Readonly<Record<string, string>>
   /** The configuration of every topic that the run creates. */
   readonly topicConfig: Readonly<Record<string, string>>
   /** Summarizes the store's activity in one line. */
@@ -48,7 +48,7 @@ export async function openChaosStore(seed: string): Promise<ChaosStore> {
       'remote.log.upload.interval.ms': '4000',
       'remote.log.request.timeout.ms': '3000',
     }),
-    login: s3Login,
+    credentials: s3Credentials,
     topicConfig: {
       'remote.storage.enable': 'true',
       'local.retention.bytes': '0',

@@ -50,12 +50,12 @@ test('the compose files and the Kubernetes manifest use only existing settings a
   for (const { command, environment } of [...containers, pod()]) {
     const given = command.slice(1).map((argument) => argument.split('=')[0])
     expect(given.filter((flag) => !flags.has(flag))).toEqual([])
-    const { layer, strangers } = environmentLayer(environment, [])
+    const { layer, unknownVariables } = environmentLayer(environment, [])
     const image = readProperties(readFileSync('cluster/container/node.properties', 'utf8'))
     const parsed = parseSettings([layer, { source: 'file', where: 'image', values: image }])
     if (!parsed.ok) throw new Error(parsed.message)
     const { settings } = parsed
-    expect([...strangers, ...parsed.remarks, ...remarksOnAdvertised(settings)]).toEqual([])
+    expect([...unknownVariables, ...parsed.remarks, ...remarksOnAdvertised(settings)]).toEqual([])
     if (!settings['process.roles'].includes('controller')) continue
     const own = settings['advertised.listeners'].find((one) => one.startsWith('CONTROLLER://'))
     const address = own?.slice('CONTROLLER://'.length) ?? ''

@@ -48,10 +48,10 @@ const fields: Readonly<Record<string, RecordPrinter>> = {
 }
 
 function templatePrinter(template: string): RecordPrinter {
-  const stranger = [...template.matchAll(/\{(\w*)\}/g)].find(
+  const unknownField = [...template.matchAll(/\{(\w*)\}/g)].find(
     ([, name = '']) => !Object.hasOwn(fields, name),
   )
-  if (stranger !== undefined || !template.includes('{'))
+  if (unknownField !== undefined || !template.includes('{'))
     throw new CommandError(
       'USAGE',
       `--format takes value, json or a template with ${Object.keys(fields)

@@ -47,7 +47,7 @@ export const clusterHandlers = {
       clusterId,
       roles,
       principal: request.caller.principal,
-      hasLogins: shared.rules.needsLogin,
+      hasLogins: shared.rules.requiresCredentials,
       showsRecords: settings['http.records.enable'],
       allowsChanges: settings['http.changes.enable'],
       hasController: quorum.leaderId !== undefined,

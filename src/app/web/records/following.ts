@@ -37,9 +37,11 @@ export async function followRecords(
   requested: Takes<'GET /topics/{topic}/records'>,
   { signal, header }: WebRequest,
 ): Promise<WebResponse> {
-  const stranger = (['until', 'order'] as const).find((key) => requested[key] !== undefined)
-  if (stranger !== undefined)
-    throw invalid(`follow cannot be combined with ${stranger}: it streams records as they arrive.`)
+  const conflicting = (['until', 'order'] as const).find((key) => requested[key] !== undefined)
+  if (conflicting !== undefined)
+    throw invalid(
+      `follow cannot be combined with ${conflicting}: it streams records as they arrive.`,
+    )
   const { search, topic } = await searchOf(reach, name, requested)
   const cursor = header('last-event-id') === '' ? requested.cursor : header('last-event-id')
   const from = positionOf(requested.from ?? 'latest', 'from')

@@ -37,9 +37,9 @@ export function decideAlterMirror(
   const { sourceId, action, topics: names } = request
   const mirror = image.mirrors.sources.get(sourceId)
   if (mirror === undefined) return rejectUnknownMirror(sourceId)
-  const stranger = names.find((name) => mirroredNamed(image, name)?.sourceId !== sourceId)
-  if (stranger !== undefined)
-    return reject('INVALID_REQUEST', `${stranger} is not mirrored from ${mirror.settings.from}.`)
+  const foreign = names.find((name) => mirroredNamed(image, name)?.sourceId !== sourceId)
+  if (foreign !== undefined)
+    return reject('INVALID_REQUEST', `${foreign} is not mirrored from ${mirror.settings.from}.`)
   const chosen = topicsOfMirror(image.mirrors, sourceId).filter(
     (topic) => names.length === 0 || names.includes(nameOf(image, topic)),
   )

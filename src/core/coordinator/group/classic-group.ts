@@ -184,9 +184,9 @@ export class ClassicGroup {
 
   /** Handles Heartbeat, which extends the member's session. */
   heartbeat(claim: GroupMemberClaim, nowMs: number): Rejection | undefined {
-    const stranger = this.#members.validateMember(claim)
+    const memberError = this.#members.validateMember(claim)
     const member = this.#members.get(claim.memberId)
-    if (stranger !== undefined || member === undefined) return stranger
+    if (memberError !== undefined || member === undefined) return memberError
     member.aliveUntilMs = nowMs + member.sessionTimeoutMs
     // During a rebalance, tell the member to rejoin regardless of its generation.
     return this.#phase === 'joining' ? this.#rejoin() : this.#validateGeneration(claim)
@@ -292,8 +292,8 @@ export class ClassicGroup {
   }
 
   #validateGeneration(claim: GroupMemberClaim): Rejection | undefined {
-    const stranger = this.#members.validateMember(claim)
-    if (stranger !== undefined || claim.memberEpoch === this.#generation) return stranger
+    const memberError = this.#members.validateMember(claim)
+    if (memberError !== undefined || claim.memberEpoch === this.#generation) return memberError
     const message = `Group ${this.id} is in generation ${this.#generation}, not ${claim.memberEpoch}. Rejoin the group.`
     return reject('ILLEGAL_GENERATION', message)
   }

@@ -203,8 +203,8 @@ export class ClassicMembers {
   validateJoin(request: JoinGroupRequest, protocolType: string): Rejection | undefined {
     const { memberId, protocols } = request
     const isNew = memberId === '' || this.#promisedIds.has(memberId)
-    const stranger = isNew ? undefined : this.validateMember(request)
-    if (stranger !== undefined) return stranger
+    const memberError = isNew ? undefined : this.validateMember(request)
+    if (memberError !== undefined) return memberError
     const others = this.#othersThan(request)
     const common = commonProtocols(others)
     const isUnderstood =

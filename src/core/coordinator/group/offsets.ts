@@ -263,13 +263,13 @@ function validateMemberClaim(
   }
   const { memberId, memberEpoch } = claim
   const member = group.members.get(memberId)
-  const stranger =
+  const memberError =
     group.type === 'consumer'
       ? validateMember(group, claim)
       : member === undefined
         ? unknownMember(group.id, memberId)
         : undefined
-  if (stranger !== undefined || member?.epoch === memberEpoch) return stranger
+  if (memberError !== undefined || member?.epoch === memberEpoch) return memberError
   const isClassic = member !== undefined && 'classic' in member && member.classic !== undefined
   return reject(
     isClassic ? 'ILLEGAL_GENERATION' : 'STALE_MEMBER_EPOCH',

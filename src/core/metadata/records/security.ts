@@ -25,7 +25,7 @@ export const accessControlEntry = record('access-control-entry', 18, acl)
 /** Deletes the ACL with these fields. Kafka's record identifies the ACL by an ID instead. */
 export const removeAccessControlEntry = record('remove-access-control-entry', 19, acl)
 
-const login = {
+const credentialKey = {
   /** The user name, without the `User:` prefix. */
   name: text,
   mechanism: numbered(mechanismNumbers),
@@ -33,7 +33,7 @@ const login = {
 
 /** Sets a user's credential for one mechanism. */
 export const userScramCredential = record('user-scram-credential', 11, {
-  ...login,
+  ...credentialKey,
   iterations: times,
   salt: ownBytes,
   storedKey: ownBytes,
@@ -42,5 +42,5 @@ export const userScramCredential = record('user-scram-credential', 11, {
 export type UserScramCredentialRecord = Value<typeof userScramCredential>
 
 /** Deletes a user's credential for one mechanism. */
-export const removeUserScramCredential = record('remove-user-scram-credential', 22, login)
+export const removeUserScramCredential = record('remove-user-scram-credential', 22, credentialKey)
 export type RemoveUserScramCredentialRecord = Value<typeof removeUserScramCredential>

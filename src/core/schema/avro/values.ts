@@ -127,9 +127,9 @@ function misfitOf(schema: AvroType, json: Json, effort: Effort): string | undefi
     )
   if (schema.type === 'record' && isObject(json)) {
     const names = new Set(schema.fields.map(({ name }) => name))
-    const stranger = [...json.keys()].find((key) => !names.has(key))
-    if (stranger !== undefined)
-      return ` has ${quoted(stranger)}, which is not a field of ${schema.name}`
+    const unknownField = [...json.keys()].find((key) => !names.has(key))
+    if (unknownField !== undefined)
+      return ` has ${quoted(unknownField)}, which is not a field of ${schema.name}`
     return first(valuesOf(schema, json), ([{ name, schema: type }, item]) =>
       item === undefined ? `.${name} is missing` : inner(`.${name}`, type, item),
     )

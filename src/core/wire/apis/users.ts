@@ -38,14 +38,14 @@ type UserChange = AlterUsersRequest['changes'][number]
 export const alterUserScramCredentials = kafkaApi(alterUserScramCredentialsApi, {
   needs: ['alter-users'],
   plan: ({ deletions, upsertions }, { digests }) => {
-    const strangers = new Set<string>()
+    const unsupportedUsers = new Set<string>()
     const changes = [
       ...deletions.map((deletion) => ({ ...deletion, credentialBy: undefined })),
       ...upsertions.map((upsertion) => ({ ...upsertion, credentialBy: upsertion })),
     ].flatMap(({ name, mechanism: number, credentialBy }): readonly UserChange[] => {
       const mechanism = wordOf(mechanismNumbers, number)
       if (mechanism === undefined) {
-        strangers.add(name)
+        unsupportedUsers.add(name)
         return []
       }
       if (credentialBy === undefined) return [{ name, mechanism }]
@@ -58,14 +58,14 @@ export const alterUserScramCredentials = kafkaApi(alterUserScramCredentialsApi, 
     const names = [...new Set([...deletions, ...upsertions].map(({ name }) => name))]
     return {
       operation: 'alter-users',
-      request: { changes: changes.filter(({ name }) => !strangers.has(name)) },
+      request: { changes: changes.filter(({ name }) => !unsupportedUsers.has(name)) },
       next: (outcome) => ({
         response: {
           results: names.map((user) => {
             const answered = outcome.ok
               ? outcome.value.users.find(({ name }) => name === user)?.error
               : outcome
-            return { user, ...errorFields(strangers.has(user) ? unsupported : answered) }
+            return { user, ...errorFields(unsupportedUsers.has(user) ? unsupported : answered) }
           }),
         },
       }),

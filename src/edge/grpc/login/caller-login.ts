@@ -3,19 +3,19 @@
  * the server must prove that it also knows the user's credential.
  */
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
-import type { NodeLogin } from '../../../core/security/node-login.ts'
+import type { PasswordCredentials } from '../../../core/security/node-login.ts'
 import {
   type Salting,
   ScramClient,
   type ScramMechanism,
   scramMechanisms,
 } from '../../../core/security/scram.ts'
-import type { SaslResult, LoginMessage } from './login-messages.ts'
+import type { SaslResult, SaslMessage } from './login-messages.ts'
 import { toBase64 } from '../../../base/base64.ts'
 import { systemPasswords } from '../../system/system-passwords.ts'
 
 /** Sends one SASL message to the server and returns its response. */
-export type Exchange = (message: LoginMessage) => Promise<SaslResult>
+export type Exchange = (message: SaslMessage) => Promise<SaslResult>
 
 /** The result of a successful authentication. */
 export type CallerSession = Pick<
@@ -24,42 +24,42 @@ export type CallerSession = Pick<
 >
 
 /** A SASL mechanism together with the client's credentials. */
-export interface CallerLogin {
+export interface ClientAuthenticator {
   /**
    * Authenticates on one connection, or renews `session` there. Every later call on the connection carries the session
    * ID.
    */
-  readonly logIn: (exchange: Exchange, session?: string) => Promise<Outcome<CallerSession>>
+  readonly authenticate: (exchange: Exchange, session?: string) => Promise<Outcome<CallerSession>>
 }
 
 const nonceBytes = 24
 
-export class PasswordLogin implements CallerLogin {
-  readonly #login: NodeLogin
+export class ScramAuthenticator implements ClientAuthenticator {
+  readonly #credentials: PasswordCredentials
   /**
    * Caches salted passwords by mechanism, iteration count and salt. Each node has its own salt, and hashing takes
    * milliseconds.
    */
   readonly #salted = new Map<string, Promise<Uint8Array>>()
 
-  constructor(login: NodeLogin) {
-    this.#login = login
+  constructor(credentials: PasswordCredentials) {
+    this.#credentials = credentials
   }
 
-  async logIn(exchange: Exchange, session = ''): Promise<Outcome<CallerSession>> {
-    let outcome = await this.#logInBy(scramMechanisms[0], exchange, session)
+  async authenticate(exchange: Exchange, session = ''): Promise<Outcome<CallerSession>> {
+    let outcome = await this.#authenticateWith(scramMechanisms[0], exchange, session)
     // The user may have a credential for the other SCRAM mechanism only.
     if (!outcome.ok && outcome.code === 'SASL_AUTHENTICATION_FAILED')
-      outcome = await this.#logInBy(scramMechanisms[1], exchange, session)
+      outcome = await this.#authenticateWith(scramMechanisms[1], exchange, session)
     return outcome
   }
 
-  async #logInBy(
+  async #authenticateWith(
     mechanism: ScramMechanism,
     exchange: Exchange,
     prolonged: string,
   ): Promise<Outcome<CallerSession>> {
-    const { username } = this.#login
+    const { username } = this.#credentials
     const nonce = toBase64(systemPasswords.random(nonceBytes))
     const client = new ScramClient(systemPasswords, { mechanism, username, nonce })
     const challenge = await exchange({
@@ -91,7 +91,7 @@ export class PasswordLogin implements CallerLogin {
     if (known !== undefined) return known
     // There is one salt per user and node, so the cache grows only if passwords change often.
     if (this.#salted.size > 1000) this.#salted.clear()
-    const salted = systemPasswords.salted(mechanism, this.#login.password, salting)
+    const salted = systemPasswords.salted(mechanism, this.#credentials.password, salting)
     this.#salted.set(key, salted)
     return salted
   }

@@ -11,7 +11,10 @@ import type { CallerSession } from './caller-login.ts'
 type HeldRequest = (ending: Rejection | { readonly fault: Error } | undefined) => void
 
 /** Authenticates within the timeout, or renews the given session. */
-type LogIn = (timeoutMs: number, session: string | undefined) => Promise<Outcome<CallerSession>>
+type Authenticate = (
+  timeoutMs: number,
+  session: string | undefined,
+) => Promise<Outcome<CallerSession>>
 
 /**
  * The client reauthenticates after this fraction of the session lifetime. The remainder is a margin for in-flight
@@ -19,16 +22,16 @@ type LogIn = (timeoutMs: number, session: string | undefined) => Promise<Outcome
  */
 const usedShare = 0.8
 
-export class LoginGate {
+export class AuthenticationGate {
   readonly #clock: Clock
-  readonly #logIn: LogIn
+  readonly #authenticate: Authenticate
   readonly #held: HeldRequest[] = []
   #session: string | undefined
   #renewAtMs = 0
 
-  constructor(clock: Clock, logIn: LogIn) {
+  constructor(clock: Clock, authenticate: Authenticate) {
     this.#clock = clock
-    this.#logIn = logIn
+    this.#authenticate = authenticate
   }
 
   /** True if requests can be sent without authenticating first. */
@@ -51,7 +54,7 @@ export class LoginGate {
       })
       if (this.#held.length > 1) return
       const startedAtMs = this.#clock.nowMs()
-      this.#logIn(timeoutMs, this.#session).then(
+      this.#authenticate(timeoutMs, this.#session).then(
         (outcome) => {
           if (outcome.ok) {
             const { session, lifetimeMs } = outcome.value

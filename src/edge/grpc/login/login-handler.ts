@@ -6,14 +6,14 @@ import { overStatus } from '../status.ts'
 import {
   authenticatePath,
   type SaslResult,
-  type LoginMessage,
-  readLogin,
+  type SaslMessage,
+  readSaslMessage,
   writeSaslResult,
 } from './login-messages.ts'
 
-export function registerLogin(server: Server, service: GrpcService): void {
+export function registerAuthentication(server: Server, service: GrpcService): void {
   const handler = (
-    call: ServerUnaryCall<LoginMessage, SaslResult>,
+    call: ServerUnaryCall<SaslMessage, SaslResult>,
     callback: sendUnaryData<SaslResult>,
   ): void => {
     const peer = call.getPeer()
@@ -27,5 +27,5 @@ export function registerLogin(server: Server, service: GrpcService): void {
       },
     )
   }
-  server.register(authenticatePath, handler, writeSaslResult, readLogin, 'unary')
+  server.register(authenticatePath, handler, writeSaslResult, readSaslMessage, 'unary')
 }

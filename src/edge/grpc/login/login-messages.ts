@@ -22,7 +22,7 @@ function resultCodec(): MessageCodec<Written<wire.AuthenticateAnswer>, wire.Auth
 }
 
 /** One client message of a SASL exchange. */
-export interface LoginMessage {
+export interface SaslMessage {
   readonly mechanism: string
   /** The session ID from the previous response. In the first message it is '', or the ID of the session to renew. */
   readonly session: string
@@ -31,17 +31,17 @@ export interface LoginMessage {
 
 /** The server's SASL response, or the reason why authentication failed. */
 export type SaslResult = Outcome<
-  Pick<LoginMessage, 'session' | 'authBytes'> & {
+  Pick<SaslMessage, 'session' | 'authBytes'> & {
     /** The session lifetime, set in the final response. 0 means that the session lasts as long as the connection. */
     readonly lifetimeMs: number
   }
 >
 
-export function writeLogin({ authBytes, ...message }: LoginMessage): Buffer {
+export function writeSaslMessage({ authBytes, ...message }: SaslMessage): Buffer {
   return requestCodec().serialize({ ...message, authBytes: Buffer.from(authBytes) })
 }
 
-export function readLogin(bytes: Buffer): LoginMessage {
+export function readSaslMessage(bytes: Buffer): SaslMessage {
   return requestCodec().deserialize(smallRequest(bytes))
 }
 

@@ -10,10 +10,10 @@ import type { Metadata } from '@grpc/grpc-js'
 import { type Outcome, reject, type Rejection } from '../../../core/api/error-code.ts'
 import { bearerMessage } from '../../../core/security/bearer.ts'
 import type { Clock } from '../../../engine/ports/clock.ts'
-import type { Login, Logins, LoginStep } from '../../../engine/ports/logins.ts'
+import type { SaslExchange, Authenticator, SaslStep } from '../../../engine/ports/logins.ts'
 import { systemPasswords } from '../../system/system-passwords.ts'
-import { loginMs } from '../../listener/login-time.ts'
-import type { SaslResult, LoginMessage } from './login-messages.ts'
+import { sessionLifetimeMs } from '../../listener/login-time.ts'
+import type { SaslResult, SaslMessage } from './login-messages.ts'
 import { sessionKey } from '../metadata-keys.ts'
 
 /** The identity of an accepted client. */
@@ -30,13 +30,13 @@ export interface Identity {
  * call then ends with a gRPC status that makes clients reconnect and reauthenticate, whereas a rejection would reach
  * the application.
  */
-export interface Stranger extends Rejection {
+export interface AuthenticationFailure extends Rejection {
   readonly isOver?: true
 }
 
-interface LoginSession {
+interface SaslSession {
   /** The SASL exchange in progress. */
-  login: Login | undefined
+  exchange: SaslExchange | undefined
   /** The mechanism of the latest authentication. */
   mechanism: string
   principal: string | undefined
@@ -47,12 +47,12 @@ interface LoginSession {
 const sessionCountMax = 100
 const sessionBytes = 18
 
-export interface ServerLoginsOptions {
+export interface SaslSessionsOptions {
   readonly clock: Clock
   /** Returns the maximum session lifetime for a mechanism. 0 means that sessions last as long as their connection. */
   readonly loginMsMax: (mechanism: string) => number
   /** Absent if the listener does not use SASL. */
-  readonly logins: Logins | undefined
+  readonly logins: Authenticator | undefined
   /** Returns the principal of the peer's client certificate, or undefined if it presented none. */
   readonly ownerOf: (peer: string) => string | undefined
   /** Returns an object whose identity is unique to the peer's connection. */
@@ -61,17 +61,17 @@ export interface ServerLoginsOptions {
   readonly loggedIn: (peer: string) => void
 }
 
-export class ServerLogins {
-  readonly #options: ServerLoginsOptions
+export class SaslSessions {
+  readonly #options: SaslSessionsOptions
   /** Sessions by connection. The map is weak, so sessions disappear with their connection. */
-  readonly #connections = new WeakMap<object, Map<string, LoginSession>>()
+  readonly #connections = new WeakMap<object, Map<string, SaslSession>>()
 
-  constructor(options: ServerLoginsOptions) {
+  constructor(options: SaslSessionsOptions) {
     this.#options = options
   }
 
   /** Resolves the principal of a call from the session ID in its metadata. */
-  identify(peer: string, metadata: Metadata): Identity | Stranger {
+  identify(peer: string, metadata: Metadata): Identity | AuthenticationFailure {
     const { logins, ownerOf, connectionOf, clock } = this.#options
     if (logins === undefined) return { ok: true, principal: ownerOf(peer) }
     const name = String(metadata.get(sessionKey)[0] ?? '')
@@ -92,7 +92,7 @@ export class ServerLogins {
   identifyOnce(
     peer: string,
     metadata: Metadata,
-    then: (identity: Identity | Stranger) => void,
+    then: (identity: Identity | AuthenticationFailure) => void,
   ): void {
     const [header] = metadata.get('authorization')
     const proof = proofIn(String(header ?? ''))
@@ -100,12 +100,12 @@ export class ServerLogins {
       then(this.identify(peer, metadata))
       return
     }
-    const login = this.#options.logins.begin(proof.mechanism, peer)
-    if (login === undefined) {
+    const exchange = this.#options.logins.begin(proof.mechanism, peer)
+    if (exchange === undefined) {
       then(this.#refuseMechanism(proof.mechanism))
       return
     }
-    login.evaluate(proof.message).then(
+    exchange.evaluate(proof.message).then(
       (outcome) => {
         if (!outcome.ok) {
           then(outcome)
@@ -122,7 +122,10 @@ export class ServerLogins {
   }
 
   /** Handles one message of a SASL exchange. */
-  async authenticate(peer: string, message: LoginMessage): Promise<SaslResult | Stranger> {
+  async authenticate(
+    peer: string,
+    message: SaslMessage,
+  ): Promise<SaslResult | AuthenticationFailure> {
     const { logins, connectionOf } = this.#options
     if (logins === undefined) {
       const sentence =
@@ -130,7 +133,7 @@ export class ServerLogins {
       return reject('ILLEGAL_SASL_STATE', sentence)
     }
     const connection = connectionOf(peer)
-    const sessions = this.#connections.get(connection) ?? new Map<string, LoginSession>()
+    const sessions = this.#connections.get(connection) ?? new Map<string, SaslSession>()
     this.#connections.set(connection, sessions)
     const isFirst = message.session === ''
     const name = isFirst ? newName() : message.session
@@ -138,15 +141,15 @@ export class ServerLogins {
     if (session === undefined) return sessionOver()
     if (sessions.size >= sessionCountMax && !sessions.has(name))
       return reject('THROTTLED', 'There are too many authentication attempts on this connection.')
-    if (session.login === undefined) {
-      session.login = logins.begin(message.mechanism, peer)
-      if (session.login === undefined) return this.#refuseMechanism(message.mechanism)
+    if (session.exchange === undefined) {
+      session.exchange = logins.begin(message.mechanism, peer)
+      if (session.exchange === undefined) return this.#refuseMechanism(message.mechanism)
       session.mechanism = message.mechanism
     }
     sessions.set(name, session)
-    const outcome = await this.#step(session, session.login, message.authBytes)
+    const outcome = await this.#step(session, session.exchange, message.authBytes)
     if (!outcome.ok) {
-      session.login = undefined
+      session.exchange = undefined
       if (session.principal === undefined) sessions.delete(name)
       return outcome
     }
@@ -155,28 +158,28 @@ export class ServerLogins {
     const lifetimeMs =
       principal === undefined
         ? 0
-        : loginMs(outcome.value, this.#options.loginMsMax(session.mechanism))
+        : sessionLifetimeMs(outcome.value, this.#options.loginMsMax(session.mechanism))
     return { ok: true, value: { authBytes, session: name, lifetimeMs } }
   }
 
   async #step(
-    session: LoginSession,
-    login: Login,
+    session: SaslSession,
+    exchange: SaslExchange,
     message: Uint8Array,
-  ): Promise<Outcome<LoginStep>> {
-    const outcome = await login.evaluate(message)
+  ): Promise<Outcome<SaslStep>> {
+    const outcome = await exchange.evaluate(message)
     if (!outcome.ok || outcome.value.principal === undefined) return outcome
     const { principal } = outcome.value
     if (session.principal !== undefined && session.principal !== principal)
       return reject('SASL_AUTHENTICATION_FAILED', 'A different user requires a separate session.')
-    session.login = undefined
+    session.exchange = undefined
     session.principal = principal
     session.endsAtMs = this.#expiryOf(outcome.value, session.mechanism)
     return outcome
   }
 
-  #expiryOf(step: LoginStep, mechanism: string): number {
-    const lifetimeMs = loginMs(step, this.#options.loginMsMax(mechanism))
+  #expiryOf(step: SaslStep, mechanism: string): number {
+    const lifetimeMs = sessionLifetimeMs(step, this.#options.loginMsMax(mechanism))
     return lifetimeMs === 0 ? Infinity : this.#options.clock.nowMs() + lifetimeMs
   }
 
@@ -187,8 +190,8 @@ export class ServerLogins {
   }
 }
 
-function newSession(): LoginSession {
-  return { login: undefined, mechanism: '', principal: undefined, endsAtMs: Infinity }
+function newSession(): SaslSession {
+  return { exchange: undefined, mechanism: '', principal: undefined, endsAtMs: Infinity }
 }
 
 /** Converts an `authorization` header to the equivalent SASL mechanism and message. */
@@ -213,7 +216,7 @@ function notLoggedIn(): Rejection {
   return reject('SASL_AUTHENTICATION_FAILED', sentence)
 }
 
-function sessionOver(): Stranger {
+function sessionOver(): AuthenticationFailure {
   const sentence =
     'The SASL session of this connection has expired: reconnect and authenticate again'
   return { ...reject('SASL_AUTHENTICATION_FAILED', sentence), isOver: true }

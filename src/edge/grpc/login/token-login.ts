@@ -3,9 +3,9 @@
  */
 import { type Outcome, reject } from '../../../core/api/error-code.ts'
 import { bearerMessage } from '../../../core/security/bearer.ts'
-import type { CallerLogin, CallerSession, Exchange } from './caller-login.ts'
+import type { ClientAuthenticator, CallerSession, Exchange } from './caller-login.ts'
 
-export class TokenLogin implements CallerLogin {
+export class TokenAuthenticator implements ClientAuthenticator {
   readonly #token: () => Promise<string>
 
   /** `token` is called for every authentication, so it can return a new token before the old one expires. */
@@ -13,7 +13,7 @@ export class TokenLogin implements CallerLogin {
     this.#token = token
   }
 
-  async logIn(exchange: Exchange, session = ''): Promise<Outcome<CallerSession>> {
+  async authenticate(exchange: Exchange, session = ''): Promise<Outcome<CallerSession>> {
     let token: string
     try {
       token = await this.#token()

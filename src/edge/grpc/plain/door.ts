@@ -151,7 +151,7 @@ class CallSink {
   readonly #clock: Clock
   readonly #streams: Set<Drainable>
   readonly #abort = new AbortController()
-  #loginTimer: Timer | undefined
+  #expiryTimer: Timer | undefined
   #over: Rejection | undefined
 
   constructor(call: SubscribeCall, streams: Set<Drainable>, clock: Clock) {
@@ -187,7 +187,7 @@ class CallSink {
 
   /** Ends the call when its authentication expires. */
   endAt(endsAtMs: number): void {
-    this.#loginTimer = this.#clock.after(Math.max(0, endsAtMs - this.#clock.nowMs()), () => {
+    this.#expiryTimer = this.#clock.after(Math.max(0, endsAtMs - this.#clock.nowMs()), () => {
       const sentence =
         'The authentication of this call has expired: subscribe again from the next offset.'
       this.#over = reject('SASL_AUTHENTICATION_FAILED', sentence)
@@ -197,7 +197,7 @@ class CallSink {
 
   /** Stops the subscription's readers. `end` is called once they have stopped. */
   drain(): void {
-    this.#loginTimer?.cancel()
+    this.#expiryTimer?.cancel()
     this.#streams.delete(this)
     this.#abort.abort()
   }

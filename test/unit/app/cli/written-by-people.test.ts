@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { firstUserIn } from '../../../../src/app/cli/commands/node/add-scram.ts'
-import { loginOf, passwordIn } from '../../../../src/app/cli/credentials.ts'
+import { credentialsOf, passwordIn } from '../../../../src/app/cli/credentials.ts'
 import { readPlan } from '../../../../src/app/cli/commands/cluster/reassign-plan.ts'
 import { clientTls } from '../../../../src/app/cli/tls.ts'
 
@@ -32,8 +32,8 @@ test.each<[string, (text: string) => string | Uint8Array]>([
   ['PowerShell', (text) => Buffer.from(`\uFEFF${text}\r\n`, 'utf16le')],
   ['an editor that ends lines with a carriage return', (text) => `${text}\r`],
 ])('a file saved by %s has the same meaning', async (_, saved) => {
-  const login = loginOf({ tokenFile: fileWith(saved('token')) }, () => undefined)
-  expect(login && 'token' in login && login.token()).toBe('token')
+  const credentials = credentialsOf({ tokenFile: fileWith(saved('token')) }, () => undefined)
+  expect(credentials && 'token' in credentials && credentials.token()).toBe('token')
   expect(await planIn(saved(planWith(move)))).toEqual([move, move])
   const pem = '-----BEGIN CERTIFICATE-----'
   expect(clientTls({ ca: fileWith(saved(pem)) })?.ca).toMatch(/^-----BEGIN CERTIFICATE/)

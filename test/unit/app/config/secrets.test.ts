@@ -24,15 +24,16 @@ afterAll(() => {
 })
 
 const mark = 'hUnTeR2x'
-const login = 'org.apache.kafka.common.security.scram.ScramLoginModule required username="admin"'
+const jaasPrefix =
+  'org.apache.kafka.common.security.scram.ScramLoginModule required username="admin"'
 const values = [
   mark,
   `"${mark}`,
   `${mark}=${mark}`,
   `a\n${mark}\n${mark}.${mark}/${mark}`,
   `-----BEGIN PRIVATE KEY-----\n${mark}\n-----END PRIVATE KEY-----`,
-  `${login} password="${mark}";`,
-  `${login} password="${mark}"${mark}";`,
+  `${jaasPrefix} password="${mark}";`,
+  `${jaasPrefix} password="${mark}"${mark}";`,
 ]
 const secured = {
   'listener.security.protocol.map': 'CLIENT:SASL_SSL,CONTROLLER:SASL_SSL',

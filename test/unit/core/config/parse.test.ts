@@ -55,7 +55,7 @@ test('an unknown key is rejected, with the nearest known key as a suggestion', (
 
 test('a reserved environment variable is not read as a setting', () => {
   const read = environmentLayer({ SLUICE_BOOTSTRAP: 'a:1' }, ['SLUICE_BOOTSTRAP'])
-  expect(read).toMatchObject({ layer: { values: {} }, strangers: [] })
+  expect(read).toMatchObject({ layer: { values: {} }, unknownVariables: [] })
 })
 
 test('a value out of range is rejected, and the error states the range', () => {
@@ -97,7 +97,7 @@ test('Kubernetes service variables are skipped, and other unknown variables are 
     SLUICE_HEADLESS_PORT: 'tcp://10.0.0.2:7092',
   }
   const read = environmentLayer({ ...ofKubernetes, SLUICE_HOME: '/opt/sluice' }, [])
-  expect(read).toMatchObject({ layer: { values: {} }, strangers: ['SLUICE_HOME'] })
+  expect(read).toMatchObject({ layer: { values: {} }, unknownVariables: ['SLUICE_HOME'] })
   expect(parseSettings([read.layer])).toMatchObject({ ok: true, remarks: [] })
 })
 

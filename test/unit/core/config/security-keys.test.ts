@@ -3,7 +3,7 @@
  * it. This holds for config files and environment variables, with or without a listener prefix.
  */
 import { expect, test } from 'vitest'
-import { loginMsMaxOf } from '../../../../src/core/config/listener-settings.ts'
+import { maxReauthMsOf } from '../../../../src/core/config/listener-settings.ts'
 import {
   environmentLayer,
   parseSettings,
@@ -83,11 +83,11 @@ test.each(
 })
 
 test('a JAAS config with a listener and mechanism prefix is rejected unless it equals the node’s', () => {
-  const login = 'X required username="a" password="b";'
+  const jaasConfig = 'X required username="a" password="b";'
   const key = 'listener.name.my_net.scram-sha-256.sasl.jaas.config'
-  expect(fate(file({ [key]: login }), key, login)).toBe('refused')
-  expect(fate(variables({ [variable(key)]: login }), key, login)).toBe('refused')
-  const same = { [key]: login, 'sasl.jaas.config': login }
+  expect(fate(file({ [key]: jaasConfig }), key, jaasConfig)).toBe('refused')
+  expect(fate(variables({ [variable(key)]: jaasConfig }), key, jaasConfig)).toBe('refused')
+  const same = { [key]: jaasConfig, 'sasl.jaas.config': jaasConfig }
   expect(parseSettings([file({ ...secured, ...same })])).toMatchObject({ ok: true })
 })
 
@@ -103,7 +103,7 @@ test('the SASL session lifetime comes from the mechanism, then the listener, the
   if (!parsed.ok) return expect.fail(parsed.message)
   const timesOf = (name: string): readonly number[] =>
     ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'].map((mechanism) =>
-      loginMsMaxOf(parsed.settings, name, mechanism),
+      maxReauthMsOf(parsed.settings, name, mechanism),
     )
   expect([timesOf('MY_NET'), timesOf('CLIENT')]).toEqual([
     [1, 2, 3],

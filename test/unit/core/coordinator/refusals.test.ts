@@ -114,21 +114,21 @@ test('a transactional commit needs no member ID, and is accepted while the group
       ...[undefined, member, stale].map((claim) => commit(clerk, 0, claim, transaction)),
     ]
   })
-  const [stranger, late] = ['UNKNOWN_MEMBER_ID', 'ILLEGAL_GENERATION']
+  const [unknownMember, late] = ['UNKNOWN_MEMBER_ID', 'ILLEGAL_GENERATION']
   expect(seen).toEqual([
     // Columns: the group, then plain commits by a non-member, a member and a stale member, then the same three in a
     // transaction.
     [
       'consumers',
-      stranger,
+      unknownMember,
       undefined,
       'STALE_MEMBER_EPOCH',
       undefined,
       undefined,
       'STALE_MEMBER_EPOCH',
     ],
-    ['syncing', stranger, 'REBALANCE_IN_PROGRESS', late, undefined, undefined, late],
-    ['stable', stranger, undefined, late, undefined, undefined, late],
+    ['syncing', unknownMember, 'REBALANCE_IN_PROGRESS', late, undefined, undefined, late],
+    ['stable', unknownMember, undefined, late, undefined, undefined, late],
   ])
 })
 

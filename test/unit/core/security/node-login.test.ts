@@ -1,7 +1,7 @@
 /** Tests the parsing of credentials from `sasl.jaas.config`. */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { readNodeLogin } from '../../../../src/core/security/node-login.ts'
+import { readJaasCredentials } from '../../../../src/core/security/node-login.ts'
 
 const module = 'org.apache.kafka.common.security.scram.ScramLoginModule required'
 
@@ -34,7 +34,7 @@ test.each([
   ['username="admin" password="secret"', 'secret'],
   [`${module} username=admin password=c2VjcmV0/Q==;`, 'c2VjcmV0/Q=='],
 ])('%s', (text, password) => {
-  expect(readNodeLogin(text)).toEqual(
+  expect(readJaasCredentials(text)).toEqual(
     password === undefined ? undefined : { username: 'admin', password },
   )
 })
@@ -45,7 +45,7 @@ test('any quoted password with escaped quotes and backslashes is read unchanged'
     fc.property(password, fc.constantFrom('"', "'"), (secret, quote) => {
       const quoted = quote + secret.replaceAll(/["'\\]/g, '\\$&') + quote
       const text = `${module} username="admin" password=${quoted};`
-      expect(readNodeLogin(text)).toEqual({ username: 'admin', password: secret })
+      expect(readJaasCredentials(text)).toEqual({ username: 'admin', password: secret })
     }),
   )
 })

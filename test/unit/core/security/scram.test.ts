@@ -55,7 +55,7 @@ test('the example exchange of RFC 7677 is reproduced exactly', async () => {
 
 test.each(scramMechanisms)('%s accepts only the correct password', async (mechanism) => {
   const known = await credential(mechanism, 'gehe,im=ß', utf8('salt'))
-  const login = async (password: string): Promise<boolean> => {
+  const authenticate = async (password: string): Promise<boolean> => {
     const client = new ScramClient(systemPasswords, { mechanism, username: 'a,b=c', nonce: 'abc' })
     const first = present(readClientFirst(client.first()), 'a first message')
     expect(first.username).toBe('a,b=c')
@@ -69,9 +69,9 @@ test.each(scramMechanisms)('%s accepts only the correct password', async (mechan
     const serverFinal = server.finish(client.finish(server.challenge(), salted), [known])
     return serverFinal !== undefined && client.isGenuine(serverFinal)
   }
-  expect(await login('gehe,im=ß')).toBe(true)
-  expect(await login('gehe,im=s')).toBe(false)
-  expect(await login('')).toBe(false)
+  expect(await authenticate('gehe,im=ß')).toBe(true)
+  expect(await authenticate('gehe,im=s')).toBe(false)
+  expect(await authenticate('')).toBe(false)
 })
 
 test('malformed or unsupported SCRAM messages are rejected', () => {
@@ -82,8 +82,8 @@ test('malformed or unsupported SCRAM messages are rejected', () => {
   expect(read('n,a=other,n=user,r=abc')).toBeUndefined()
   expect(read('n,a=user,n=user,r=abc')).toMatchObject({ username: 'user' })
   expect(readClientFirst(Uint8Array.of(255, 254))).toBeUndefined()
-  const login = { mechanism: 'SCRAM-SHA-256', username: 'user', nonce: 'abc' } as const
-  const client = new ScramClient(systemPasswords, login)
+  const authenticate = { mechanism: 'SCRAM-SHA-256', username: 'user', nonce: 'abc' } as const
+  const client = new ScramClient(systemPasswords, authenticate)
   expect(client.salting(utf8('r=abcdef,s=c2FsdA==,i=4096'))).toBeDefined()
   expect(client.salting(utf8('r=abcdef,s=c2FsdA==,i=1'))).toBeUndefined()
   expect(client.salting(utf8('r=xyzdef,s=c2FsdA==,i=4096'))).toBeUndefined()

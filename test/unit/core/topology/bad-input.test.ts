@@ -100,8 +100,8 @@ test('an invalid function, stream, window, store or topic is rejected with the o
   expect(() => stream.join(items as never, first as never)).toThrow(
     'join-1 needs a stream or a table',
   )
-  const stranger = new StreamsBuilder().stream(items)
-  expect(() => stream.merge(stranger)).toThrow(
+  const foreignStream = new StreamsBuilder().stream(items)
+  expect(() => stream.merge(foreignStream)).toThrow(
     'merge-1 was given a stream from another StreamsBuilder',
   )
   expect(() => grouped.windowedBy({ sizeMs: 5 } as never)).toThrow('windowedBy needs a window')

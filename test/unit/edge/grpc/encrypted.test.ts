@@ -17,14 +17,14 @@ import { KafkaPeer } from '../kafka/kafka-peer.ts'
 import { connect, producedAt, produceOf, serve, surroundings, topic } from './fixture.ts'
 
 const authority = new Authority()
-const stranger = new Authority('somebody else')
+const untrustedCa = new Authority('somebody else')
 const node = authority.issue('node', { subject: '/CN=node-1' })
 const alice = authority.issue('alice', { subject: '/O=Example/CN=alice' })
-const mallory = stranger.issue('mallory', { subject: '/CN=mallory' })
+const mallory = untrustedCa.issue('mallory', { subject: '/CN=mallory' })
 
 afterAll(() => {
   authority[Symbol.dispose]()
-  stranger[Symbol.dispose]()
+  untrustedCa[Symbol.dispose]()
 })
 
 const storeOf = (path: string): Store => ({ path, password: '' })
@@ -123,7 +123,7 @@ test('principal mapping rules apply to client certificates, and an unmatched sub
 test('a failed TLS handshake gives the client a specific error message', async () => {
   await using opened = await open()
   const place = `127.0.0.1:${opened.port}`
-  expect(await produce(opened.port, caller(undefined, stranger.file))).toContain(
+  expect(await produce(opened.port, caller(undefined, untrustedCa.file))).toContain(
     `The certificate of ${place} is signed by an untrusted CA`,
   )
   expect(await produce(opened.port)).toBe(

@@ -12,14 +12,14 @@ import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { systemEntropy } from '../../../../src/edge/system/system-entropy.ts'
 import { partitionLeaders } from '../../../../src/engine/client/door-client.ts'
 import { type PubSubOptions } from '../../../../src/edge/grpc/plain/door.ts'
-import { type CallerLogin } from '../../../../src/edge/grpc/login/caller-login.ts'
+import { type ClientAuthenticator } from '../../../../src/edge/grpc/login/caller-login.ts'
 import { SocketListeners } from '../../../../src/edge/listener/listeners.ts'
 import { GrpcTransport, type GrpcTransportOptions } from '../../../../src/edge/grpc/transport.ts'
 import { apiNames } from '../../../../src/core/api/operations.ts'
 import { type CallerTls } from '../../../../src/edge/tls/caller.ts'
 import { type ServerTls } from '../../../../src/edge/tls/entrance.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
-import { type Logins } from '../../../../src/engine/ports/logins.ts'
+import { type Authenticator } from '../../../../src/engine/ports/logins.ts'
 import { type Telemetry } from '../../../../src/engine/ports/telemetry.ts'
 import {
   type Channel,
@@ -89,8 +89,8 @@ export async function serve(
     readonly topics?: TopicNames
     readonly tls?: ServerTls
     readonly telemetry?: Telemetry
-    readonly logins?: Logins
-    readonly loginMsMax?: ListenOptions['loginMsMax']
+    readonly logins?: Authenticator
+    readonly loginMsMax?: ListenOptions['sessionLifetimeMsMax']
     readonly earlyMs?: (address: string) => number
   } = {},
 ): Promise<Listener> {
@@ -113,9 +113,9 @@ export async function serve(
     protocol: options.tls === undefined ? 'PLAINTEXT' : 'SSL',
     handler: handlerOf(handlers),
     ...(options.topics && { topics: options.topics }),
-    ...(options.logins && { logins: options.logins }),
+    ...(options.logins && { authenticator: options.logins }),
     ...(options.earlyMs && { earlyMs: options.earlyMs }),
-    ...(options.loginMsMax !== undefined && { loginMsMax: options.loginMsMax }),
+    ...(options.loginMsMax !== undefined && { sessionLifetimeMsMax: options.loginMsMax }),
   })
 }
 
@@ -132,12 +132,12 @@ export function connect(
   port: number,
   {
     tls,
-    login,
+    authenticator,
     clock = surroundings.clock,
     ...options
   }: Partial<ConnectOptions> & {
     readonly tls?: CallerTls
-    readonly login?: CallerLogin
+    readonly authenticator?: ClientAuthenticator
     readonly clock?: Clock
   } = {},
 ): Channel {
@@ -145,7 +145,7 @@ export function connect(
     ...surroundings,
     clock,
     callerTls: () => tls,
-    callerLogin: () => login,
+    authenticatorFor: () => authenticator,
   })
   return transport.connect({
     host: '127.0.0.1',

@@ -3,11 +3,14 @@ import { expect, test } from 'vitest'
 import { present } from '../../../../src/base/assert.ts'
 import { nodeId } from '../../../../src/base/id.ts'
 import { parseSettings } from '../../../../src/core/config/parse.ts'
-import { type CallerLogin, PasswordLogin } from '../../../../src/edge/grpc/login/caller-login.ts'
-import { nodeCallerLogin } from '../../../../src/edge/grpc/login/node-caller.ts'
+import {
+  type ClientAuthenticator,
+  ScramAuthenticator,
+} from '../../../../src/edge/grpc/login/caller-login.ts'
+import { nodeAuthenticator } from '../../../../src/edge/grpc/login/node-caller.ts'
 import { systemPasswords } from '../../../../src/edge/system/system-passwords.ts'
 import { newCredential } from '../../../../src/engine/client/security-admin.ts'
-import { NodeLogins } from '../../../../src/engine/node/logins.ts'
+import { NodeAuthenticator } from '../../../../src/engine/node/logins.ts'
 import { type Channel } from '../../../../src/engine/ports/transport.ts'
 import { type Handlers, connect, producedAt, produceOf, serve, surroundings } from './fixture.ts'
 
@@ -19,7 +22,7 @@ const credential = await newCredential(systemPasswords, 'SCRAM-SHA-512', {
 
 /** Opens a listener whose sessions last one minute, and a client. The test advances each side's clock manually. */
 async function open(
-  login: CallerLogin = new PasswordLogin({ username: 'ann', password }),
+  authenticator: ClientAuthenticator = new ScramAuthenticator({ username: 'ann', password }),
 ): Promise<{
   readonly channel: Channel
   readonly send: () => Promise<string>
@@ -29,14 +32,14 @@ async function open(
   readonly restart: () => Promise<void>
   readonly pass: (ms: number, ofClient?: number) => void
   readonly removeUser: () => void
-  readonly loginCount: () => number
+  readonly authenticationCount: () => number
   readonly [Symbol.asyncDispose]: () => Promise<void>
 }> {
   const { clock } = surroundings
   const passedMs = { server: 0, client: 0 }
-  let loginCount = 0
+  let authenticationCount = 0
   let hasUser = true
-  const logins = new NodeLogins({
+  const logins = new NodeAuthenticator({
     clock,
     passwords: systemPasswords,
     mechanisms: [],
@@ -54,7 +57,7 @@ async function open(
     logins: {
       mechanisms: logins.mechanisms,
       begin: (mechanism: string) => {
-        if (mechanism === 'SCRAM-SHA-512') loginCount++
+        if (mechanism === 'SCRAM-SHA-512') authenticationCount++
         return logins.begin(mechanism)
       },
     },
@@ -63,7 +66,7 @@ async function open(
   const { port } = listener.endpoint
   const channel = connect(port, {
     clock: { ...clock, nowMs: () => clock.nowMs() + passedMs.client },
-    login,
+    authenticator,
   })
   const resultOf = async (requested: Promise<{ ok: boolean; code?: string }>): Promise<string> =>
     requested.then(
@@ -88,7 +91,7 @@ async function open(
     removeUser: () => {
       hasUser = false
     },
-    loginCount: () => loginCount,
+    authenticationCount: () => authenticationCount,
     [Symbol.asyncDispose]: async () => {
       await channel.close()
       await listener.close({ graceMs: 0 })
@@ -105,10 +108,10 @@ test.each(['INSIDE', 'inside'])(
       'sasl.jaas.config': `org.apache.kafka.common.security.scram.ScramLoginModule required username="ann" password="${password}";`,
     }
     const parsed = parseSettings([{ source: 'file', where: 'a test', values }])
-    const login = parsed.ok ? nodeCallerLogin(parsed.settings)(name) : undefined
-    await using caller = await open(present(login, 'a login'))
+    const authenticator = parsed.ok ? nodeAuthenticator(parsed.settings)(name) : undefined
+    await using caller = await open(present(authenticator, 'a login'))
     expect(await caller.call()).toBe('done')
-    expect(caller.loginCount()).toBe(1)
+    expect(caller.authenticationCount()).toBe(1)
   },
 )
 
@@ -117,13 +120,13 @@ test('a client reauthenticates before its session expires, and its stream stays 
   expect(await caller.send()).toBe('done')
   caller.pass(40_000)
   expect(await caller.send()).toBe('done')
-  expect(caller.loginCount()).toBe(1)
+  expect(caller.authenticationCount()).toBe(1)
   caller.pass(9000)
   expect(await Promise.all([caller.send(), caller.send()])).toEqual(['done', 'done'])
-  expect(caller.loginCount()).toBe(2)
+  expect(caller.authenticationCount()).toBe(2)
   caller.pass(600_000)
   expect(await caller.send()).toBe('done')
-  expect(caller.loginCount()).toBe(3)
+  expect(caller.authenticationCount()).toBe(3)
 })
 
 test('a client that misses the expiry is disconnected, and authenticates on a new connection', async () => {

@@ -19,7 +19,7 @@ import { SocketListeners } from '../../../../src/edge/listener/listeners.ts'
 import { messageCodec } from '../../../../src/edge/grpc/proto.ts'
 import type * as wire from '../../../../src/edge/grpc/messages.ts'
 import type { Written } from '../../../../src/edge/grpc/messages.ts'
-import { type Logins } from '../../../../src/engine/ports/logins.ts'
+import { type Authenticator } from '../../../../src/engine/ports/logins.ts'
 import { type Listener, type ListenOptions } from '../../../../src/engine/ports/transport.ts'
 import { type Handlers, cluster, handlerOf, pubSubOptions, surroundings, topic } from './fixture.ts'
 
@@ -150,12 +150,13 @@ test.each([
   ['the OAUTHBEARER session lifetime ends', { validMs: 3_600_000, mechanismMs: 20 }],
 ])('a Bearer subscription ends when %s', async (_when, { validMs, mechanismMs }) => {
   const value = { bytes: new Uint8Array(0), principal: 'User:ann', validMs }
-  const logins: Logins = {
+  const authenticator: Authenticator = {
     mechanisms: ['OAUTHBEARER'],
     begin: () => ({ evaluate: async () => Promise.resolve({ ok: true, value }) }),
   }
-  const loginMsMax = (mechanism: string): number => (mechanism === 'OAUTHBEARER' ? mechanismMs : 0)
-  await using house = await open({ leaders: [1], sasl: { logins, loginMsMax } })
+  const sessionLifetimeMsMax = (mechanism: string): number =>
+    mechanism === 'OAUTHBEARER' ? mechanismMs : 0
+  await using house = await open({ leaders: [1], sasl: { authenticator, sessionLifetimeMsMax } })
   const items = await house.subscribe({ topic: 'flights' })
   expect(items.map(({ refusal: rejection }) => rejection?.code)).toEqual([
     'SASL_AUTHENTICATION_FAILED',
@@ -187,7 +188,7 @@ async function open(options: {
   /** Partitions that reject every batch. */
   readonly rejecting?: readonly number[]
   /** If set, subscriptions send a Bearer token. */
-  readonly sasl?: Pick<ListenOptions, 'logins' | 'loginMsMax'>
+  readonly sasl?: Pick<ListenOptions, 'authenticator' | 'sessionLifetimeMsMax'>
 }): Promise<House> {
   const leaders = [...options.leaders]
   const logs = leaders.map(() => ({ batches: [] as Uint8Array[], end: 0 }))

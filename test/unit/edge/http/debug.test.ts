@@ -5,20 +5,20 @@ import { debugRoutes } from '../../../../src/edge/http/debug.ts'
 import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
 import { ItemBudget } from '../../../../src/edge/listener/item-budget.ts'
 import { WebServer } from '../../../../src/edge/http/web-door.ts'
-import { WebLogins } from '../../../../src/edge/http/web-logins.ts'
+import { WebAuthenticator } from '../../../../src/edge/http/web-logins.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 
 const server = new WebServer({
   rules: {
-    needsLogin: false,
+    requiresCredentials: false,
     needsCertificate: false,
     allowsAnonymous: false,
     hasTls: false,
     opensToOthers: true,
-    takesPlainLogins: false,
+    allowsPlaintextAuth: false,
     hostNames: ['sluice.example.com'],
   },
-  logins: new WebLogins({ clock: systemClock(), logins: undefined, takeKey: () => true }),
+  logins: new WebAuthenticator({ clock: systemClock(), logins: undefined, takeKey: () => true }),
   telemetry: { log: () => undefined },
   bodyBudget: new ItemBudget(systemClock(), {
     requestCountMax: 250_000,

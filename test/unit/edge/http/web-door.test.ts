@@ -12,11 +12,11 @@ import { openHealthServer } from '../../../../src/edge/http/health-server.ts'
 import { type RouteFamily } from '../../../../src/edge/http/routes.ts'
 import { ItemBudget } from '../../../../src/edge/listener/item-budget.ts'
 import { WebServer } from '../../../../src/edge/http/web-door.ts'
-import { WebLogins } from '../../../../src/edge/http/web-logins.ts'
+import { WebAuthenticator } from '../../../../src/edge/http/web-logins.ts'
 import { systemClock } from '../../../../src/edge/system/system-clock.ts'
 import { Certificates } from '../../../../src/edge/tls/certificates.ts'
 import { type ServerTls } from '../../../../src/edge/tls/entrance.ts'
-import { type Logins } from '../../../../src/engine/ports/logins.ts'
+import { type Authenticator } from '../../../../src/engine/ports/logins.ts'
 import { Authority } from '../../../processes/certificates.ts'
 
 interface TestRequest {
@@ -38,14 +38,15 @@ interface Served extends AsyncDisposable {
   readonly passwords: Map<string, string>
   /** Each function completes one pending password check of the user `slow`. */
   readonly slowChecks: readonly (() => void)[]
-  readonly logins: WebLogins
+  readonly authenticator: WebAuthenticator
   readonly open: (path: string, testRequest?: TestRequest) => Promise<IncomingMessage>
   readonly call: (path: string, testRequest?: TestRequest) => Promise<TestResponse>
 }
 
 const surroundings = { clock: systemClock(), telemetry: { log: () => undefined } }
 const elsewhere = { 'x-forwarded-for': '192.0.2.1' }
-const basic = (login: string): string => `Basic ${Buffer.from(login).toString('base64')}`
+const basic = (credentials: string): string =>
+  `Basic ${Buffer.from(credentials).toString('base64')}`
 
 function family(audience: RouteFamily<unknown>['audience']): RouteFamily<unknown> {
   return {
@@ -81,18 +82,18 @@ function family(audience: RouteFamily<unknown>['audience']): RouteFamily<unknown
 
 async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promise<Served> {
   const rules = {
-    needsLogin: false,
+    requiresCredentials: false,
     needsCertificate: false,
     allowsAnonymous: false,
     hasTls: tls !== undefined,
     opensToOthers: false,
-    takesPlainLogins: false,
+    allowsPlaintextAuth: false,
     hostNames: ['sluice.example.com'],
     ...own,
   }
   const passwords = new Map([['ann', 'a:b']])
   const slowChecks: (() => void)[] = []
-  const users: Logins = {
+  const users: Authenticator = {
     mechanisms: [],
     begin: () => undefined,
     beginByPassword: () => ({
@@ -108,14 +109,14 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
     }),
   }
   const keys = new Set(['the-key'])
-  const logins = new WebLogins({
+  const authenticator = new WebAuthenticator({
     clock: surroundings.clock,
-    logins: rules.needsLogin ? users : undefined,
+    logins: rules.requiresCredentials ? users : undefined,
     takeKey: (key) => keys.delete(key),
   })
   const server = new WebServer({
     rules,
-    logins,
+    logins: authenticator,
     telemetry: surroundings.telemetry,
     bodyBudget: new ItemBudget(surroundings.clock, {
       requestCountMax: 250_000,
@@ -146,7 +147,7 @@ async function serve(own: Partial<AdmissionRules> = {}, tls?: ServerTls): Promis
     const { statusCode: status = 0, headers } = response
     return { status, headers, text: (await text(response)).trim() }
   }
-  return { port, passwords, slowChecks, logins, open, call, [Symbol.asyncDispose]: close }
+  return { port, passwords, slowChecks, authenticator, open, call, [Symbol.asyncDispose]: close }
 }
 
 test('a route receives its decoded path parameters and body, and errors use the format of its family', async () => {
@@ -201,9 +202,9 @@ test('the printed key works once, and its session lasts until it is ended', asyn
     (await server.call('/near', { headers: { ...elsewhere, authorization } })).status
   expect(await statusWith('Key the-key')).toBe(200)
   expect(await statusWith('Key the-key')).toBe(403)
-  const session = `Session ${server.logins.begin('Key the-key')}`
+  const session = `Session ${server.authenticator.begin('Key the-key')}`
   expect(await statusWith(session)).toBe(200)
-  server.logins.end(session)
+  server.authenticator.end(session)
   expect(await statusWith(session)).toBe(403)
 })
 
@@ -212,12 +213,12 @@ test('with authentication, API routes require credentials, remote clients requir
   const own = [{ path: authority.issue('node', { subject: '/CN=node' }), password: '' }]
   const certificates = new Certificates({ own }, surroundings)
   const tls = { certificates, clientAuth: 'none', nameOf: (name: string) => name } as const
-  await using server = await serve({ needsLogin: true }, tls)
+  await using server = await serve({ requiresCredentials: true }, tls)
   const ann = { authorization: basic('ann:a:b') }
 
-  const stranger = await server.call('/all')
-  expect(stranger).toMatchObject({ status: 401, text: '{"all":"LOGIN_REQUIRED"}' })
-  expect(stranger.headers['www-authenticate']).toMatch(/^Basic/)
+  const anonymous = await server.call('/all')
+  expect(anonymous).toMatchObject({ status: 401, text: '{"all":"LOGIN_REQUIRED"}' })
+  expect(anonymous.headers['www-authenticate']).toMatch(/^Basic/)
   expect((await server.call('/near', { headers: { authorization: basic('ann:a') } })).status).toBe(
     401,
   )
@@ -229,7 +230,7 @@ test('with authentication, API routes require credentials, remote clients requir
   expect((await server.call('/near', { headers })).text).toBe('{"near":"TLS_REQUIRED"}')
   expect((await server.call('/near', { headers, ca: authority.text })).text).toBe('"User:ann"')
 
-  const session = { authorization: `Session ${server.logins.begin(ann.authorization)}` }
+  const session = { authorization: `Session ${server.authenticator.begin(ann.authorization)}` }
   expect((await server.call('/near', { headers: session })).text).toBe('"User:ann"')
   server.passwords.set('ann', 'another')
   expect((await server.call('/near', { headers: session })).status).toBe(401)
@@ -261,7 +262,7 @@ test('/livez responds despite many streams and idle connections, and the streams
 })
 
 test('pending password checks and page requests with a missing body do not occupy request slots', async () => {
-  await using server = await serve({ needsLogin: true })
+  await using server = await serve({ requiresCredentials: true })
   const headers = { authorization: basic('slow:wrong') }
   const wrong = Array.from({ length: 130 }, async () => server.call('/near', { headers }))
   await vi.waitUntil(() => server.slowChecks.length === wrong.length, { timeout: 20_000 })
@@ -273,9 +274,9 @@ test('pending password checks and page requests with a missing body do not occup
 })
 
 test('while failed authentications keep all connections busy, a new connection survives to send its request', async () => {
-  await using server = await serve({ needsLogin: true })
-  const headOf = (login: string): string =>
-    `GET /near HTTP/1.1\r\nhost: localhost\r\nauthorization: ${basic(login)}\r\n\r\n`
+  await using server = await serve({ requiresCredentials: true })
+  const headOf = (credentials: string): string =>
+    `GET /near HTTP/1.1\r\nhost: localhost\r\nauthorization: ${basic(credentials)}\r\n\r\n`
   const sockets: Socket[] = []
   const tryWrong = async (count: number): Promise<void> => {
     const checkCount = server.slowChecks.length + count

@@ -10,7 +10,7 @@ import {
   saslHandshakeApi,
 } from '../../../../src/core/wire/schemas/security.ts'
 import { WireWriter } from '../../../../src/core/wire/writer.ts'
-import { type Logins } from '../../../../src/engine/ports/logins.ts'
+import { type Authenticator } from '../../../../src/engine/ports/logins.ts'
 import { producedAt, serve, surroundings } from '../grpc/fixture.ts'
 import { KafkaPeer } from './kafka-peer.ts'
 
@@ -19,7 +19,7 @@ function textOf(bytes: Uint8Array): string {
 }
 
 /** A two-step mechanism: the server responds to `hello` with `secret?`, then accepts `ann` or `eve`. */
-const logins: Logins = {
+const logins: Authenticator = {
   mechanisms: ['TWO'],
   begin: (mechanism) =>
     mechanism === 'TWO'
@@ -78,11 +78,11 @@ test.each([0, 1])(
     expect((await peer.next()).number).toBe(7)
     await peer[Symbol.asyncDispose]()
 
-    const stranger = await KafkaPeer.connect(listener.endpoint.port)
-    stranger.send(saslHandshakeApi, version, 1, { mechanism: 'TWO' })
-    await stranger.next()
-    const closed = once(stranger.socket, 'close')
-    say(stranger, version, 'bob').catch(() => undefined)
+    const rejectedPeer = await KafkaPeer.connect(listener.endpoint.port)
+    rejectedPeer.send(saslHandshakeApi, version, 1, { mechanism: 'TWO' })
+    await rejectedPeer.next()
+    const closed = once(rejectedPeer.socket, 'close')
+    say(rejectedPeer, version, 'bob').catch(() => undefined)
     await closed
     await listener.close({ graceMs: 0 })
   },
@@ -92,7 +92,7 @@ test.each([0, 1])(
 async function loggedIn(): Promise<{
   readonly peer: KafkaPeer
   readonly pass: (ms: number) => void
-  readonly logIn: (name?: string, mechanism?: string) => Promise<unknown>
+  readonly authenticate: (name?: string, mechanism?: string) => Promise<unknown>
   readonly [Symbol.asyncDispose]: () => Promise<void>
 }> {
   let passedMs = 0
@@ -102,7 +102,7 @@ async function loggedIn(): Promise<{
     { logins, topics, clock, loginMsMax: (mechanism: string) => (mechanism === 'TWO' ? 1000 : 0) },
   )
   const peer = await KafkaPeer.connect(listener.endpoint.port)
-  const logIn = async (name = 'ann', mechanism = 'TWO'): Promise<unknown> => {
+  const authenticate = async (name = 'ann', mechanism = 'TWO'): Promise<unknown> => {
     peer.send(saslHandshakeApi, 1, 1, { mechanism })
     const { errorCode } = await peer.read(saslHandshakeApi, 1)
     if (errorCode !== 0) return errorCode
@@ -110,10 +110,10 @@ async function loggedIn(): Promise<{
     const response = await peer.read(saslAuthenticateApi, 1)
     return response.errorCode === 0 ? response.sessionLifetimeMs : response.errorCode
   }
-  expect(await logIn()).toBe(1000)
+  expect(await authenticate()).toBe(1000)
   return {
     peer,
-    logIn,
+    authenticate,
     pass: (ms) => {
       passedMs += ms
     },
@@ -130,12 +130,12 @@ test('reauthentication keeps a connection open, and the first request after expi
   await using client = await loggedIn()
   const { peer } = client
   client.pass(999)
-  expect(await client.logIn()).toBe(1000)
+  expect(await client.authenticate()).toBe(1000)
   client.pass(999)
   peer.send(produceApi, 9, 7, produce)
   expect((await peer.next()).number).toBe(7)
   client.pass(1)
-  expect(await client.logIn()).toBe(1000)
+  expect(await client.authenticate()).toBe(1000)
   client.pass(1000)
   const closed = once(peer.socket, 'close')
   peer.send(produceApi, 9, 8, produce)
@@ -150,7 +150,7 @@ test.each([
   async (_, name, mechanism, code) => {
     await using client = await loggedIn()
     const closed = once(client.peer.socket, 'close')
-    expect(await client.logIn(name, mechanism)).toBe(code)
+    expect(await client.authenticate(name, mechanism)).toBe(code)
     await closed
   },
 )

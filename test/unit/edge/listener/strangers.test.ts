@@ -10,15 +10,18 @@ import {
   saslAuthenticateApi,
   saslHandshakeApi,
 } from '../../../../src/core/wire/schemas/security.ts'
-import { strangerCountMax, strangerMsMax } from '../../../../src/edge/listener/limits.ts'
-import { Strangers } from '../../../../src/edge/listener/strangers.ts'
+import {
+  pendingConnectionCountMax,
+  authenticationTimeoutMs,
+} from '../../../../src/edge/listener/limits.ts'
+import { PendingConnections } from '../../../../src/edge/listener/strangers.ts'
 import { type Clock } from '../../../../src/engine/ports/clock.ts'
-import { type Logins } from '../../../../src/engine/ports/logins.ts'
+import { type Authenticator } from '../../../../src/engine/ports/logins.ts'
 import { producedAt, serve } from '../grpc/fixture.ts'
 import { KafkaPeer } from '../kafka/kafka-peer.ts'
 
 /** A mechanism that accepts any message. */
-const logins: Logins = {
+const logins: Authenticator = {
   mechanisms: ['ANY'],
   begin: () => ({
     evaluate: async () =>
@@ -36,7 +39,7 @@ async function closed(socket: Socket): Promise<void> {
     )
 }
 
-async function logIn(peer: KafkaPeer): Promise<void> {
+async function authenticate(peer: KafkaPeer): Promise<void> {
   peer.send(saslHandshakeApi, 1, 1, { mechanism: 'ANY' })
   await peer.next()
   peer.send(saslAuthenticateApi, 0, 2, { authBytes: utf8('me') })
@@ -56,10 +59,10 @@ test('a flood of idle connections neither locks out new clients nor evicts authe
   )
   const { port } = listener.endpoint
   const early = await KafkaPeer.connect(port)
-  await logIn(early)
+  await authenticate(early)
   const idle: Socket[] = []
   const extraCount = 200
-  for (let count = 0; count < strangerCountMax + extraCount; count++) {
+  for (let count = 0; count < pendingConnectionCountMax + extraCount; count++) {
     const socket = connect({ port, host: '127.0.0.1' })
     idle.push(socket)
     await once(socket, 'connect')
@@ -67,10 +70,12 @@ test('a flood of idle connections neither locks out new clients nor evicts authe
   }
   await Promise.all(idle.slice(0, extraCount).map(closed))
   const late = await KafkaPeer.connect(port)
-  await logIn(late)
+  await authenticate(late)
   expect(await produce(late)).toBe(7)
   expect(await produce(early)).toBe(7)
-  expect(idle.filter(({ destroyed }) => !destroyed).length).toBeGreaterThan(strangerCountMax / 2)
+  expect(idle.filter(({ destroyed }) => !destroyed).length).toBeGreaterThan(
+    pendingConnectionCountMax / 2,
+  )
   expect(events).toEqual(['client-refused'])
   for (const socket of idle) socket.destroy()
   for (const peer of [early, late]) await peer[Symbol.asyncDispose]()
@@ -82,31 +87,31 @@ test('unauthenticated clients that stall in a large frame take no memory from au
   const { port } = listener.endpoint
   const half = Buffer.alloc(20_000)
   half.writeInt32BE(500_000)
-  const strangers: KafkaPeer[] = []
+  const pending: KafkaPeer[] = []
   for (let count = 0; count < 40; count++) {
-    const stranger = await KafkaPeer.connect(port)
-    stranger.socket.write(half)
-    strangers.push(stranger)
+    const unauthenticated = await KafkaPeer.connect(port)
+    unauthenticated.socket.write(half)
+    pending.push(unauthenticated)
   }
   const known = await KafkaPeer.connect(port)
-  await logIn(known)
+  await authenticate(known)
   const long = longRequest(900_000)
   known.socket.write(long)
   expect((await known.next()).number).toBe(3)
   // If the request had waited for memory, stalled connections would have been closed to free it.
-  expect(strangers.filter(({ socket }) => socket.destroyed)).toEqual([])
-  for (const peer of [known, ...strangers]) await peer[Symbol.asyncDispose]()
+  expect(pending.filter(({ socket }) => socket.destroyed)).toEqual([])
+  for (const peer of [known, ...pending]) await peer[Symbol.asyncDispose]()
   await listener.close({ graceMs: 0 })
 })
 
 test('an unauthenticated client may send only small frames', async () => {
   const listener = await serve({}, { logins, topics })
   const long = longRequest(600_000)
-  const stranger = await KafkaPeer.connect(listener.endpoint.port)
-  stranger.socket.write(long)
-  await closed(stranger.socket)
+  const unauthenticated = await KafkaPeer.connect(listener.endpoint.port)
+  unauthenticated.socket.write(long)
+  await closed(unauthenticated.socket)
   const known = await KafkaPeer.connect(listener.endpoint.port)
-  await logIn(known)
+  await authenticate(known)
   known.socket.write(long)
   expect((await known.next()).number).toBe(3)
   await known[Symbol.asyncDispose]()
@@ -129,7 +134,7 @@ test("a connection over its address's rate quota is closed after a delay, withou
 
 /** Creates a tracker on a manual clock, and records the peers that it closes. */
 function room(): {
-  readonly strangers: Strangers
+  readonly pending: PendingConnections
   readonly ended: string[]
   readonly add: (peer: string) => void
   readonly pass: (ms: number) => void
@@ -146,12 +151,12 @@ function room(): {
       return { cancel: () => timers.delete(timer) }
     },
   }
-  const strangers = new Strangers(clock, () => undefined)
+  const pending = new PendingConnections(clock, () => undefined)
   return {
-    strangers,
+    pending,
     ended,
     add: (peer) => {
-      strangers.add(peer, () => ended.push(peer))
+      pending.add(peer, () => ended.push(peer))
     },
     pass: (ms) => {
       nowMs += ms
@@ -161,27 +166,27 @@ function room(): {
 }
 
 test('a client must authenticate before a deadline, which calls without authentication extend', () => {
-  const { strangers, ended, add, pass } = room()
+  const { pending, ended, add, pass } = room()
   for (const peer of ['a:1', 'a:2', '::1:3']) add(peer)
-  strangers.remove('a:1')
-  pass(strangerMsMax - 1)
-  strangers.renew('::1:3')
+  pending.remove('a:1')
+  pass(authenticationTimeoutMs - 1)
+  pending.renew('::1:3')
   pass(1)
   expect(ended).toEqual(['a:2'])
-  pass(strangerMsMax)
+  pass(authenticationTimeoutMs)
   expect(ended).toEqual(['a:2', '::1:3'])
 })
 
 test('at the limit, the address with the most pending connections loses its oldest one', () => {
-  const { strangers, ended, add } = room()
+  const { pending, ended, add } = room()
   add('rare:1')
-  for (let port = 1; port < strangerCountMax; port++) add(`busy:${port}`)
+  for (let port = 1; port < pendingConnectionCountMax; port++) add(`busy:${port}`)
   expect(ended).toEqual([])
   add('rare:2')
   add('other:1')
   expect(ended).toEqual(['busy:1', 'busy:2'])
-  expect(strangers.has('rare:1')).toBe(true)
-  expect(strangers.has('busy:2')).toBe(false)
+  expect(pending.has('rare:1')).toBe(true)
+  expect(pending.has('busy:2')).toBe(false)
 })
 
 /** An ApiVersions request with correlation ID 3. A string cannot be this long, so its header has an unknown tagged field. */

@@ -136,7 +136,7 @@ async function broker(current = image): Promise<{
     settings: { 'inter.broker.listener.name': 'CLIENT' } as never,
     identity: { nodeId: nodeId(1), clusterId: clusterId(ids.open) },
     images: { current: () => current } as never,
-    security: { authority, logins: undefined },
+    security: { authority, authenticator: undefined },
     audit: new NodeAudit(ports, nodeId(1), authority, () => false),
     counters: new NodeCounters(clock),
     targets: { broker: part, controller: part, quorum: part },

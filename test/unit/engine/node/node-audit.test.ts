@@ -97,7 +97,9 @@ test('a failed authentication is audited', async () => {
   const { audit, lines } = controller()
   const wrong = { ok: false, code: 'SASL_AUTHENTICATION_FAILED', message: 'wrong' } as const
   const begin = () => ({ evaluate: async () => Promise.resolve(wrong) })
-  const login = audit.watchingLogins({ mechanisms: ['PLAIN'], begin })?.begin('PLAIN', caller.peer)
+  const login = audit
+    .wrapAuthenticator({ mechanisms: ['PLAIN'], begin })
+    ?.begin('PLAIN', caller.peer)
   expect(await login?.evaluate(new Uint8Array())).toBe(wrong)
   expect(lines).toMatchObject([
     { request: 'login', host: caller.peer, isAllowed: false, reason: 'wrong' },

@@ -128,8 +128,8 @@ test('only a deleted topic’s objects are purged after the delay, even if all n
       const ofDeleted = () => stage.keys('').filter((key) => key.includes(id))
       const [cluster = ''] = ofDeleted()[0]?.split('/') ?? []
       // As after a disaster, this topic was never in the cluster's metadata.
-      const stranger = `${cluster}/${'A'.repeat(22)}/0/manifest.json`
-      stage.store.objects.set(stranger, new Uint8Array(1))
+      const foreignKey = `${cluster}/${'A'.repeat(22)}/0/manifest.json`
+      stage.store.objects.set(foreignKey, new Uint8Array(1))
       await stage.admin.deleteTopic('t')
       await stage.create([1])
       await stage.send(100, 102)
@@ -142,7 +142,7 @@ test('only a deleted topic’s objects are purged after the delay, even if all n
       await stage.on.until(() => ofDeleted().length === 0)
       await stage.on.sleep(500)
       expect(await remembered()).toEqual([])
-      expect(stage.store.objects.has(stranger)).toBe(true)
+      expect(stage.store.objects.has(foreignKey)).toBe(true)
       expect(await stage.values()).toEqual(numbers(100, 102))
     },
     { 'remote.log.keep.after.delete.ms': '12000' },

@@ -228,8 +228,8 @@ async function isState(folder: string): Promise<boolean> {
       return undefined
     throw cause
   })
-  const stranger = names?.find((name) => !/^(\d+_\d+|owner)$/.test(name))
-  if (stranger === undefined) return names !== undefined
-  const message = `${folder} contains ${stranger}, which is not a state store. Check that --state-dir is the application's state directory.`
+  const unexpected = names?.find((name) => !/^(\d+_\d+|owner)$/.test(name))
+  if (unexpected === undefined) return names !== undefined
+  const message = `${folder} contains ${unexpected}, which is not a state store. Check that --state-dir is the application's state directory.`
   throw new CommandError('USAGE', message)
 }
