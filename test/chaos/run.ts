@@ -159,12 +159,12 @@ class ChaosRun {
   /** The workload's user is not a super user, so that every one of its requests is checked against ACLs. */
   async #admitWorker(): Promise<void> {
     const { users, acls } = this.#admin.admin
-    const right = { principal: 'User:worker', operation: 'all' } as const
+    const acl = { principal: 'User:worker', operation: 'all' } as const
     await this.#until('the worker user and its ACLs are created', startMsMax, async () => {
       await users.set('worker', password)
       await acls.add(
         resourceTypes.map((resourceType) => ({
-          ...right,
+          ...acl,
           resourceType,
           name: resourceType === 'cluster' ? clusterName : '*',
         })),

@@ -256,7 +256,7 @@ test('consumer.run reports every missing ACL at startup, with a command that gra
   expect(await codeOf(working)).toBe('done')
 })
 
-const settling = ['read', 'write', 'create'].map((right) => `${right} --topic lost.settled`)
+const settling = ['read', 'write', 'create'].map((operation) => `${operation} --topic lost.settled`)
 
 /** A command line or an SDK call, followed by the missing ACLs that its error must list. */
 // prettier-ignore
@@ -304,9 +304,9 @@ test('the first denial lists all ACLs that the operation needs, and no weaker on
   }
   const expectNamed = async (when: string): Promise<void> => {
     await untilBrokersKnow(admin)
-    for (const [work, ...rights] of beginnings) {
+    for (const [work, ...acls] of beginnings) {
       const named = (await denialOf(work)).match(/(?<=--operation ).*/g)
-      expect.soft(named, `${when}: ${String(work)}`).toEqual(rights)
+      expect.soft(named, `${when}: ${String(work)}`).toEqual(acls)
     }
   }
   await expectNamed('without any ACL')

@@ -264,10 +264,13 @@ describe.skipIf(!isWanted)(
 
     test.each(rows)('%s', async (row, prints) => {
       const [, sign, command = ''] = /^([!~]?) ?(.*)$/.exec(row) ?? []
-      const right = { status: sign === '!' ? 1 : 0, text: expect.stringMatching(prints) as string }
+      const expected = {
+        status: sign === '!' ? 1 : 0,
+        text: expect.stringMatching(prints) as string,
+      }
       if (sign === '~')
-        await expect.poll(async () => run(command), { timeout: 15_000 }).toEqual(right)
-      else expect(await run(command)).toEqual(right)
+        await expect.poll(async () => run(command), { timeout: 15_000 }).toEqual(expected)
+      else expect(await run(command)).toEqual(expected)
     })
   },
 )

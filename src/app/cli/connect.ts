@@ -63,7 +63,7 @@ function waitingLogger(shell: Shell): Logger {
 }
 
 /** Runs `work`. If authorization fails, the error lists all ACLs that are missing for `used`. */
-export async function namingRights<T>(
+export async function withMissingAcls<T>(
   client: Client,
   used: UsedResources,
   work: () => Promise<T>,
@@ -71,7 +71,8 @@ export async function namingRights<T>(
   try {
     return await work()
   } catch (cause) {
-    const { withAllRights } = await import('../../engine/client/missing-rights.ts')
+    const { withMissingPermissions: withAllRights } =
+      await import('../../engine/client/missing-rights.ts')
     throw await withAllRights(client.connection(), cause, used)
   }
 }

@@ -1,7 +1,7 @@
 /** Collects the input of `check-migrate.ts` from the source and target clusters. It modifies neither. */
 import { type SourceAccess } from '../../core/api/mirrors.ts'
 import { type Chosen } from '../../core/mirror/names.ts'
-import { planRights } from '../../core/mirror/rights.ts'
+import { planAcls } from '../../core/mirror/rights.ts'
 import { describeLogDirsApi } from '../../core/wire/schemas/topics.ts'
 import { kafkaLines } from '../../edge/kafka/lines.ts'
 import { systemClock } from '../../edge/system/system-clock.ts'
@@ -95,7 +95,7 @@ async function inspectSource(source: SourceCluster, chosen: Chosen): Promise<Sou
   )
   const sizes = new Map(brokers.flatMap((broker) => broker.sizes ?? []))
   const partitions = names.flatMap((name) => layout.topics.get(name)?.partitions ?? [])
-  const rights = await describeAcls(layout.link)
+  const acls = await describeAcls(layout.link)
   const described = await describeConfigs(layout.link, 'topic', names)
   return {
     surveyed,
@@ -113,9 +113,9 @@ async function inspectSource(source: SourceCluster, chosen: Chosen): Promise<Sou
     brokerConfigs: brokers[0]?.configs ?? {},
     groups: brokers.flatMap(({ groups }) => groups),
     leftOutAclCount:
-      typeof rights === 'string'
+      typeof acls === 'string'
         ? 0
-        : planRights(rights, { topics: names, groups: chosen.groups }).leftOutCount,
+        : planAcls(acls, { topics: names, groups: chosen.groups }).leftOutCount,
     quotaProblems: (await describeQuotas(layout.link)).problems,
   }
 }

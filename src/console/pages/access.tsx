@@ -36,7 +36,7 @@ export function Access(): VNode {
     <>
       <Head title="Access" facts={['Users, ACLs and quotas']} />
       <Users />
-      <Rights />
+      <Acls />
       <Quotas />
     </>
   )
@@ -99,7 +99,7 @@ function Users(): VNode {
   )
 }
 
-function Rights(): VNode {
+function Acls(): VNode {
   const result = useQuery('GET /acls', {}, 5000)
   const add = (
     <ChangeButton
@@ -133,7 +133,7 @@ function Rights(): VNode {
             label="ACLs"
             rows={rows}
             empty="No ACLs yet. Add ACLs for each user that is not a super user."
-            columns={rightColumns}
+            columns={aclColumns}
           />
         )}
       </Loaded>
@@ -141,7 +141,7 @@ function Rights(): VNode {
   )
 }
 
-const rightColumns: readonly Column<Acl>[] = [
+const aclColumns: readonly Column<Acl>[] = [
   {
     head: 'Principal',
     by: ({ principal }) => principal,

@@ -94,7 +94,7 @@ function allowed(
 }
 
 /** A controller of an older release uses "right" and "This grants it" in its responses to forwarded requests. */
-const lackedRight =
+const missingPermissionPattern =
   / lacks the (?:permission|right) (\S+) on the (cluster|(?:topic|group|transactional id) .*)$/s
 
 /**
@@ -103,7 +103,7 @@ const lackedRight =
  */
 export function deniedEvent({ message }: Pick<ItemError, 'message'>): AuditEvent {
   const reason = message.replace(/\. (?:To grant it, run|This grants it): .*$/s, '')
-  const [, operation, what = ''] = lackedRight.exec(reason) ?? []
+  const [, operation, what = ''] = missingPermissionPattern.exec(reason) ?? []
   const resource = what.replace(/^transactional id/, 'transactional-id')
   return { isAllowed: false, ...(operation !== undefined && { operation, resource }), reason }
 }

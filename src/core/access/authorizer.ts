@@ -101,14 +101,14 @@ export class Authorizer {
 const topicCountMax = 100_000
 
 /** The cached decisions for one topic, by operation. A key with the value `undefined` means allowed. */
-type DecidedRights = { [O in RequestOperation]?: Rejection | undefined }
+type TopicDecisions = { [O in RequestOperation]?: Rejection | undefined }
 
 /** The permissions of one caller. An instance is valid until the ACLs change. */
 export class Access {
   readonly caller: Caller
   readonly #index: AclIndex
   readonly #options: AuthorizerOptions
-  readonly #topics = new Map<TopicId, DecidedRights>()
+  readonly #topics = new Map<TopicId, TopicDecisions>()
 
   constructor(caller: Caller, index: AclIndex, options: AuthorizerOptions) {
     this.caller = caller
@@ -205,8 +205,8 @@ export function grantCommand(
   operation: RequestOperation,
   { type, name }: Resource,
 ): string {
-  const right = `sluice acl add --principal ${quoted(principal)} --operation ${operation}`
-  return type === 'cluster' ? `${right} --cluster` : `${right} --${type} ${quoted(name)}`
+  const command = `sluice acl add --principal ${quoted(principal)} --operation ${operation}`
+  return type === 'cluster' ? `${command} --cluster` : `${command} --${type} ${quoted(name)}`
 }
 
 /** Quotes an argument for a POSIX shell, if necessary. */

@@ -11,7 +11,7 @@ import { type Read } from '../wire/schema.ts'
 import { type describeAclsApi } from '../wire/schemas/security.ts'
 import { type Matches } from './names.ts'
 
-export interface PlannedRights {
+export interface PlannedAcls {
   readonly acls: readonly Acl[]
   /**
    * The number of ACLs on the cluster resource, or on resource types that do not exist here, such as delegation tokens.
@@ -25,10 +25,10 @@ export interface PlannedRights {
  * Selects the ACLs that apply to one of `topics`, to a group that `groups` matches, or to a transactional ID. Cluster
  * ACLs are skipped, so that the source's operators do not gain permissions on this cluster.
  */
-export function planRights(
+export function planAcls(
   resources: Read<typeof describeAclsApi.response>['resources'],
   taken: { readonly topics: readonly string[]; readonly groups: Matches },
-): PlannedRights {
+): PlannedAcls {
   const acls: Acl[] = []
   const leftOut: string[] = []
   for (const { resourceName: name, acls: entries, ...resource } of resources) {

@@ -154,7 +154,7 @@ export class Admin {
       const [entries, ends] = await Promise.all([
         retryUnknownTopic(this.#cluster.ports.clock, deadline, async () =>
           this.describeConfig({ type: 'topic', name }, options),
-        ).catch(noneWithoutRight),
+        ).catch(emptyIfDenied),
         this.#tryOffsets(name, { type: 'latest' }, deadline),
       ])
       const own = entries.filter((entry) => entry.source === 'topic')
@@ -481,7 +481,7 @@ export class Admin {
 }
 
 /** A caller that may describe a topic but not its configuration still gets the rest of the description. */
-function noneWithoutRight(cause: unknown): readonly ConfigEntry[] {
+function emptyIfDenied(cause: unknown): readonly ConfigEntry[] {
   if (cause instanceof SluiceError && cause.code === 'TOPIC_AUTHORIZATION_FAILED') return []
   throw cause
 }

@@ -15,7 +15,7 @@ import { type ClusterView } from './cluster-view.ts'
 import { isCutOff, SluiceError, sluiceErrorOf } from './errors.ts'
 import { type StartSpec } from './fetcher.ts'
 import { requestOffsets } from './list-offsets.ts'
-import { withAllRights } from './missing-rights.ts'
+import { withMissingPermissions } from './missing-rights.ts'
 import { rejectForeignOptions } from './option-names.ts'
 import { type Ends, Reading } from './reading.ts'
 import { RecordIteration } from './record-iteration.ts'
@@ -265,7 +265,7 @@ export class Consumer {
   }
 
   async #fail<K, V>(cause: unknown, handles: Handles<K, V>): Promise<never> {
-    throw await withAllRights(this.#cluster, cause, { topics: [...handles.keys()] })
+    throw await withMissingPermissions(this.#cluster, cause, { topics: [...handles.keys()] })
   }
 
   async #subscribe(name: string, options: SubscribeOptions): Promise<void> {

@@ -10,7 +10,7 @@ import { type ClusterView } from './cluster-view.ts'
 import { type DeadLetterChoice, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
 import { SluiceError } from './errors.ts'
 import { type LetterAction, LetterTopic, type TopicLetter } from './letter-topic.ts'
-import { isAuthorizationError, withAllRights } from './missing-rights.ts'
+import { isAuthorizationError, withMissingPermissions } from './missing-rights.ts'
 import { Producer } from './producer.ts'
 import { type CallOptions } from './records.ts'
 import { type ScheduledCalls } from './scheduled-admin.ts'
@@ -124,7 +124,12 @@ export class DeadLetterAdmin {
     try {
       for await (const piece of this.#pieces(nameOf(topic), isChosen, options)) piece.forEach(note)
     } catch (cause) {
-      throw await this.#withAllRights(cause, nameOf(topic), { action: 'list', isChosen }, options)
+      throw await this.#withMissingPermissions(
+        cause,
+        nameOf(topic),
+        { action: 'list', isChosen },
+        options,
+      )
     }
     const reasons = Array.from(counts, ([reason, each]) => ({ reason, count: each }))
     reasons.sort((left, right) => right.count - left.count)
@@ -188,14 +193,14 @@ export class DeadLetterAdmin {
       }
       return { count, incompleteCount }
     } catch (cause) {
-      throw await this.#withAllRights(cause, name, { action, isChosen }, options)
+      throw await this.#withMissingPermissions(cause, name, { action, isChosen }, options)
     } finally {
       await producer.close({ timeoutMs: 0 }).catch(() => undefined) // every send was awaited
     }
   }
 
   /** After an authorization failure, rereads the records, because only they show which other topics the call needs. */
-  async #withAllRights(
+  async #withMissingPermissions(
     cause: unknown,
     name: string,
     { action, isChosen }: { readonly action: LetterAction; readonly isChosen: Selector },
@@ -206,7 +211,7 @@ export class DeadLetterAdmin {
     const used = await LetterTopic.open(parts, name)
       .then(async (topic) => topic?.usedBy(action, (of) => isChosen(topicLetter(of), topic.id)))
       .catch(() => undefined) // the records are unreadable, so only the dead-letter topic is known
-    return withAllRights(this.#cluster, cause, used ?? { topics: [name] }, options.signal)
+    return withMissingPermissions(this.#cluster, cause, used ?? { topics: [name] }, options.signal)
   }
 
   /** Writes records back to their source topics, and marks the written ones as handled even if others failed. */

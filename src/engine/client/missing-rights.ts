@@ -28,26 +28,26 @@ export interface UsedResources {
 }
 
 /** Rejects with the error code of the first missing permission. The message has one line per missing permission. */
-export async function requireRights(
+export async function requirePermissions(
   cluster: ClusterView,
   used: UsedResources,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const missing = await missingRights(cluster, used, signal)
+  const missing = await missingPermissions(cluster, used, signal)
   if (missing !== undefined) throw missing
 }
 
 /**
  * Replaces an authorization error with one that lists all missing permissions. Any other `cause` is returned unchanged.
  */
-export async function withAllRights<E>(
+export async function withMissingPermissions<E>(
   cluster: ClusterView,
   cause: E,
   used: UsedResources,
   signal?: AbortSignal,
 ): Promise<E | SluiceError> {
   if (!isAuthorizationError(cause)) return cause
-  return (await missingRights(cluster, used, signal)) ?? cause
+  return (await missingPermissions(cluster, used, signal)) ?? cause
 }
 
 export function isAuthorizationError(cause: unknown): boolean {
@@ -55,7 +55,7 @@ export function isAuthorizationError(cause: unknown): boolean {
 }
 
 /** The error that `requirePermissions` throws. Undefined if no permission is missing or the check failed. */
-export async function missingRights(
+export async function missingPermissions(
   cluster: ClusterView,
   used: UsedResources,
   signal: AbortSignal | undefined,
@@ -67,7 +67,7 @@ export async function missingRights(
     response = await requestAnyBroker(
       cluster,
       'check-rights',
-      { rights: rightsFor(used) },
+      { rights: permissionsFor(used) },
       { deadline },
     )
   } catch (cause) {
@@ -81,7 +81,7 @@ export async function missingRights(
   return new SluiceError(first.code, missing.map(({ message }) => message).join('\n'))
 }
 
-function rightsFor({
+function permissionsFor({
   topics = [],
   group,
   transactionalId,

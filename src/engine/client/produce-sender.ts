@@ -69,7 +69,7 @@ interface ProduceRequest {
  * got no response, the sender may have been partitioned for a long time. It then sends and retries nothing until
  * `confirm` resolves.
  */
-export interface RightToWrite {
+export interface WriteGuard {
   readonly isSure: () => boolean
   readonly confirm: (signal: AbortSignal) => Promise<void>
 }
@@ -82,7 +82,7 @@ export class ProduceSender {
   readonly #cluster: ClusterView
   readonly #options: FullProducerOptions
   readonly #lifecycle: Lifecycle
-  readonly #right: RightToWrite | undefined
+  readonly #guard: WriteGuard | undefined
   #isConfirming = false
   #writing: WritingProducer | undefined
   #hasSent = false
@@ -108,12 +108,12 @@ export class ProduceSender {
   constructor(
     cluster: ClusterView,
     options: FullProducerOptions,
-    { lifecycle, right }: { readonly lifecycle: Lifecycle; readonly right?: RightToWrite },
+    { lifecycle, guard }: { readonly lifecycle: Lifecycle; readonly guard?: WriteGuard },
   ) {
     this.#cluster = cluster
     this.#options = options
     this.#lifecycle = lifecycle
-    this.#right = right
+    this.#guard = guard
     this.#packer = new FramePacker(options.compression, cluster.ports.compressor)
     this.accumulator = new Accumulator({
       batchBytesMax: options.batchBytesMax,
@@ -246,7 +246,7 @@ export class ProduceSender {
   }
 
   #pumpBroker(broker: NodeId, nowMs: number): void {
-    if (this.#right?.isSure() === false) this.#holdUntilConfirmed()
+    if (this.#guard?.isSure() === false) this.#holdUntilConfirmed()
     if (this.#isConfirming) return
     for (;;) {
       const frame = this.accumulator.drain(broker, nowMs, this.#pressCount > 0)
@@ -282,11 +282,11 @@ export class ProduceSender {
   }
 
   #holdUntilConfirmed(): void {
-    const right = this.#right
-    if (right === undefined || this.#isConfirming || this.#isStopped) return
+    const guard = this.#guard
+    if (guard === undefined || this.#isConfirming || this.#isStopped) return
     this.#isConfirming = true
     this.#lifecycle.spawn('confirm', async (signal) => {
-      await right.confirm(signal)
+      await guard.confirm(signal)
       this.#isConfirming = false
       this.pump()
     })

@@ -7,7 +7,7 @@ import { sleep } from '../runtime/sleep.ts'
 import { Backoff } from '../runtime/retry.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { SluiceError, sluiceErrorOf } from './errors.ts'
-import { withAllRights } from './missing-rights.ts'
+import { withMissingPermissions } from './missing-rights.ts'
 
 const requestTimeoutMs = 3000
 
@@ -36,7 +36,7 @@ export async function requestProducerId(
     }
     if (last !== undefined && !mayPass) {
       const sinks = [...topics].filter((name) => name !== scheduledTopic)
-      return withAllRights(cluster, last, { sinks }, signal)
+      return withMissingPermissions(cluster, last, { sinks }, signal)
     }
     cluster.refreshSoon()
     await sleep(clock, backoff.nextMs(), signal)

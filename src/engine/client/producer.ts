@@ -15,7 +15,7 @@ import { partlyDone, partiallyRejectedError, SluiceError, sluiceErrorOf } from '
 import { LaterRecords } from './later.ts'
 import { OldRecords } from './old-records.ts'
 import { RecordFields } from './record-fields.ts'
-import { ProduceSender, type RightToWrite } from './produce-sender.ts'
+import { ProduceSender, type WriteGuard } from './produce-sender.ts'
 import {
   type CallOptions,
   type FullProducerOptions,
@@ -43,7 +43,7 @@ const closeStallMs = 10_000
 export interface ProducerUse {
   /** True for the inner producer that writes the successive transactions of a transactional producer. */
   readonly isForTransactions?: boolean
-  readonly right?: RightToWrite
+  readonly guard?: WriteGuard
 }
 
 let made: Delivery
@@ -92,7 +92,7 @@ export class Producer {
   constructor(
     cluster: ClusterView,
     options: FullProducerOptions,
-    { isForTransactions = false, right }: ProducerUse = {},
+    { isForTransactions = false, guard }: ProducerUse = {},
   ) {
     this.#cluster = cluster
     this.#options = options
@@ -112,7 +112,7 @@ export class Producer {
     this.#lifecycle = lifecycle
     this.#old = new OldRecords(cluster)
     this.#fields = new RecordFields(cluster.passedOver)
-    this.#sender = new ProduceSender(cluster, options, { lifecycle, ...(right && { right }) })
+    this.#sender = new ProduceSender(cluster, options, { lifecycle, ...(guard && { guard }) })
     this.#lines = new TopicLines(cluster, {
       sender: this.#sender,
       waiting: this.#waiting,

@@ -8,7 +8,7 @@ import { type Lifecycle } from '../runtime/lifecycle.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { type Delivery } from './deliveries.ts'
 import { SluiceError, sluiceErrorOf } from './errors.ts'
-import { missingRights, withAllRights } from './missing-rights.ts'
+import { missingPermissions, withMissingPermissions } from './missing-rights.ts'
 import { type ProduceSender } from './produce-sender.ts'
 import { awaitTopic } from './topic-lookup.ts'
 import { type Progress, type WaitingCall, type WaitingCalls } from './waiting-calls.ts'
@@ -141,11 +141,11 @@ export class TopicLines {
 
   async #whyNotFound({ name }: TopicLine, cause: unknown, signal: AbortSignal): Promise<unknown> {
     if (name !== scheduledTopic)
-      return withAllRights(this.#cluster, cause, { sinks: [name] }, signal)
+      return withMissingPermissions(this.#cluster, cause, { sinks: [name] }, signal)
     // `__scheduled` is auto-created only for a caller that has write permission on some topic.
     if (!(cause instanceof SluiceError && cause.code === 'UNKNOWN_TOPIC_OR_PARTITION')) return cause
     const sinks = [...this.#lines.keys()].filter((each) => each !== scheduledTopic)
-    return (await missingRights(this.#cluster, { sinks }, signal)) ?? cause
+    return (await missingPermissions(this.#cluster, { sinks }, signal)) ?? cause
   }
 
   async #followMetadata(signal: AbortSignal): Promise<void> {

@@ -9,7 +9,7 @@ import { type ProducerIdentity } from '../../core/api/producer-ids.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { CoordinatorCalls } from './coordinator-calls.ts'
 import { errorOfRejection, SluiceError } from './errors.ts'
-import { withAllRights } from './missing-rights.ts'
+import { withMissingPermissions } from './missing-rights.ts'
 import { type Deadline } from './waiting.ts'
 import { type WritingProducer } from './writing-producer.ts'
 
@@ -45,7 +45,7 @@ export class TransactionalIdentity {
       if (!outcome.ok && outcome.code === 'PRODUCER_FENCED') this.#fenced = outcome
       return { transactionalId, ...this.#adopt(outcome) }
     } catch (cause) {
-      throw await withAllRights(this.#cluster, cause, { transactionalId }, deadline.signal)
+      throw await withMissingPermissions(this.#cluster, cause, { transactionalId }, deadline.signal)
     }
   }
 

@@ -3,7 +3,7 @@ import { type ItemError } from '../../core/api/error-code.ts'
 import { type RequestContext } from '../../core/api/request-context.ts'
 import { type GroupConfig } from '../../core/config/group-settings.ts'
 import { type GroupSettings } from '../../core/coordinator/group/settings.ts'
-import { type MemberRights, type Topics } from '../../core/coordinator/group/topics.ts'
+import { type MemberAuthorizer, type Topics } from '../../core/coordinator/group/topics.ts'
 import { type MissingTopic } from '../../core/coordinator/streams/plan-topology.ts'
 import { type Ports } from '../ports/ports.ts'
 import { type Lifecycle } from '../runtime/lifecycle.ts'
@@ -23,7 +23,7 @@ export interface GroupServiceDeps {
   /** Returns the topics of the latest metadata image. */
   readonly topics: () => Topics
   /** Undefined if authorization is disabled. */
-  readonly authorizer: MemberRights | undefined
+  readonly authorizer: MemberAuthorizer | undefined
   readonly history: GroupHistory
   /** Creates the internal topics of a streams group. A topic that already exists is not an error. */
   readonly makeTopics: (

@@ -10,7 +10,7 @@ import {
 } from '../../core/api/mirrors.ts'
 import { planConfigs } from '../../core/mirror/configs.ts'
 import { type Chosen, type Matches, someOf } from '../../core/mirror/names.ts'
-import { planRights } from '../../core/mirror/rights.ts'
+import { planAcls } from '../../core/mirror/rights.ts'
 import { errorName } from '../../core/wire/as-client.ts'
 import { errorNumbers } from '../../core/wire/error-numbers.ts'
 import { type Read } from '../../core/wire/schema.ts'
@@ -39,7 +39,7 @@ const chunkSizeMax = 200
 const resourceTypes = { topic: 2, broker: 4 }
 /** Kafka's `ANY` code in an ACL filter. */
 const any = 1
-const needsRight = ' The mirror needs the DescribeConfigs permission on it.'
+const permissionHint = ' The mirror needs the DescribeConfigs permission on it.'
 
 /** Rejects with `TransportFault`. */
 export async function survey(
@@ -78,14 +78,14 @@ async function surveyAcls(
   const acls = await describeAcls(link)
   const users = await listUsers(link)
   const problems = [acls, users].filter((one) => typeof one === 'string')
-  const rights = typeof acls === 'string' ? undefined : planRights(acls, { topics, groups })
-  if (rights?.firstLeftOut !== undefined)
+  const planned = typeof acls === 'string' ? undefined : planAcls(acls, { topics, groups })
+  if (planned?.firstLeftOut !== undefined)
     problems.push(
-      `ACLs on the cluster resource, or of an unsupported kind, are not copied: ${rights.leftOutCount}, the first on ${rights.firstLeftOut}.`,
+      `ACLs on the cluster resource, or of an unsupported kind, are not copied: ${planned.leftOutCount}, the first on ${planned.firstLeftOut}.`,
     )
   return {
     request: {
-      ...(rights && { rights: { acls: rights.acls } }),
+      ...(planned && { rights: { acls: planned.acls } }),
       ...(typeof users !== 'string' && { logins: { users } }),
     },
     problems,
@@ -128,7 +128,7 @@ async function surveyTopics(
   )) {
     const { id, partitions = [] } = topics.get(name) ?? {}
     if (errorCode !== 0) {
-      const why = errorCode === errorNumbers.TOPIC_AUTHORIZATION_FAILED ? needsRight : ''
+      const why = errorCode === errorNumbers.TOPIC_AUTHORIZATION_FAILED ? permissionHint : ''
       const reason = `Cannot read the configuration of ${name} at the source: ${errorName(errorCode)}.${why}`
       differences.push({ kind: 'unchecked', topic: name, message: reason })
       skipped.push({ name, reason })

@@ -84,7 +84,7 @@ export class NodeAuthenticator implements Authenticator {
   readonly #own = new Map<ScramMechanism, OwnCredential>()
   readonly #secret: Uint8Array
   /** A keyed hash of the last verified password, so that clients that send it with every call are cheap to check. */
-  readonly #right = new WeakMap<ScramCredential, Uint8Array>()
+  readonly #verified = new WeakMap<ScramCredential, Uint8Array>()
 
   constructor(options: AuthenticatorOptions) {
     const { passwords, mechanisms } = options
@@ -205,23 +205,23 @@ export class NodeAuthenticator implements Authenticator {
     const credentials = user(username) ?? {}
     for (const mechanism of scramMechanisms) {
       const stored = credentials[mechanism]
-      if (stored !== undefined && (await this.#isRight(mechanism, password, stored)))
+      if (stored !== undefined && (await this.#verifyPassword(mechanism, password, stored)))
         return done(username, noBytes)
     }
     return this.#wrong(username)
   }
 
-  async #isRight(
+  async #verifyPassword(
     mechanism: ScramMechanism,
     password: string,
     stored: ScramCredential,
   ): Promise<boolean> {
     const mark = this.#mark(password)
-    const right = this.#right.get(stored)
-    if (right !== undefined && equalBytes(right, mark)) return true
+    const verified = this.#verified.get(stored)
+    if (verified !== undefined && equalBytes(verified, mark)) return true
     const { storedKey } = await this.#hash(mechanism, password, stored)
     if (!equalBytes(storedKey, stored.storedKey)) return false
-    this.#right.set(stored, mark)
+    this.#verified.set(stored, mark)
     return true
   }
 

@@ -144,8 +144,8 @@ export class StreamsWorker {
       this.#transactions = new TransactionalWriter(client.producer(how))
       this.#outputs = new Outputs(this.#transactions, client.admin)
     } else {
-      const { right } = this.#group
-      this.#plain = new PlainWriter(() => new Producer(cluster, writing, { right }))
+      const { writePermit: guard } = this.#group
+      this.#plain = new PlainWriter(() => new Producer(cluster, writing, { guard }))
       this.#outputs = new Outputs(this.#plain, client.admin)
     }
     const isOver = (): boolean => this.#lifecycle.isClosing

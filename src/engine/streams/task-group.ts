@@ -21,7 +21,7 @@ import { ConsumerTalk, type MemberHost } from '../client/group/consumer-talk.ts'
 import { Membership } from '../client/group/membership.ts'
 import { readStableOffsets } from '../client/group/stable-offsets.ts'
 import { TransactionalOffsets } from '../client/group/transactional-offsets.ts'
-import { type RightToWrite } from '../client/produce-sender.ts'
+import { type WriteGuard } from '../client/produce-sender.ts'
 import { Notifier } from '../runtime/bell.ts'
 import { inputOffsetsOf } from './changelog-checks.ts'
 import {
@@ -146,7 +146,7 @@ export class TaskGroup implements TaskHolder {
   }
 
   /** Lets a producer check that this member is still in the group before it writes. See `lost`. */
-  get right(): RightToWrite {
+  get writePermit(): WriteGuard {
     return this.#membership
   }
 

@@ -7,7 +7,7 @@ import { type StoreSpec } from '../../core/topology/stores/store.ts'
 import { TopologyError } from '../../core/topology/topology-error.ts'
 import { changelogTopic, type Subtopology, type Topology } from '../../core/topology/topology.ts'
 import { SluiceError } from '../client/errors.ts'
-import { requireRights } from '../client/missing-rights.ts'
+import { requirePermissions } from '../client/missing-rights.ts'
 import { awaitTopic } from '../client/topic-lookup.ts'
 import { mapBounded } from '../runtime/gate.ts'
 import { limitsOf } from './topic-limits.ts'
@@ -38,7 +38,7 @@ export async function planTasks(topology: Topology, deps: PlanDeps): Promise<Tas
   const named = { topics: ofUser('sourceTopics'), sinks: ofUser('sinkTopics') }
   // Transactional IDs end in a member ID, which is not known yet.
   const used = { group: applicationId, deadLetter: deps.deadLetter, transactionalId: undefined }
-  await requireRights(deps.cluster, { ...named, ...used }, deps.deadline.signal)
+  await requirePermissions(deps.cluster, { ...named, ...used }, deps.deadline.signal)
   for (const name of new Set([...named.topics, ...named.sinks])) {
     found.set(name, await findTopic(name, name, deps))
   }

@@ -12,14 +12,14 @@ const stayMsMax = 4000
 export class ClockJumps {
   readonly #cluster: SimCluster
   readonly #random: Random
-  readonly #rightMs: ReadonlyMap<ClusterNode, number>
+  readonly #baseSkewsMs: ReadonlyMap<ClusterNode, number>
   #isOver = false
   #count = 0
 
   constructor(cluster: SimCluster, random: Random) {
     this.#cluster = cluster
     this.#random = random
-    this.#rightMs = new Map(cluster.nodes.map((node) => [node, node.machine.wallSkewMs]))
+    this.#baseSkewsMs = new Map(cluster.nodes.map((node) => [node, node.machine.wallSkewMs]))
   }
 
   /** Returns the number of jumps so far. */
@@ -39,7 +39,7 @@ export class ClockJumps {
   /** Restores all clocks, and injects no more jumps. */
   end(): void {
     this.#isOver = true
-    this.#setRight(this.#cluster.nodes)
+    this.#restore(this.#cluster.nodes)
   }
 
   #jump(): void {
@@ -50,19 +50,19 @@ export class ClockJumps {
     const jumpMs = this.#random.chance(0.6) ? sizeMs : -sizeMs
     this.#count += 1
     for (const node of hit) {
-      node.machine.wallSkewMs = this.#right(node) + jumpMs
+      node.machine.wallSkewMs = this.#baseSkewMs(node) + jumpMs
       telemetry.note(node.host, `fault: wall clock jumps by ${jumpMs} ms`)
     }
     scheduler.after(this.#random.next() * stayMsMax, () => {
-      this.#setRight(hit)
+      this.#restore(hit)
     })
   }
 
-  #setRight(nodes: readonly ClusterNode[]): void {
-    for (const node of nodes) node.machine.wallSkewMs = this.#right(node)
+  #restore(nodes: readonly ClusterNode[]): void {
+    for (const node of nodes) node.machine.wallSkewMs = this.#baseSkewMs(node)
   }
 
-  #right(node: ClusterNode): number {
-    return this.#rightMs.get(node) ?? 0
+  #baseSkewMs(node: ClusterNode): number {
+    return this.#baseSkewsMs.get(node) ?? 0
   }
 }

@@ -44,8 +44,10 @@ export async function wrongTimes(
     -1,
     ...within.map((each) => each.timestampMs).filter((ms) => ms < timestampMs),
   )
-  const isRight = greatest >= expected && greatest < timestampMs
-  return isRight ? undefined : `greatest time under ${timestampMs} is ${greatest}, not ${expected}`
+  const isCorrect = greatest >= expected && greatest < timestampMs
+  return isCorrect
+    ? undefined
+    : `greatest time under ${timestampMs} is ${greatest}, not ${expected}`
 }
 
 /** Checks the segments of a newly opened log against `appended`, which holds all of its batches. */

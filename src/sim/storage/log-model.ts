@@ -263,8 +263,8 @@ function producersMismatch(
   { endOffset, bytes }: ProducersSnapshot,
 ): string | undefined {
   const last = endOffset === start ? below : batches.find(({ next }) => next === endOffset)?.bytes
-  const isRight = last !== undefined && compareBytes(producersAfter(last), bytes) === 0
-  return isRight ? undefined : `the producer snapshot at ${endOffset} is from a different history`
+  const isCorrect = last !== undefined && compareBytes(producersAfter(last), bytes) === 0
+  return isCorrect ? undefined : `the producer snapshot at ${endOffset} is from a different history`
 }
 
 function endOf({ start, batches }: Timeline): number {

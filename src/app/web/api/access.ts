@@ -4,7 +4,7 @@ import { aclKey, type Acl } from '../../../core/security/acl.ts'
 import { commandLine } from '../../../core/web/command-line.ts'
 import { SluiceError } from '../../../engine/client/errors.ts'
 import { entityOf } from '../../../engine/client/quota-admin.ts'
-import { requireRight } from '../survey/seen-survey.ts'
+import { requirePermission } from '../survey/seen-survey.ts'
 import { doing, type Handlers } from './handlers.ts'
 import { settingChanges } from './topics.ts'
 
@@ -14,7 +14,7 @@ export const accessHandlers = {
   'PUT /users/{user}': async ({ reach, name, input: { password } }) => {
     if (password === '')
       throw new SluiceError('INVALID_ARGUMENT', 'The password must not be empty.')
-    await requireRight(reach, 'alter', 'cluster')
+    await requirePermission(reach, 'alter', 'cluster')
     const { users } = reach.client().admin
     const isKnown = (await users.list()).some((user) => user.name === name)
     return {
@@ -25,7 +25,7 @@ export const accessHandlers = {
   },
 
   'DELETE /users/{user}': async ({ reach, name }) => {
-    await requireRight(reach, 'alter', 'cluster')
+    await requirePermission(reach, 'alter', 'cluster')
     return {
       summary: `Deletes user ${name}, who can then no longer authenticate. Its ACLs are kept.`,
       command: commandLine('user remove', [name]),
@@ -36,7 +36,7 @@ export const accessHandlers = {
   'GET /acls': async ({ reach }) => reach.client().admin.acls.list(),
 
   'POST /acls': async ({ reach, input: requested }) => {
-    await requireRight(reach, 'alter', 'cluster')
+    await requirePermission(reach, 'alter', 'cluster')
     return {
       summary: `Adds an ACL: ${sentenceOf(requested)}.`,
       command: aclCommand('add', requested),
@@ -45,7 +45,7 @@ export const accessHandlers = {
   },
 
   'POST /acls/remove': async ({ reach, input: requested }) => {
-    await requireRight(reach, 'alter', 'cluster')
+    await requirePermission(reach, 'alter', 'cluster')
     const { acls } = reach.client().admin
     // The CLI cannot filter for allow-only or literal-only ACLs, so the equivalent command may remove more.
     const { permission, patternType, ...others } = requested
@@ -72,7 +72,7 @@ export const accessHandlers = {
     entityOf(owner) // throws for an invalid quota entity
     if (Object.keys(quotas).length === 0)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify at least one quota.')
-    await requireRight(reach, 'alter-configs', 'cluster')
+    await requirePermission(reach, 'alter-configs', 'cluster')
     const words = Object.entries({
       user: owner.user,
       client: owner.clientId,
@@ -103,8 +103,8 @@ function sentenceOf({
     patternType === 'prefixed'
       ? `every ${resourceType} with the prefix ${name}`
       : `the ${resourceType} ${name}`
-  const right = `${permission === 'allow' ? 'has' : 'is denied'} the ${operation} permission`
-  return `${principal} ${right} on ${resourceType === 'cluster' ? 'the cluster' : named}${host === '*' ? '' : ` from ${host}`}`
+  const grant = `${permission === 'allow' ? 'has' : 'is denied'} the ${operation} permission`
+  return `${principal} ${grant} on ${resourceType === 'cluster' ? 'the cluster' : named}${host === '*' ? '' : ` from ${host}`}`
 }
 
 function aclCommand(

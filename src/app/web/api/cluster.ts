@@ -16,7 +16,7 @@ import { gatherCluster } from '../../doctor/gather-cluster.ts'
 import { topicOf, valueOf } from '../known-topics.ts'
 import { brokerMsMax } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
-import { requireRight, SeenSurvey } from '../survey/seen-survey.ts'
+import { requirePermission, SeenSurvey } from '../survey/seen-survey.ts'
 import { seriesName, subjectOfSeries, Surveyor } from '../survey/surveyor.ts'
 import { replicaStatusOf } from '../../operations/node-status.ts'
 import { wholeNumber } from '../../operations/integers.ts'
@@ -66,7 +66,7 @@ export const clusterHandlers = {
 
   'GET /doctor': async ({ reach }) => {
     // Without this permission, the quorum would be misreported as unresponsive.
-    await requireRight(reach, 'describe', 'cluster')
+    await requirePermission(reach, 'describe', 'cluster')
     const findings = checkCluster(await gatherCluster(reach.client().admin))
     return {
       ok: findings.every(({ isOk }) => isOk),
@@ -78,9 +78,9 @@ export const clusterHandlers = {
 
   'GET /history': async ({ reach, input: requested }) => {
     const { topic, group, range = 'day' } = requested
-    if (group !== undefined) await requireRight(reach, 'describe', 'group', [group])
+    if (group !== undefined) await requirePermission(reach, 'describe', 'group', [group])
     else if (topic !== undefined) await topicOf(reach, topic)
-    else await requireRight(reach, 'describe', 'cluster')
+    else await requirePermission(reach, 'describe', 'cluster')
     const { clock } = reach.shared.started.ports
     const surveyor = reach.shared.part(Surveyor)
     const nowMs = clock.nowMs()

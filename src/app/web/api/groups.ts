@@ -8,7 +8,7 @@ import { type GroupDetail, type ResetOffset } from '../../../engine/client/group
 import { mapBounded } from '../../../engine/runtime/gate.ts'
 import { hangingMs } from '../../doctor/gather-cluster.ts'
 import { type Reach } from '../reach.ts'
-import { requireRight, SeenSurvey } from '../survey/seen-survey.ts'
+import { requirePermission, SeenSurvey } from '../survey/seen-survey.ts'
 import { Surveyor } from '../survey/surveyor.ts'
 import { resetTargetOf } from '../../operations/positions.ts'
 import { doing, type Handlers } from './handlers.ts'
@@ -22,7 +22,7 @@ export const groupHandlers = {
   'GET /groups/{group}': async ({ reach, name }) => groupOf(reach, name),
 
   'DELETE /groups/{group}': async ({ reach, name }) => {
-    await requireRight(reach, 'delete', 'group', [name])
+    await requirePermission(reach, 'delete', 'group', [name])
     const { partitions } = await emptyGroupOf(reach, name)
     return {
       summary: `Deletes group ${name} and its committed offsets for ${counted(partitions.length, 'partition')}.`,
@@ -36,7 +36,7 @@ export const groupHandlers = {
     if (partition !== undefined && topic === undefined)
       throw new SluiceError('INVALID_ARGUMENT', 'Specify a topic together with the partition.')
     const target = resetTargetOf({ to, shift: shift?.toString() }, '')
-    await requireRight(reach, 'read', 'group', [name])
+    await requirePermission(reach, 'read', 'group', [name])
     await emptyGroupOf(reach, name)
     const { groups } = reach.client().admin
     const which = {
@@ -100,7 +100,7 @@ export const groupHandlers = {
 
   'POST /transactions/{id}/abort': async ({ reach, name }) => {
     const { transactions } = reach.client().admin
-    await requireRight(reach, 'write', 'transactional-id', [name])
+    await requirePermission(reach, 'write', 'transactional-id', [name])
     const { state } = await transactions.describe(name)
     if (state !== 'ongoing')
       throw new SluiceError('INVALID_TXN_STATE', `${name} has no open transaction.`)
@@ -132,7 +132,7 @@ function asShown(planned: readonly ResetOffset[], snapshot: string): readonly Re
 
 /** Throws `SluiceError` if the group does not exist or the caller may not describe it. */
 async function groupOf(reach: Reach, name: string): Promise<GroupView> {
-  await requireRight(reach, 'describe', 'group', [name])
+  await requirePermission(reach, 'describe', 'group', [name])
   const find = async (): Promise<GroupView | undefined> => {
     const seen = await SeenSurvey.of(reach)
     const group = seen.groups.find(({ described }) => described.groupId === name)

@@ -12,7 +12,7 @@ import { recordOfJson } from '../../operations/json-record.ts'
 import { topicOf, valueOf } from '../known-topics.ts'
 import { type Reach } from '../reach.ts'
 import { readRecords } from '../records/reading.ts'
-import { requireRight, SeenSurvey } from '../survey/seen-survey.ts'
+import { requirePermission, SeenSurvey } from '../survey/seen-survey.ts'
 import { doing, type Handlers } from './handlers.ts'
 
 type NewRecords = Takes<'POST /topics/{topic}/records'>['records']
@@ -59,7 +59,7 @@ export const topicHandlers = {
 
   'DELETE /topics/{topic}': async ({ reach, name }) => {
     const topic = await topicOf(reach, name)
-    await requireRight(reach, 'delete', 'topic', [name])
+    await requirePermission(reach, 'delete', 'topic', [name])
     const { recordCount, readers } = (await SeenSurvey.of(reach)).topicRow(topic)
     const records = recordCount === null ? 'records' : counted(recordCount, 'record')
     const read =
@@ -84,7 +84,7 @@ export const topicHandlers = {
 
   'POST /topics/{topic}/elect': async ({ reach, name }) => {
     const { partitions } = await topicOf(reach, name)
-    await requireRight(reach, 'alter', 'cluster')
+    await requirePermission(reach, 'alter', 'cluster')
     const moving = partitions
       .filter(
         ({ leader, replicas: [first], isr }) =>
@@ -144,7 +144,7 @@ export const topicHandlers = {
 
   'POST /topics/{topic}/records': async ({ reach, name, input: { records } }) => {
     const { partitions } = await topicOf(reach, name)
-    await requireRight(reach, 'write', 'topic', [name])
+    await requirePermission(reach, 'write', 'topic', [name])
     const wrong = records.find(({ partition = 0 }) => partition >= partitions.length)
     if (wrong !== undefined || records.length === 0) {
       const message = `Topic ${name} has partitions 0 to ${partitions.length - 1}, not ${wrong?.partition ?? ''}.`

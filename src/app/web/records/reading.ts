@@ -16,7 +16,7 @@ import { HttpError } from '../../../edge/http/routes.ts'
 import { placesOf, type SeenTopic, topicOf, valueOf } from '../known-topics.ts'
 import { type LedPartition, offsetsAt } from '../partition-offsets.ts'
 import { type Reach } from '../reach.ts'
-import { requireRight } from '../survey/seen-survey.ts'
+import { requirePermission } from '../survey/seen-survey.ts'
 import { positionOf, type StartPosition } from '../../operations/positions.ts'
 import { passingProblem, type Search } from './partition-search.ts'
 import { readableBy } from './readable.ts'
@@ -72,7 +72,7 @@ export async function searchOf(
 ): Promise<{ readonly search: Search; readonly topic: SeenTopic }> {
   const terms = valueOf(parseFilter(requested.where ?? ''))
   const topic = await topicOf(reach, name)
-  await requireRight(reach, 'read', 'topic', [name])
+  await requirePermission(reach, 'read', 'topic', [name])
   const { max: countMax = 100, order = 'oldest', isolation = 'committed' } = requested
   return { search: { reach, topic: name, terms, countMax, order, isolation }, topic }
 }

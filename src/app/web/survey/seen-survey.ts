@@ -27,7 +27,7 @@ import { type GroupPlace, type Survey, type SurveyedGroup } from './surveyed.ts'
 import { seriesName, Surveyor } from './surveyor.ts'
 
 /** Throws `SluiceError` unless the caller may perform the operation on every named resource. A denial is audited. */
-export async function requireRight(
+export async function requirePermission(
   reach: Reach,
   operation: RequestOperation,
   resourceType: ResourceType,

@@ -67,12 +67,12 @@ export function syncAccess(
   request: SyncMirrorRequest,
 ): readonly string[] {
   const wanted = request.topics.filter(({ name }) => !mirror.promotedNames.includes(name))
-  const rights = request.rights && syncRights(draft, mirror, { ...request.rights, topics: wanted })
-  const { aclKeys = mirror.aclKeys, problems: ofRights = [] } = rights ?? {}
+  const rights = request.rights && syncAcls(draft, mirror, { ...request.rights, topics: wanted })
+  const { aclKeys = mirror.aclKeys, problems: aclProblems = [] } = rights ?? {}
   const users = request.logins?.users ?? mirror.users
   if (!isSame(aclKeys, mirror.aclKeys) || !isSame(users, mirror.users))
     draft.add([{ ...mirror, aclKeys, users }])
-  return ofRights
+  return aclProblems
 }
 
 /** Stores which of the source's topics have no mirror topic, so that a promotion can name them when the source is gone. */
@@ -225,7 +225,7 @@ export function syncConfigs(
  * and transactional ID ACLs of those applications, which are recognized by their principals. The mirror never removes
  * an ACL that it did not add.
  */
-function syncRights(
+function syncAcls(
   draft: Draft,
   mirror: MirrorRecord,
   { acls, topics }: { readonly acls: readonly Acl[]; readonly topics: readonly SurveyedTopic[] },

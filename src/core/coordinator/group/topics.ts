@@ -28,7 +28,7 @@ interface Reader {
 }
 
 /** The part of `core/access/authorizer.ts` that groups need. */
-export interface MemberRights {
+export interface MemberAuthorizer {
   /** Returns undefined for a principal whose access is unrestricted. */
   readonly accessOf: (principal: string, peer: string) => Reader | undefined
 }
@@ -43,14 +43,14 @@ interface Subscribers {
 export class Topics {
   readonly #image: TopicsImage
   readonly #matches = new Map<string, readonly TopicId[]>()
-  readonly #rights: MemberRights | undefined
+  readonly #authorizer: MemberAuthorizer | undefined
   /** For each reader and pattern, the matching topics that the reader may read. */
   readonly #readable = new WeakMap<Reader, Map<string, readonly TopicId[]>>()
   readonly #hashes = new WeakMap<Subscribers['members'], number>()
 
-  constructor(image: TopicsImage, rights?: MemberRights) {
+  constructor(image: TopicsImage, authorizer?: MemberAuthorizer) {
     this.#image = image
-    this.#rights = rights
+    this.#authorizer = authorizer
   }
 
   byId(id: string): TopicImage | undefined {
@@ -150,7 +150,7 @@ export class Topics {
   }
 
   #readerOf({ principal, host }: Requester): Reader | undefined {
-    return principal === undefined ? undefined : this.#rights?.accessOf(principal, host)
+    return principal === undefined ? undefined : this.#authorizer?.accessOf(principal, host)
   }
 
   #matching(pattern: string): readonly TopicId[] {

@@ -140,13 +140,13 @@ function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }
   const name = graph.nameFor(kind, options.name ?? store)
   const window = windowOf(name, options)
   const isLeftWanted = kind !== 'join'
-  const isRightWanted = kind === 'outerJoin'
+  const keepsUnmatchedRight = kind === 'outerJoin'
   const spread = (plan: Plan, side: string, needsKey: boolean): Plan => {
     const topic = { name: `${store}-${side}-repartition`, operator: name, needsKey }
     return plan.isRekeyed ? throughTopic(plan, topic) : plan
   }
   const one = spread(left, 'left', !isLeftWanted)
-  const other = left === right ? one : spread(right, 'right', !isRightWanted)
+  const other = left === right ? one : spread(right, 'right', !keepsUnmatchedRight)
   const storeOf = (plan: Plan, side: string, keepsLonely: boolean) =>
     joinStore<unknown, unknown>(`${store}-${side}`, window, {
       key: needSerde(plan.key, name, 'keys'),
@@ -154,7 +154,7 @@ function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }
       keepsLonely,
     })
   const leftStore = storeOf(one, 'left', isLeftWanted)
-  const rightStore = storeOf(other, 'right', isRightWanted)
+  const rightStore = storeOf(other, 'right', keepsUnmatchedRight)
   const stores = () => [leftStore, rightStore]
   const functions = [joiner]
   const addSide = (plan: Plan, side: 'left' | 'right'): GraphNode => {
@@ -166,7 +166,7 @@ function withStream(kind: JoinKind, left: Plan, right: Plan, { joiner, options }
       window: isLeft ? window : { beforeMs: afterMs, afterMs: beforeMs, graceMs },
       joiner: isLeft ? joiner : (value, partner, key) => joiner(partner, value, key),
       isLeft,
-      isWanted: isLeft ? isLeftWanted : isRightWanted,
+      isWanted: isLeft ? isLeftWanted : keepsUnmatchedRight,
     })
     return graph.add(operator, { name: `${name}-${side}`, parents: [plan.node], stores, functions })
   }

@@ -36,7 +36,11 @@ import {
   type TransactionalHandler,
   type TransactionalRunOptions,
 } from './run-options.ts'
-import { requireRights, type UsedResources, withAllRights } from '../missing-rights.ts'
+import {
+  requirePermissions,
+  type UsedResources,
+  withMissingPermissions,
+} from '../missing-rights.ts'
 import { HandlerRun } from './run.ts'
 import { type TransactionalOffsets } from './transactional-offsets.ts'
 import { firstRecordCountMax, TransactionalRun } from './transactional-run.ts'
@@ -205,7 +209,7 @@ export class GroupConsumer {
     this.#checkOpen()
     try {
       await meetCluster(this.#cluster, signal, () => this.isClosed)
-      await requireRights(this.#cluster, used, signal)
+      await requirePermissions(this.#cluster, used, signal)
       if (used.deadLetter !== undefined) await this.#requireTopic(used.deadLetter, signal)
     } catch (cause) {
       if (!this.isClosed || !isCutOff(cause)) throw cause
@@ -400,7 +404,7 @@ export class GroupConsumer {
 
   async #fail<K, V>(cause: unknown, handles: Handles<K, V>): Promise<never> {
     const used = { topics: [...handles.keys()], group: this.#options.group }
-    throw await withAllRights(this.#cluster, cause, used)
+    throw await withMissingPermissions(this.#cluster, cause, used)
   }
 
   async #requireTopic(name: string, signal: AbortSignal | undefined): Promise<void> {

@@ -3,7 +3,7 @@ import { type TopicDescription } from '../../../core/api/metadata.ts'
 import { keepAlive } from '../../runtime/background.ts'
 import { type ClusterView } from '../cluster-view.ts'
 import { SluiceError } from '../errors.ts'
-import { requireRights } from '../missing-rights.ts'
+import { requirePermissions } from '../missing-rights.ts'
 import { markedHandler } from '../marked-handler.ts'
 import { type Producer } from '../producer.ts'
 import { nameOf, type TopicHandle } from '../topic-handle.ts'
@@ -169,8 +169,8 @@ export class Queue<K, V> {
     const topic = this.#topic
     const isNeeded = needsRetryTopic(options)
     await meetCluster(cluster, signal)
-    const rights = { topics: [topic.name], group, deadLetter }
-    await requireRights(cluster, { ...rights, ...(isNeeded && { retryTopic }) }, signal)
+    const resources = { topics: [topic.name], group, deadLetter }
+    await requirePermissions(cluster, { ...resources, ...(isNeeded && { retryTopic }) }, signal)
     const source = await use(topic.name)
     if (deadLetter !== undefined) await use(deadLetter)
     const deadline = { atMs: Infinity, signal }

@@ -52,9 +52,9 @@ test.each(['', 'listener.name.client.', 'listener.name.client.plain.'])(
   (prefix) => {
     const wrong = kafkas.flatMap(({ key, value }) => {
       const one = fate(prefix + key, value, secured)
-      const isRight =
+      const isExpected =
         ['applied', 'ignored'].includes(one) || (one === 'fails startup' && mayStop.test(key))
-      return isRight ? [] : [`${key}: ${one}`]
+      return isExpected ? [] : [`${key}: ${one}`]
     })
     expect(wrong).toEqual([])
   },

@@ -5,7 +5,7 @@ import { type ClassicGroup } from '../../../../src/core/coordinator/group/classi
 import { Groups } from '../../../../src/core/coordinator/group/groups.ts'
 import { type GroupRecord } from '../../../../src/core/coordinator/group/records.ts'
 import { type GroupSettings } from '../../../../src/core/coordinator/group/settings.ts'
-import { type MemberRights, Topics } from '../../../../src/core/coordinator/group/topics.ts'
+import { type MemberAuthorizer, Topics } from '../../../../src/core/coordinator/group/topics.ts'
 import { type GroupDecision, type GroupsView } from '../../../../src/core/coordinator/group/view.ts'
 import { StoreReports } from '../../../../src/core/coordinator/streams/store-reports.ts'
 import { emptyImage } from '../../../../src/core/metadata/image/empty.ts'
@@ -39,7 +39,7 @@ export class GroupClerk {
   timeMs = 1_800_000_000_000
   #topics = new Topics(emptyImage)
   #images = emptyImage
-  #rights: MemberRights | undefined
+  #authorizer: MemberAuthorizer | undefined
 
   /** Creates or resizes a topic. A partition count of 0 deletes it. */
   setTopic(name: string, partitionCount: number, life = 0): void {
@@ -60,13 +60,13 @@ export class GroupClerk {
             topics: others.set(id, { id, name, partitions }),
             topicIds: topicIds.set(name, id),
           }
-    this.#topics = new Topics(this.#images, this.#rights)
+    this.#topics = new Topics(this.#images, this.#authorizer)
   }
 
   /** Sets the authorizer that limits which topics members may read. */
-  setRights(rights: MemberRights): void {
-    this.#rights = rights
-    this.#topics = new Topics(this.#images, rights)
+  setAuthorizer(authorizer: MemberAuthorizer): void {
+    this.#authorizer = authorizer
+    this.#topics = new Topics(this.#images, authorizer)
   }
 
   /** Returns the current input for decisions. */

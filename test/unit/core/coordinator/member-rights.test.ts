@@ -20,7 +20,7 @@ function allow(clerk: GroupClerk, readable: Readonly<Record<string, readonly str
       ]
     }),
   )
-  clerk.setRights({ accessOf: (principal) => readers.get(principal) })
+  clerk.setAuthorizer({ accessOf: (principal) => readers.get(principal) })
 }
 
 /** Joins, or sends a heartbeat with the member's current epoch. */

@@ -167,8 +167,8 @@ test.each(['before it happened', 'after it happened'] as const)(
           cause instanceof SluiceError && cause.outcome === 'unknown' ? cause.code : String(cause),
       )
       await cluster.advance(1000)
-      const right = when === 'after it happened' ? (change.unsure ?? 'resolves') : 'resolves'
-      expect([name, end, await change.isMade(client.admin, name)]).toEqual([name, right, true])
+      const expected = when === 'after it happened' ? (change.unsure ?? 'resolves') : 'resolves'
+      expect([name, end, await change.isMade(client.admin, name)]).toEqual([name, expected, true])
     }
   },
 )

@@ -10,7 +10,7 @@ const secured = {
   'super.users': 'User:ANONYMOUS',
 }
 
-function right(user: string, operation: NewAcl['operation'], name: string): NewAcl {
+function acl(user: string, operation: NewAcl['operation'], name: string): NewAcl {
   return { principal: `User:${user}`, operation, resourceType: 'topic', name }
 }
 
@@ -127,7 +127,7 @@ test('a record needs only write permission on its topic, both when sent and when
     async ({ client, newClient, sleep, values }) => {
       const { acls, deadLetters, scheduled } = client.admin
       await client.admin.createTopic('payroll')
-      await acls.add([right('ann', 'write', 'jobs'), right('ann', 'describe', 'payroll')])
+      await acls.add([acl('ann', 'write', 'jobs'), acl('ann', 'describe', 'payroll')])
       await using ann = newClient({ clientId: 'User:ann' })
       const producer = ann.producer()
       const allowed = producer.send('jobs', { value: 'allowed', delayMs: 100 })
@@ -156,11 +156,11 @@ test('other principals need permissions on the target topic to list, cancel or e
   await onSchedule(
     1,
     async ({ client, newClient }) => {
-      const rights = [right('ann', 'write', 'jobs'), right('bob', 'write', 'jobs')]
+      const writeAcls = [acl('ann', 'write', 'jobs'), acl('bob', 'write', 'jobs')]
       await client.admin.acls.add([
-        ...rights,
-        right('eve', 'all', 'other'),
-        right('ops', 'delete', 'jobs'),
+        ...writeAcls,
+        acl('eve', 'all', 'other'),
+        acl('ops', 'delete', 'jobs'),
       ])
       await using ann = newClient({ clientId: 'User:ann' })
       await using bob = newClient({ clientId: 'User:bob' })
@@ -168,7 +168,7 @@ test('other principals need permissions on the target topic to list, cancel or e
       await using ops = newClient({ clientId: 'User:ops' })
       const writer = ann.producer({ transactionalId: 'ann' })
       await client.admin.acls.add([
-        { ...right('ann', 'write', 'ann'), resourceType: 'transactional-id' },
+        { ...acl('ann', 'write', 'ann'), resourceType: 'transactional-id' },
       ])
       const send = async (): Promise<string> =>
         writer.transaction(
@@ -198,13 +198,13 @@ test('allow.everyone.if.no.acl.found does not open __scheduled, and a deny ACL o
   await onSchedule(
     1,
     async ({ client, producer, newClient, sleep }) => {
-      const cluster = { ...right('ops', 'all', 'kafka-cluster'), resourceType: 'cluster' } as const
-      await client.admin.acls.add([cluster, right('ann', 'all', 'jobs')])
+      const cluster = { ...acl('ops', 'all', 'kafka-cluster'), resourceType: 'cluster' } as const
+      await client.admin.acls.add([cluster, acl('ann', 'all', 'jobs')])
       await producer.send('jobs', { value: 'secret', delayMs: dayMs })
       await using eve = newClient({ clientId: 'User:eve' })
       const read = eve.consumer({ from: 'earliest' }).subscribe('__scheduled').next()
       await expect(read).rejects.toThrow('lacks the permission alter on the cluster')
-      await client.admin.acls.add([{ ...right('ann', 'write', '__scheduled'), permission: 'deny' }])
+      await client.admin.acls.add([{ ...acl('ann', 'write', '__scheduled'), permission: 'deny' }])
       await sleep(100)
       await using ann = newClient({ clientId: 'User:ann' })
       const sent = ann.producer().send('jobs', { value: 'x', delayMs: 1 })

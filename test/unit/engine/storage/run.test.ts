@@ -8,12 +8,13 @@ test('any flipped bit in a run fails the header or body check, and never throws'
     ...makeBatch({ base: 7, tag: 'one ', bytes: 40, epoch: 3 }),
     ...makeBatch({ base: 8, tag: 'two ', bytes: 40, epoch: 3 }),
   ])
-  const right = describeRun([bytes])
+  const original = describeRun([bytes])
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     const rotten = bytes.slice()
     const at = bit >> 3
     rotten[at] = (rotten[at] ?? 0) ^ (1 << (bit & 7))
-    const isSame = describeRun([rotten])?.headersCrc === right?.headersCrc && bodiesAreSound(rotten)
+    const isSame =
+      describeRun([rotten])?.headersCrc === original?.headersCrc && bodiesAreSound(rotten)
     expect(isSame, `bit ${bit}`).toBe(false)
   }
 })

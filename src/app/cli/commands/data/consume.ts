@@ -4,7 +4,7 @@ import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promi
 import { type Command } from 'commander'
 import { type Client } from '../../../sdk/client.ts'
 import { type RecordBatch } from '../../../../engine/client/consumed-record.ts'
-import { namingRights, withClient } from '../../connect.ts'
+import { withMissingAcls, withClient } from '../../connect.ts'
 import { consumeAsMember } from '../../records/consume-group.ts'
 import {
   type ConsumePlan,
@@ -121,7 +121,7 @@ async function consume(topic: string, options: ConsumeOptions, shell: Shell): Pr
   try {
     await withClient(shell, async (client) => {
       await requireTopic(client, topic)
-      const plan = await namingRights(client, { topics: [topic] }, async () =>
+      const plan = await withMissingAcls(client, { topics: [topic] }, async () =>
         planConsume(client, shell, { ...range, topic, signal }),
       )
       if (options.schemas) schemas = await schemaLines(format, { client, shell, topic })

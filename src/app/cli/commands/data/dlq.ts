@@ -7,7 +7,7 @@ import { type Admin } from '../../../../engine/client/admin.ts'
 import { type DeadLetterList } from '../../../../engine/client/dead-letter-admin.ts'
 import { withState } from '../../unavailable-nodes.ts'
 import { confirm } from '../../confirm.ts'
-import { namingRights, withClient } from '../../connect.ts'
+import { withMissingAcls, withClient } from '../../connect.ts'
 import { CommandError } from '../../../operations/failure.ts'
 import { bytesCell, recordJson, textCell } from '../../records/record-cells.ts'
 import { Shell } from '../../shell.ts'
@@ -92,7 +92,7 @@ async function list(
   const shell = Shell.of(command)
   const countMax = wholeNumber(max, { what: '--max', max: scheduledCountMax })
   const dead = await withState(shell, async (client) => {
-    const found = await namingRights(client, { topics: [topic] }, async () =>
+    const found = await withMissingAcls(client, { topics: [topic] }, async () =>
       client.admin.deadLetters.list(topic, { reason, exactReason, countMax }),
     )
     if (found.count === 0) await requireTopic(client, topic)
@@ -185,7 +185,7 @@ export async function withTopicAdmin<T>(
   work: (admin: Admin) => Promise<T>,
 ): Promise<T> {
   return withClient(shell, async (client) =>
-    namingRights(client, { topics: [topic] }, async () => work(client.admin)),
+    withMissingAcls(client, { topics: [topic] }, async () => work(client.admin)),
   )
 }
 

@@ -8,7 +8,7 @@ import { type Command, Option } from 'commander'
 import { type Acks } from '../../../../core/api/produce.ts'
 import { compressionNames, type CompressionName } from '../../../../core/record/compression.ts'
 import { SluiceError } from '../../../../engine/client/errors.ts'
-import { requireRights } from '../../../../engine/client/missing-rights.ts'
+import { requirePermissions } from '../../../../engine/client/missing-rights.ts'
 import { serde } from '../../../../engine/client/serde.ts'
 import { type Producer } from '../../../../engine/client/producer.ts'
 import { type ProducerRecord } from '../../../../engine/client/records.ts'
@@ -223,7 +223,7 @@ async function inTransaction(
   try {
     // Check the ACLs first. The producer would fail on its transactional ID without reporting a missing ACL for the
     // topic.
-    await requireRights(client.connection(), used, stop)
+    await requirePermissions(client.connection(), used, stop)
     await producer.transaction(async (transaction) => {
       const failure = (await work(transaction)) ?? report.failure()
       if (failure !== undefined) throw failure

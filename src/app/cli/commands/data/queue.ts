@@ -2,7 +2,7 @@
 import { type Command } from 'commander'
 import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
 import { withState } from '../../unavailable-nodes.ts'
-import { namingRights } from '../../connect.ts'
+import { withMissingAcls } from '../../connect.ts'
 import {
   addDeleteCommand,
   addRetryCommand,
@@ -58,7 +58,7 @@ async function list(
     return
   }
   const { pending, dead } = await withState(shell, async (client) => {
-    const [pending, dead] = await namingRights(client, { topics: [topic] }, async () =>
+    const [pending, dead] = await withMissingAcls(client, { topics: [topic] }, async () =>
       Promise.all([
         pendingRecords(client.admin, topic, reason === undefined ? countMax : 0),
         client.admin.deadLetters.list(topic, { reason, countMax }),

@@ -5,7 +5,7 @@ import { scheduledCountMax } from '../../../../core/api/scheduled.ts'
 import { type Admin } from '../../../../engine/client/admin.ts'
 import { type ScheduledRecord } from '../../../../engine/client/scheduled-admin.ts'
 import { withState } from '../../unavailable-nodes.ts'
-import { namingRights } from '../../connect.ts'
+import { withMissingAcls } from '../../connect.ts'
 import { checkedIds, requireAllFound, withTopicAdmin } from './dlq.ts'
 import { bytesCell, recordJson } from '../../records/record-cells.ts'
 import { Shell } from '../../shell.ts'
@@ -58,7 +58,7 @@ async function list(
     return
   }
   const pending = await withState(shell, async (client) => {
-    const found = await namingRights(client, { topics: [topic] }, async () =>
+    const found = await withMissingAcls(client, { topics: [topic] }, async () =>
       pendingRecords(client.admin, topic, countMax),
     )
     if (found.count === 0) await requireTopic(client, topic)
