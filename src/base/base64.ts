@@ -1,7 +1,7 @@
 /** Base64 encoding and decoding (RFC 4648, with padding). */
 
 const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/'
-const values = new Map(Array.from(alphabet, (letter, value) => [letter, value]))
+const values = new Map(Array.from(alphabet, (character, value) => [character, value]))
 const pattern = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
 
 export function toBase64(bytes: Uint8Array): string {
@@ -9,9 +9,9 @@ export function toBase64(bytes: Uint8Array): string {
   for (let at = 0; at < bytes.length; at += 3) {
     const [first = 0, second = 0, third = 0] = bytes.subarray(at, at + 3)
     const held = (first << 16) | (second << 8) | third
-    const letters = [18, 12, 6, 0].map((shift) => alphabet.charAt((held >> shift) & 63))
+    const characters = [18, 12, 6, 0].map((shift) => alphabet.charAt((held >> shift) & 63))
     const count = Math.min(3, bytes.length - at) + 1
-    text += letters.slice(0, count).join('').padEnd(4, '=')
+    text += characters.slice(0, count).join('').padEnd(4, '=')
   }
   return text
 }
@@ -19,13 +19,13 @@ export function toBase64(bytes: Uint8Array): string {
 /** Returns undefined if the string is not valid base64. */
 export function fromBase64(text: string): Uint8Array | undefined {
   if (!pattern.test(text)) return undefined
-  const letters = text.replace(/=+$/, '')
-  const bytes = new Uint8Array(Math.floor((letters.length * 3) / 4))
+  const characters = text.replace(/=+$/, '')
+  const bytes = new Uint8Array(Math.floor((characters.length * 3) / 4))
   let held = 0
   let heldBits = 0
   let at = 0
-  for (const letter of letters) {
-    held = ((held << 6) | (values.get(letter) ?? 0)) & 0xffff
+  for (const character of characters) {
+    held = ((held << 6) | (values.get(character) ?? 0)) & 0xffff
     heldBits += 6
     if (heldBits < 8) continue
     heldBits -= 8

@@ -12,7 +12,7 @@ export type ParsedPattern =
       readonly ok: true
       readonly matches: (name: string) => boolean
       /** Returns true if the pattern matches at least one non-empty name that consists only of these characters. */
-      readonly canMatch: (letters: string) => boolean
+      readonly canMatch: (alphabet: string) => boolean
     }
   | { readonly ok: false; readonly message: string }
 
@@ -58,7 +58,7 @@ export function parseTopicPattern(pattern: string): ParsedPattern {
     return {
       ok: true,
       matches: (name) => program.matches(name),
-      canMatch: (letters) => program.canMatch(letters),
+      canMatch: (alphabet) => program.canMatch(alphabet),
     }
   } catch (cause) {
     if (!(cause instanceof PatternError)) throw cause
@@ -95,20 +95,20 @@ class Program {
     return current.has(this.#end)
   }
 
-  canMatch(letters: string): boolean {
-    const codes = Array.from({ length: letters.length }, (_, index) => letters.charCodeAt(index))
+  canMatch(alphabet: string): boolean {
+    const codes = Array.from({ length: alphabet.length }, (_, index) => alphabet.charCodeAt(index))
     const met = this.#reach([this.#start], { start: true, end: false })
-    const afterLetter: number[] = []
+    const afterCharacter: number[] = []
     // The states of a repetition share one test, so `[…]{2000}` is evaluated once.
     const tests = new Set(this.#states.flatMap(({ test }) => test ?? []))
     const passed = new Set([...tests].filter((test) => codes.some(test)))
     for (const at of met) {
       const { test, anchor, next = [] } = this.#states[at] ?? {}
       if (anchor !== undefined || (test !== undefined && !passed.has(test))) continue
-      if (test !== undefined) afterLetter.push(...next)
+      if (test !== undefined) afterCharacter.push(...next)
       for (const one of next) met.add(one)
     }
-    return this.#reach(afterLetter, { start: false, end: true }).has(this.#end)
+    return this.#reach(afterCharacter, { start: false, end: true }).has(this.#end)
   }
 
   /**

@@ -215,7 +215,7 @@ test('a trailing transaction marker does not make a group stuck, an open transac
   })
   await expect(open).rejects.toMatchObject({ name: 'SluiceError' })
 
-  const letter = (reason: string): { value: string; headers: Record<string, string> } => ({
+  const deadLetter = (reason: string): { value: string; headers: Record<string, string> } => ({
     value: reason,
     headers: {
       'dead-letter-reason': reason,
@@ -225,7 +225,7 @@ test('a trailing transaction marker does not make a group stuck, an open transac
       'dead-letter-group': 'g',
     },
   })
-  await write('pay.dead', ['late', 'late', 'wrong'].map(letter))
+  await write('pay.dead', ['late', 'late', 'wrong'].map(deadLetter))
   expect((await api.call('GET /topics/{topic}/queue', { name: 'pay.dead' })).dead.reasons).toEqual([
     { reason: 'late', count: 2 },
     { reason: 'wrong', count: 1 },

@@ -30,7 +30,7 @@ export const sharedColumns: readonly Column<{
 ]
 
 /** Dead-letter topics have no marker in the metadata, so they are recognized by naming convention. */
-const letterName = /(^|[._-])(dead|dlq|dlt)/i
+const deadLetterPattern = /(^|[._-])(dead|dlq|dlt)/i
 
 /** With a name, shows the queue of that topic. Its dead-letter records may outlive the topic itself. */
 export function Queues({ name }: { readonly name: string | undefined }): VNode {
@@ -91,7 +91,7 @@ function AllQueues(): VNode {
           {(rows) => (
             <Table
               label="Dead-letter topics"
-              rows={rows.filter(({ name }) => letterName.test(name))}
+              rows={rows.filter(({ name }) => deadLetterPattern.test(name))}
               empty="No topic name contains dead, dlq or dlt. For any other topic, open its “Queue” tab."
               columns={[
                 { head: 'Topic', cell: ({ name }) => named(name) },

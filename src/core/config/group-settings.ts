@@ -178,7 +178,7 @@ export function releaseWaitMs(config: GroupConfig, deliveryCount: number): numbe
  * Returns an error message if brokers may not write a share group's dead-letter records to `topic`, otherwise
  * undefined.
  */
-export function whyNoDeadLetters(layers: ConfigLayers, topic: string): string | undefined {
+export function validateDeadLetterTopic(layers: ConfigLayers, topic: string): string | undefined {
   const key = 'errors.deadletterqueue.group.enable'
   // Brokers write these records regardless of the group members' ACLs, so the topic's owner must opt in.
   if (layers.configs.get(topicResource(topic))?.[key] === 'true') return undefined

@@ -13,7 +13,7 @@ export interface Chosen {
 
 type TopicChoice = Pick<MirrorSettings, 'topics' | 'except'>
 
-const topicLetters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-'
+const topicNameCharacters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-'
 
 /**
  * Parses comma-separated patterns in MirrorMaker's syntax, such as `orders,audit\..*`. Each must match an entire name.
@@ -61,7 +61,7 @@ export function rejectUnmatchable(
 ): Rejection | undefined {
   const ofGroups = splitPatterns(choice.groups ?? '').find((pattern) => {
     const parsed = parseTopicPattern(pattern)
-    return parsed.ok && !parsed.canMatch(lettersFor(pattern))
+    return parsed.ok && !parsed.canMatch(alphabetFor(pattern))
   })
   if (ofGroups !== undefined)
     return reject(
@@ -70,7 +70,7 @@ export function rejectUnmatchable(
     )
   const wrong = splitPatterns(`${choice.topics},${choice.except ?? ''}`).find((pattern) => {
     const parsed = parseTopicPattern(pattern)
-    return parsed.ok && !parsed.canMatch(topicLetters)
+    return parsed.ok && !parsed.canMatch(topicNameCharacters)
   })
   if (wrong === undefined) return undefined
   return reject(
@@ -83,7 +83,7 @@ export function rejectUnmatchable(
  * Returns an alphabet that represents all characters for this pattern. Every character class begins and ends in ASCII,
  * or at or next to one of the pattern's own characters.
  */
-function lettersFor(pattern: string): string {
+function alphabetFor(pattern: string): string {
   const codes = new Set(Array.from({ length: 128 }, (_, code) => code))
   for (let index = 0; index < pattern.length; index++)
     for (const step of [-1, 0, 1]) codes.add(pattern.charCodeAt(index) + step)

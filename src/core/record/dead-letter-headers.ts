@@ -9,7 +9,7 @@ const sdkPrefix = 'dead-letter-'
 const brokerPrefix = '__dlq.errors.'
 
 /** Where a record was read, which group failed to process it, and why. */
-interface DeadLetterFacts {
+interface DeadLetterInfo {
   readonly reason: string
   readonly topic: string
   readonly partition: number
@@ -32,7 +32,7 @@ export interface ParsedDeadLetter {
 
 /** The headers that the SDK adds. Each entry of `details`, such as `attempts`, becomes one more header. */
 export function sdkDeadLetterHeaders(
-  { reason, topic, partition, offset, group }: DeadLetterFacts,
+  { reason, topic, partition, offset, group }: DeadLetterInfo,
   details: Readonly<Record<string, unknown>>,
 ): readonly RecordHeader[] {
   return headersOf(sdkPrefix, { reason, topic, partition, offset, ...details, group })
@@ -40,7 +40,7 @@ export function sdkDeadLetterHeaders(
 
 /** The headers that the broker adds. */
 export function brokerDeadLetterHeaders(
-  { reason, topic, partition, offset, group }: DeadLetterFacts,
+  { reason, topic, partition, offset, group }: DeadLetterInfo,
   deliveryCount: number,
 ): readonly RecordHeader[] {
   const facts = {

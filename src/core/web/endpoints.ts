@@ -114,7 +114,7 @@ const snapshot = said(
   text,
 )
 
-const letters = object(
+const deadLetterSelector = object(
   {},
   {
     id: said('The ID of one dead-letter record or scheduled record.', text),
@@ -204,11 +204,11 @@ export const endpoints = {
   ),
   'POST /topics/{topic}/queue/retry': change(
     'Retries dead-letter records, or delivers a scheduled record now',
-    letters,
+    deadLetterSelector,
   ),
   'POST /topics/{topic}/queue/delete': change(
     'Deletes dead-letter records, or cancels a scheduled record',
-    letters,
+    deadLetterSelector,
   ),
 
   'GET /groups': plain('All groups with their lag', nothing, list(views.groupRow)),

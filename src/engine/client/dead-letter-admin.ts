@@ -9,7 +9,7 @@ import { existingTopic } from './ask-any-broker.ts'
 import { type ClusterView } from './cluster-view.ts'
 import { type DeadLetterChoice, ListSnapshot, selectorOf } from './dead-letter-selection.ts'
 import { SluiceError } from './errors.ts'
-import { type LetterAction, LetterTopic, type TopicLetter } from './letter-topic.ts'
+import { type DeadLetterAction, DeadLetterTopic, type StoredDeadLetter } from './letter-topic.ts'
 import { isAuthorizationError, withMissingPermissions } from './missing-rights.ts'
 import { Producer } from './producer.ts'
 import { type CallOptions } from './records.ts'
@@ -70,8 +70,8 @@ type Found =
   | {
       readonly type: 'topic'
       readonly letter: DeadLetter
-      readonly of: TopicLetter
-      readonly topic: LetterTopic
+      readonly of: StoredDeadLetter
+      readonly topic: DeadLetterTopic
     }
 
 type Selector = ReturnType<typeof selectorOf>
@@ -203,13 +203,13 @@ export class DeadLetterAdmin {
   async #withMissingPermissions(
     cause: unknown,
     name: string,
-    { action, isChosen }: { readonly action: LetterAction; readonly isChosen: Selector },
+    { action, isChosen }: { readonly action: DeadLetterAction; readonly isChosen: Selector },
     options: CallOptions,
   ): Promise<unknown> {
     if (!isAuthorizationError(cause)) return cause
     const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
-    const used = await LetterTopic.open(parts, name)
-      .then(async (topic) => topic?.usedBy(action, (of) => isChosen(topicLetter(of), topic.id)))
+    const used = await DeadLetterTopic.open(parts, name)
+      .then(async (topic) => topic?.usedBy(action, (of) => isChosen(fromTopic(of), topic.id)))
       .catch(() => undefined) // the records are unreadable, so only the dead-letter topic is known
     return withMissingPermissions(this.#cluster, cause, used ?? { topics: [name] }, options.signal)
   }
@@ -217,7 +217,10 @@ export class DeadLetterAdmin {
   /** Writes records back to their source topics, and marks the written ones as handled even if others failed. */
   async #putBack(
     producer: Producer,
-    { topic, letters }: { readonly topic: LetterTopic; readonly letters: readonly TopicLetter[] },
+    {
+      topic,
+      letters,
+    }: { readonly topic: DeadLetterTopic; readonly letters: readonly StoredDeadLetter[] },
     options: CallOptions,
   ): Promise<void> {
     const partitionCounts = new Map<string, number>()
@@ -246,19 +249,19 @@ export class DeadLetterAdmin {
     const keeperCount = await this.#scheduled.partitionCount(options)
     for (let keptIn = 0; keptIn < keeperCount; keptIn++) {
       for await (const page of this.#scheduled.deadPages(name, keptIn, options)) {
-        const letters = page.map((entry) => scheduledLetter(entry, name, keptIn))
+        const letters = page.map((entry) => fromScheduled(entry, name, keptIn))
         yield letters
           .filter((letter) => isChosen(letter, undefined))
           .map((letter) => ({ type: 'scheduled', letter }))
       }
     }
     const parts = { cluster: this.#cluster, deadline: () => this.#deadline(options) }
-    const topic = await LetterTopic.open(parts, name)
+    const topic = await DeadLetterTopic.open(parts, name)
     if (topic === undefined) return
     let piece: Found[] = []
     let bytes = 0
-    for await (const of of topic.letters()) {
-      const letter = topicLetter(of)
+    for await (const of of topic.unhandled()) {
+      const letter = fromTopic(of)
       if (!isChosen(letter, topic.id)) continue
       piece.push({ type: 'topic', letter, of, topic })
       bytes += letter.valueBytes
@@ -275,13 +278,13 @@ export class DeadLetterAdmin {
   }
 }
 
-function scheduledLetter(entry: ScheduledEntry, topic: string, keptIn: number): DeadLetter {
+function fromScheduled(entry: ScheduledEntry, topic: string, keptIn: number): DeadLetter {
   const { reason = '', atMs, key, value, valueBytes } = entry
   const id = scheduleIdOf(keptIn, entry.id)
   return { id, reason, atMs, topic, group: undefined, key, value, valueBytes }
 }
 
-function topicLetter({ record, reason, topic, group }: TopicLetter): DeadLetter {
+function fromTopic({ record, reason, topic, group }: StoredDeadLetter): DeadLetter {
   const { key, value } = record.raw()
   return {
     id: `${record.partition}@${record.offset}`,

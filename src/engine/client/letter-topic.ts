@@ -17,7 +17,7 @@ import { type Producer } from './producer.ts'
 import { before, type Deadline } from './waiting.ts'
 
 /** A record of a dead-letter topic, with its parsed headers. */
-export interface TopicLetter extends ParsedDeadLetter {
+export interface StoredDeadLetter extends ParsedDeadLetter {
   readonly record: ConsumedRecord<Uint8Array, Uint8Array | undefined>
 }
 
@@ -31,7 +31,7 @@ interface Settled {
 
 type Range = [from: number, to: number]
 
-export type LetterAction = 'list' | 'retry' | 'cancel'
+export type DeadLetterAction = 'list' | 'retry' | 'cancel'
 
 export interface DeadLetterTopicDeps {
   readonly cluster: ClusterView
@@ -39,7 +39,7 @@ export interface DeadLetterTopicDeps {
   readonly deadline: () => Deadline
 }
 
-export class LetterTopic {
+export class DeadLetterTopic {
   readonly #deps: DeadLetterTopicDeps
   readonly #topic: TopicDescription
   readonly #settledName: string
@@ -52,9 +52,9 @@ export class LetterTopic {
   }
 
   /** Resolves with undefined if the topic does not exist. */
-  static async open(deps: DeadLetterTopicDeps, name: string): Promise<LetterTopic | undefined> {
+  static async open(deps: DeadLetterTopicDeps, name: string): Promise<DeadLetterTopic | undefined> {
     const topic = await existingTopic(deps.cluster, name, deps.deadline())
-    return topic && new LetterTopic(deps, topic)
+    return topic && new DeadLetterTopic(deps, topic)
   }
 
   /** The topic ID, which distinguishes this topic from an earlier one with the same name. */
@@ -66,8 +66,8 @@ export class LetterTopic {
    * Yields the records that are not marked as handled. If the first record is not a dead-letter record, the topic is
    * not read further.
    */
-  letters(): AsyncGenerator<TopicLetter> {
-    return this.#lettersWithout(async () => this.#settled())
+  unhandled(): AsyncGenerator<StoredDeadLetter> {
+    return this.#readExcept(async () => this.#settled())
   }
 
   /**
@@ -75,12 +75,12 @@ export class LetterTopic {
    * as handled.
    */
   async usedBy(
-    action: LetterAction,
-    isChosen: (letter: TopicLetter) => boolean,
+    action: DeadLetterAction,
+    isChosen: (letter: StoredDeadLetter) => boolean,
   ): Promise<UsedResources> {
     const topics = [this.#topic.name]
     const origins = new Set<string>()
-    const letters = this.#lettersWithout(async () => {
+    const letters = this.#readExcept(async () => {
       topics.push(this.#settledName)
       return this.#settled().catch((cause: unknown) => {
         if (!isAuthorizationError(cause)) throw cause
@@ -96,12 +96,12 @@ export class LetterTopic {
     return { sinks: action === 'retry' ? [...origins] : [], settled }
   }
 
-  async *#lettersWithout(
+  async *#readExcept(
     readSettled: () => Promise<Map<number, Range[]>>,
-  ): AsyncGenerator<TopicLetter> {
+  ): AsyncGenerator<StoredDeadLetter> {
     let settled: Map<number, Range[]> | undefined
     for await (const record of this.#read(this.#topic.name)) {
-      const letter = letterOf(record)
+      const letter = parseDeadLetter(record)
       if (letter === undefined && settled === undefined) return
       settled ??= await readSettled()
       // Offsets ascend within a partition and the ranges are sorted in descending order, so passed ranges are popped
@@ -129,7 +129,11 @@ export class LetterTopic {
   }
 
   /** Marks records as handled. They must be in the order in which they were read. */
-  async settle(producer: Producer, action: string, letters: readonly TopicLetter[]): Promise<void> {
+  async settle(
+    producer: Producer,
+    action: string,
+    letters: readonly StoredDeadLetter[],
+  ): Promise<void> {
     const byPartition = new Map<number, Range[]>()
     for (const { partition, offset } of letters.map(({ record }) => record)) {
       const ranges = byPartition.get(partition) ?? []
@@ -163,7 +167,7 @@ export class LetterTopic {
   }
 
   /** Reads a topic to its end. Rejects with `TIMED_OUT` if no record arrives within the request timeout. */
-  async *#read(name: string): AsyncGenerator<TopicLetter['record']> {
+  async *#read(name: string): AsyncGenerator<StoredDeadLetter['record']> {
     const { cluster, deadline } = this.#deps
     const { clock } = cluster.ports
     const consumer = new Consumer(cluster, { ...consumerDefaults, from: 'earliest' })
@@ -182,12 +186,12 @@ export class LetterTopic {
   }
 }
 
-function letterOf(record: TopicLetter['record']): TopicLetter | undefined {
+function parseDeadLetter(record: StoredDeadLetter['record']): StoredDeadLetter | undefined {
   const parsed = readDeadLetter({ ...record.raw(), headers: record.headers })
   return parsed && { ...parsed, record }
 }
 
-function settledOf({ topic, offset, value }: TopicLetter['record']): Settled {
+function settledOf({ topic, offset, value }: StoredDeadLetter['record']): Settled {
   try {
     const settled = JSON.parse(textOf(value ?? new Uint8Array(0))) as Settled // decoder: checked below
     if (settled.ranges.every(([from, to]) => Number.isInteger(from) && Number.isInteger(to)))

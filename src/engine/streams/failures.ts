@@ -26,7 +26,7 @@ export function judgeFailure(
   if (!(error instanceof OperatorError)) throw error
   const { phase, operator, cause } = error
   const { applicationId, onError, telemetry, outputs, clock } = by
-  const letter = record && copyOf(bytesRecordOf(record)) // copied because the handler may modify the record
+  const original = record && copyOf(bytesRecordOf(record)) // copied because the handler may modify the record
   const readAt = { offset: record?.offset }
   const failure = { phase, operator, error: cause, record }
   const decision = checkedDecision(typeof onError === 'function' ? onError(failure) : onError)
@@ -34,12 +34,12 @@ export function judgeFailure(
   if (decision === 'fail') throw error
   const place = record && `${record.topic}-${record.partition} at offset ${record.offset}`
   telemetry.log('warn', 'streams-record-failed', { operator, phase, place, cause })
-  if (decision === 'skip' || record === undefined || letter === undefined) return
+  if (decision === 'skip' || record === undefined || original === undefined) return
   const why = { error: cause, operator, group: applicationId }
-  const headers = [...letter.headers, ...deadLetterHeaders(record, why)]
+  const headers = [...original.headers, ...deadLetterHeaders(record, why)]
   const shortHeaders = locationOnlyHeaders(record, why)
-  const whole = { ...letter, headers, topic: decision.deadLetter }
-  outputs.addLetter({ whole, shortHeaders, failedAtMs: clock.wallMs() })
+  const whole = { ...original, headers, topic: decision.deadLetter }
+  outputs.addDeadLetter({ whole, shortHeaders, failedAtMs: clock.wallMs() })
 }
 
 /**

@@ -27,7 +27,7 @@ export type Output = Pick<BytesRecord, 'key' | 'value'> &
   }
 
 /** A dead-letter record, and the minimal headers to send instead if it is too large for its topic. */
-interface Letter {
+interface DeadLetter {
   readonly whole: BytesRecord & { readonly topic: string }
   readonly shortHeaders: BytesRecord['headers']
   /** When the record failed. Used as the timestamp if the topic would reject the original one. */
@@ -53,7 +53,7 @@ export class Outputs {
   #stagedBytes = 0
   #rowsBytes = 0
   #last: Output[] = []
-  #letters: Letter[] = []
+  #deadLetters: DeadLetter[] = []
   readonly #admin: Pick<Admin, 'describeConfig'>
   /** The limits of each dead-letter topic. Undefined if they cannot be read. */
   readonly #limits = new Map<string, TopicLimits | undefined>()
@@ -87,8 +87,8 @@ export class Outputs {
   }
 
   /** Adds a dead-letter record. Its topic must accept it, or every restart would fail on the same input record. */
-  addLetter(letter: Letter): void {
-    this.#letters.push(letter)
+  addDeadLetter(deadLetter: DeadLetter): void {
+    this.#deadLetters.push(deadLetter)
   }
 
   /**
@@ -138,8 +138,12 @@ export class Outputs {
   }
 
   async #sendWaiting(): Promise<void> {
-    for (let letter = this.#letters.shift(); letter; letter = this.#letters.shift())
-      this.add(await this.#fitting(letter))
+    for (
+      let deadLetter = this.#deadLetters.shift();
+      deadLetter;
+      deadLetter = this.#deadLetters.shift()
+    )
+      this.add(await this.#fitting(deadLetter))
     const waiting = this.#waiting
     if (waiting.size === 0) return
     this.#waiting = new Map()
@@ -155,7 +159,7 @@ export class Outputs {
     this.#rowsBytes = 0
     this.#stagedBytes = 0
     this.#last = []
-    this.#letters = []
+    this.#deadLetters = []
   }
 
   /** Like `flush`, but keeps the changelog records of stages above 0. Call it before the stores are flushed. */
@@ -172,7 +176,7 @@ export class Outputs {
     await this.#writer.flush()
   }
 
-  async #fitting({ whole, shortHeaders, failedAtMs }: Letter): Promise<Output> {
+  async #fitting({ whole, shortHeaders, failedAtMs }: DeadLetter): Promise<Output> {
     const { topic } = whole
     if (!this.#limits.has(topic)) await this.#learnLimits(topic)
     const { recordBytesMax = Infinity, behindMsMax = Infinity } = this.#limits.get(topic) ?? {}

@@ -96,8 +96,11 @@ export class QueueRules {
   }
 
   /** Returns all violations. Call it once the cluster reports that the group has finished all of `recordNames`. */
-  finish(places: readonly RecordName[], letters: ReadonlySet<RecordName>): readonly Violation[] {
-    const lost = places.find((place) => !this.#pastOf(place).isHandled && !letters.has(place))
+  finish(
+    places: readonly RecordName[],
+    deadLetters: ReadonlySet<RecordName>,
+  ): readonly Violation[] {
+    const lost = places.find((place) => !this.#pastOf(place).isHandled && !deadLetters.has(place))
     if (lost !== undefined) this.#violate('Q2', `${lost} was neither handled nor dead-lettered`)
     return this.#violations
   }

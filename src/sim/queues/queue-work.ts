@@ -88,7 +88,7 @@ export class QueueWork implements Guests {
     const places = this.#ends().flatMap((end, partition) =>
       Array.from({ length: end }, (_, at) => `${topic}-${partition}@${at}`),
     )
-    return this.#rules.finish(places, await this.#letters())
+    return this.#rules.finish(places, await this.#deadLettered())
   }
 
   counts(): Readonly<Record<string, number>> {
@@ -148,7 +148,7 @@ export class QueueWork implements Guests {
   }
 
   /** Returns the names of the records that were dead-lettered. */
-  async #letters(): Promise<ReadonlySet<string>> {
+  async #deadLettered(): Promise<ReadonlySet<string>> {
     const client = this.#newClient()
     const places = new Set<string>()
     const all = { from: 'earliest', until: 'end' } as const

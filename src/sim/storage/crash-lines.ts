@@ -242,6 +242,6 @@ function ownerOf(segment: Uint8Array): number {
 }
 
 function rowsOf(rows: readonly KeyValueEntry[], kind: RowKind): readonly KeyValueEntry[] {
-  const [letter] = rangeOfKind(kind).from
-  return rows.filter(({ key }) => key[0] === letter)
+  const [prefix] = rangeOfKind(kind).from
+  return rows.filter(({ key }) => key[0] === prefix)
 }

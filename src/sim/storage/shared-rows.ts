@@ -24,6 +24,6 @@ export function wrongSharedRows(rows: readonly KeyValueEntry[]): string | undefi
 }
 
 function ofKind(rows: readonly KeyValueEntry[], kind: RowKind): readonly KeyValueEntry[] {
-  const [letter] = rangeOfKind(kind).from
-  return rows.filter(({ key }) => key[0] === letter)
+  const [prefix] = rangeOfKind(kind).from
+  return rows.filter(({ key }) => key[0] === prefix)
 }

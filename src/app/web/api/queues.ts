@@ -23,7 +23,7 @@ export const queueHandlers = {
     const [counts, waiting, dead] = await Promise.all([
       scheduled.counts(),
       scheduled.list(name, { countMax: listedCountMax }),
-      lettersOf(reach, name, { reason }),
+      listDeadLetters(reach, name, { reason }),
     ])
     const records = waiting.map(
       ({ scheduleId, deliverAtMs, partition, key, value, valueBytes }) => {
@@ -48,11 +48,11 @@ export const queueHandlers = {
     }
   },
 
-  'POST /topics/{topic}/queue/retry': async (call) => planLetters('retry', call),
-  'POST /topics/{topic}/queue/delete': async (call) => planLetters('delete', call),
+  'POST /topics/{topic}/queue/retry': async (call) => planDeadLetterChange('retry', call),
+  'POST /topics/{topic}/queue/delete': async (call) => planDeadLetterChange('delete', call),
 } satisfies Partial<Handlers>
 
-async function planLetters(
+async function planDeadLetterChange(
   verb: 'retry' | 'delete',
   { reach, name, input: requested }: Omit<Call<'POST /topics/{topic}/queue/retry'>, 'request'>,
 ): Promise<PlannedChange> {
@@ -64,7 +64,7 @@ async function planLetters(
   }
   const { deadLetters, scheduled } = reach.client().admin
   const selection = { reason, exactReason, ids: id === undefined ? undefined : [id] }
-  const { count, letters, snapshot } = await lettersOf(reach, name, {
+  const { count, letters, snapshot } = await listDeadLetters(reach, name, {
     ...selection,
     snapshot: requested.snapshot,
   })
@@ -116,7 +116,7 @@ async function planLetters(
   }
 }
 
-async function lettersOf(
+async function listDeadLetters(
   reach: Reach,
   topic: string,
   choice: DeadLetterChoice,

@@ -1,6 +1,6 @@
 /** Validates share group configs beyond the type of each value. */
 import { reject, type Rejection } from '../../api/error-code.ts'
-import { startRuleOf, whyNoDeadLetters } from '../../config/group-settings.ts'
+import { startRuleOf, validateDeadLetterTopic } from '../../config/group-settings.ts'
 import { requireExtensions } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
 import { type ConfigRecord } from '../../metadata/records/config.ts'
@@ -24,7 +24,7 @@ export function rejectGroupChanges(
       return reject('INVALID_CONFIG', message)
     }
     if (key !== 'errors.deadletterqueue.topic.name' || value === '') continue
-    const why = whyNoDeadLetters(image, value)
+    const why = validateDeadLetterTopic(image, value)
     if (why !== undefined) return reject('INVALID_CONFIG', `${why} Create it first.`)
   }
   return undefined

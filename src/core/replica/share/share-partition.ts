@@ -294,10 +294,10 @@ export class SharePartition {
     return true
   }
 
-  #setAside(stretch: Stretch, phase: SetAside['phase'], awaitsLetter: boolean): boolean {
+  #setAside(stretch: Stretch, phase: SetAside['phase'], needsDeadLetter: boolean): boolean {
     this.#deadCount += sizeOf(stretch)
     this.#unlock(stretch, phase, -Infinity)
-    return awaitsLetter
+    return needsDeadLetter
   }
 
   #unlock(stretch: Stretch, phase: Phase, untilMs: number): void {

@@ -14,7 +14,7 @@ import {
 } from '../../../base/id.ts'
 import { type ItemError } from '../../../core/api/error-code.ts'
 import { ownNode } from '../../../core/api/request-context.ts'
-import { type GroupConfig, whyNoDeadLetters } from '../../../core/config/group-settings.ts'
+import { type GroupConfig, validateDeadLetterTopic } from '../../../core/config/group-settings.ts'
 import { baseOffset, lastOffset } from '../../../core/record/batch-header.ts'
 import { headerCountMax, type RecordView } from '../../../core/record/batch-reader.ts'
 import { encodeBatch, type RecordToEncode } from '../../../core/record/batch-writer.ts'
@@ -171,17 +171,17 @@ function targetOf(
 async function send(
   deps: BrokerDeps,
   to: { readonly share: LedShare; readonly topic: string; readonly signal: AbortSignal },
-  letter: Content,
+  content: Content,
 ): Promise<ItemError | undefined> {
   const { metadata, leaderCalls, ports } = deps
   const target = targetOf(deps, to.share, to.topic)
-  const why = whyNoDeadLetters(metadata.current(), to.topic)
+  const why = validateDeadLetterTopic(metadata.current(), to.topic)
   if (target === undefined || why !== undefined)
     return { code: 'INVALID_CONFIG', message: why ?? '' }
   const { topicId, partition } = target
   const leader: LeaderLookup = () => targetOf(deps, to.share, to.topic)?.leader
   const records = encodeBatch({
-    records: [{ ...letter, timestampMs: Math.floor(ports.clock.wallMs()) }],
+    records: [{ ...content, timestampMs: Math.floor(ports.clock.wallMs()) }],
     baseOffset: offset(0),
     leaderEpoch: epoch(0),
   })

@@ -40,7 +40,7 @@ export class LedGroup {
   readonly #shares = new Map<string, LedShare>()
   readonly #claims = new Gate({ widthMax: 1, queueCountMax: Infinity })
   readonly #saves = new Coalescer(async () => this.#saveAll())
-  readonly #writingLetters = new Set<LedShare>()
+  readonly #deadLettering = new Set<LedShare>()
   #isSaveSpawned = false
   #saving: Promise<unknown> | undefined
   #config: { readonly of: MetadataImage['configs']; readonly value: GroupConfig } | undefined
@@ -192,11 +192,11 @@ export class LedGroup {
       this.#isSaveSpawned = true
       background.spawn('save-shares', async () => this.save())
     }
-    if (this.#writingLetters.has(share) || share.state.nextSetAside() === undefined) return
-    this.#writingLetters.add(share)
+    if (this.#deadLettering.has(share) || share.state.nextSetAside() === undefined) return
+    this.#deadLettering.add(share)
     background.spawn('dead-letters', async (signal) => {
       await writeDeadLetters(this.#deps, { share, config: () => this.config(), signal })
-      this.#writingLetters.delete(share)
+      this.#deadLettering.delete(share)
     })
   }
 

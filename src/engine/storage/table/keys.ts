@@ -19,7 +19,7 @@ import { int64At, setInt32, setInt64, uint32At } from '../../../base/fields.ts'
 import { offset, type Offset } from '../../../base/id.ts'
 import { type KeyRange } from '../../ports/key-value-store.ts'
 
-const letters = {
+const prefixes = {
   batch: 'b'.charCodeAt(0),
   scrub: 'c'.charCodeAt(0),
   doomed: 'd'.charCodeAt(0),
@@ -33,12 +33,12 @@ const letters = {
   extent: 'x'.charCodeAt(0),
 } as const
 
-export type RowKind = keyof typeof letters
+export type RowKind = keyof typeof prefixes
 
 /** Returns the key of the row that describes a table batch. */
 export function batchKey(number: number): Uint8Array {
   const key = new Uint8Array(9)
-  key[0] = letters.batch
+  key[0] = prefixes.batch
   setInt64(key, 1, number)
   return key
 }
@@ -54,7 +54,7 @@ export function idKey(
   id: number,
 ): Uint8Array {
   const key = new Uint8Array(5)
-  key[0] = letters[kind]
+  key[0] = prefixes[kind]
   setInt32(key, 1, id)
   return key
 }
@@ -66,7 +66,7 @@ export function idOf(key: Uint8Array): number {
 
 export function segmentKey(logId: number, fileId: number): Uint8Array {
   const key = new Uint8Array(9)
-  key[0] = letters.segment
+  key[0] = prefixes.segment
   setInt32(key, 1, logId)
   setInt32(key, 5, fileId)
   return key
@@ -84,7 +84,7 @@ export function extentKey(
   lastOffset: number,
 ): Uint8Array {
   const key = new Uint8Array(13)
-  key[0] = letters[kind]
+  key[0] = prefixes[kind]
   setInt32(key, 1, logId)
   setInt64(key, 5, lastOffset)
   return key
@@ -93,7 +93,7 @@ export function extentKey(
 /** Returns the key of a producer snapshot, given the offset after the last record that it covers. */
 export function producersKey(logId: number, endOffset: number): Uint8Array {
   const key = new Uint8Array(13)
-  key[0] = letters.producers
+  key[0] = prefixes.producers
   setInt32(key, 1, logId)
   setInt64(key, 5, endOffset)
   return key
@@ -106,7 +106,7 @@ export function lastOffsetOf(key: Uint8Array): Offset {
 
 /** Returns the key range of all rows of one kind. */
 export function rangeOfKind(kind: RowKind): KeyRange {
-  return { from: Uint8Array.of(letters[kind]), to: Uint8Array.of(letters[kind] + 1) }
+  return { from: Uint8Array.of(prefixes[kind]), to: Uint8Array.of(prefixes[kind] + 1) }
 }
 
 /** Returns the key range of one log's rows of one kind. */
@@ -121,7 +121,7 @@ export function extentsFrom(logId: number, from: Offset): KeyRange {
 
 function logPrefix(kind: RowKind, logId: number): Uint8Array {
   const prefix = new Uint8Array(5)
-  prefix[0] = letters[kind]
+  prefix[0] = prefixes[kind]
   setInt32(prefix, 1, logId)
   return prefix
 }

@@ -51,15 +51,17 @@ async function run<K, V>(
 }
 
 /** Waits for the first dead letter and returns it. */
-async function firstLetter(client: Client): Promise<{
+async function firstDeadLetter(client: Client): Promise<{
   readonly key: string
   readonly value: string
   readonly headers: Readonly<Record<string, string>>
 }> {
   const text = (bytes: Uint8Array | undefined): string => new TextDecoder().decode(bytes)
-  for await (const letter of client.consumer({ from: 'earliest' }).subscribe('dead')) {
-    const headers = Object.fromEntries(letter.headers.map(({ name, value }) => [name, text(value)]))
-    return { key: text(letter.key), value: text(letter.value), headers }
+  for await (const deadLetter of client.consumer({ from: 'earliest' }).subscribe('dead')) {
+    const headers = Object.fromEntries(
+      deadLetter.headers.map(({ name, value }) => [name, text(value)]),
+    )
+    return { key: text(deadLetter.key), value: text(deadLetter.value), headers }
   }
   return expect.fail('the consumer was closed')
 }
@@ -124,13 +126,13 @@ test.each(ways)(
           },
         },
       )
-      const letter = await firstLetter(client)
+      const deadLetter = await firstDeadLetter(client)
       expect(seen).toHaveLength(4)
       expect(new Set(seen).size).toBe(1)
-      expect(letter.key).toBe('ann')
-      expect(letter.value).toMatch(/as it was|100/)
-      expect(letter.headers).toMatchObject({ a: 'b', 'dead-letter-offset': '0' })
-      expect(Object.keys(letter.headers)).not.toContain('spoilt')
+      expect(deadLetter.key).toBe('ann')
+      expect(deadLetter.value).toMatch(/as it was|100/)
+      expect(deadLetter.headers).toMatchObject({ a: 'b', 'dead-letter-offset': '0' })
+      expect(Object.keys(deadLetter.headers)).not.toContain('spoilt')
       stop.abort()
       await running
       await client.admin.deleteTopic('dead')
@@ -167,7 +169,7 @@ test.each(ways.flatMap((way) => (['key', 'value'] as const).map((part) => [way, 
     const stop = new AbortController()
     const options = { signal: stop.signal, deadLetter: 'dead' }
     const running = run({ client, way }, client.topic('t', serdes), () => undefined, options)
-    expect(await firstLetter(client)).toMatchObject(bad)
+    expect(await firstDeadLetter(client)).toMatchObject(bad)
     stop.abort()
     await running
   },
@@ -183,7 +185,7 @@ test('a Buffer may be modified right after send, even during the topic lookup', 
   bytes.fill(0)
   await sent
   const text = 'as it was'
-  expect(await firstLetter(client)).toEqual({ key: text, value: text, headers: { a: text } })
+  expect(await firstDeadLetter(client)).toEqual({ key: text, value: text, headers: { a: text } })
 })
 
 test('in Streams, the dead letter has the original record even if onError mutates it', async () => {
@@ -202,8 +204,8 @@ test('in Streams, the dead letter has the original record even if onError mutate
   })
   await app.start()
   const headers = { a: 'b', 'dead-letter-offset': '0' }
-  const letter = await Promise.race([firstLetter(client), app.finished])
-  expect(letter).toMatchObject({ key: 'ann', value: 'as it was', headers })
+  const deadLetter = await Promise.race([firstDeadLetter(client), app.finished])
+  expect(deadLetter).toMatchObject({ key: 'ann', value: 'as it was', headers })
   await app.close()
 })
 
@@ -280,7 +282,7 @@ test.each(ways)('%s, one bad record among 20 affects no other', async (way) => {
       },
       { group: name, signal: stop.signal, retry: { attempts: 2, backoff }, deadLetter: 'dead' },
     )
-    const { headers } = await firstLetter(client)
+    const { headers } = await firstDeadLetter(client)
     expect(headers).toMatchObject({ 'dead-letter-topic': 't', 'dead-letter-offset': '7' })
     expect(headers['dead-letter-reason']?.length).toBeLessThan(1100)
     await cluster.waitUntil(() => good.size === 19)
@@ -341,9 +343,9 @@ test.each(ways)(
     await cluster.advance(2000)
     stop.abort()
     await Promise.all(runs.map(async ({ ended }) => ended))
-    const letters = client.consumer({ from: 'earliest' }).subscribe('dead', { until: 'end' })
+    const deadLetters = client.consumer({ from: 'earliest' }).subscribe('dead', { until: 'end' })
     const groups: string[] = []
-    for await (const { headers } of letters) {
+    for await (const { headers } of deadLetters) {
       const group = headers.find(({ name }) => name === 'dead-letter-group')
       groups.push(new TextDecoder().decode(group?.value))
     }
@@ -399,7 +401,7 @@ test.each(Object.entries(spoilers))(
       { transaction, signal: stop.signal, retry: { attempts: 3, backoff }, deadLetter: 'dead' },
     )
     const ends: string[] = []
-    const found = firstLetter(client).then(({ value }) => ends.push(value))
+    const found = firstDeadLetter(client).then(({ value }) => ends.push(value))
     while (ends.length === 0) {
       await producer.send(t, { partition: 1, value: 'other' })
       await cluster.advance(20)

@@ -148,16 +148,16 @@ test('released records follow the group’s backoff, and exhausted or rejected r
   expect((await fetch('ann', { waitMsMax: 800 })).got).toEqual(['1-1/2'])
   await fetch('ann', { isLeaving: true })
   expect((await fetch('bob', { waitMsMax: 3000 })).got).toEqual([])
-  const letters: string[] = []
+  const deadLetters: string[] = []
   for await (const { value, headers } of client
     .consumer()
     .subscribe('dlq', { from: 'earliest', until: 'end' }))
-    letters.push(
+    deadLetters.push(
       [value, ...headers.map((one) => one.value)]
         .map((bytes) => textOf(bytes ?? new Uint8Array()))
         .join(),
     )
-  expect(letters).toEqual([
+  expect(deadLetters).toEqual([
     'bad,jobs,0,0,g,1,Offset rejected by client.',
     'worse,jobs,0,1,g,2,Offset delivery count exceeded the threshold.',
   ])

@@ -23,7 +23,7 @@ async function countsOf(client: Client): Promise<Record<string, number>> {
   return sums
 }
 
-async function firstLetter(client: Client): Promise<Record<string, string>> {
+async function firstDeadLetter(client: Client): Promise<Record<string, string>> {
   await using consumer = client.consumer({ from: 'earliest' })
   for await (const { value, headers } of consumer.subscribe('dead')) {
     const named = headers.map((one) => [one.name, textOf(one.value ?? new Uint8Array())] as const)
@@ -93,7 +93,7 @@ test('a failing record is overtaken by thousands, keeps its ID, and is finally d
   await cluster.waitUntil(() => doneCount === 3000)
   await cluster.advance(100)
   expect(await countsOf(client)).toEqual({ lag: 1, inFlight: 0, retrying: 1, dead: 0 })
-  expect(await firstLetter(client)).toEqual({
+  expect(await firstDeadLetter(client)).toEqual({
     value: 'bad',
     'dead-letter-reason': 'no good',
     'dead-letter-topic': 'jobs',
@@ -132,15 +132,15 @@ test("a backoff of over a minute frees the record's in-flight slot, and the reco
   expect(tries).toHaveLength(1)
   expect(await countsOf(client)).toEqual({ lag: 0, inFlight: 0, retrying: 0, dead: 0 })
   await cluster.advance(130_000)
-  const letter = await firstLetter(client)
+  const deadLetter = await firstDeadLetter(client)
   await queue.close()
   await running
-  expect(letter).toMatchObject({
+  expect(deadLetter).toMatchObject({
     'dead-letter-topic': 'jobs',
     'dead-letter-offset': '1',
     'dead-letter-attempts': '2',
   })
-  expect(letter).not.toHaveProperty('sluice-retry')
+  expect(deadLetter).not.toHaveProperty('sluice-retry')
   expect(tries.map(({ attempt }) => attempt)).toEqual([1, 2])
   expect(tries[1]?.record).toEqual(tries[0]?.record)
   expect((tries[1]?.atMs ?? 0) - (tries[0]?.atMs ?? 0)).toBeGreaterThan(60_000)
@@ -263,7 +263,10 @@ test('a poison record that kills its workers is dead-lettered, and its neighbour
     runs.push(run.finally(async () => own.close()))
   }
   start()
-  expect(await firstLetter(client)).toMatchObject({ value: 'poison', 'dead-letter-attempts': '4' })
+  expect(await firstDeadLetter(client)).toMatchObject({
+    value: 'poison',
+    'dead-letter-attempts': '4',
+  })
   await cluster.waitUntil(() => done.size === 2)
   stop.abort()
   await Promise.all(runs)
