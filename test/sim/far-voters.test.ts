@@ -45,19 +45,19 @@ function longestWithoutLeader(seed: number, delayMsMean: number): number {
     left.atMs === right.atMs ? left.number < right.number : left.atMs < right.atMs,
   )
   let [nowMs, count] = [0, 0]
-  const later = (delayMs: number, work: () => void): void => {
+  const schedule = (delayMs: number, work: () => void): void => {
     events.push({ atMs: nowMs + delayMs, number: ++count, work })
   }
   const arrive = (work: () => void): void => {
-    later(-Math.log(1 - delays.next()) * delayMsMean, work)
+    schedule(-Math.log(1 - delays.next()) * delayMsMean, work)
   }
   const open = new Map<number, (response: Parameters<NodeWorld['reply']>[2]) => void>()
   const checker = new RaftChecker()
   const world: NodeWorld = {
     nowMs: () => nowMs,
     checker,
-    later: (_, delayMs, work) => {
-      later(delayMs, work)
+    schedule: (_, delayMs, work) => {
+      schedule(delayMs, work)
     },
     syncMs: () => 1,
     batchesPerFetchMax: () => 8,
@@ -68,7 +68,7 @@ function longestWithoutLeader(seed: number, delayMsMean: number): number {
         isOpen = false
       }
       const waitMs = request.api === 'quorum-fetch' ? request.waitMsMax : 0
-      later(requestTimeoutMs + waitMs, () => {
+      schedule(requestTimeoutMs + waitMs, () => {
         finish(() => {
           from.step({ type: 'no-answer', requestId, isRejected: false })
         })

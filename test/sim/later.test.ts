@@ -1,11 +1,11 @@
 /** Runs fixed seeds of the `later` scenario, which tests scheduled records. */
 import { expect, test } from 'vitest'
 import { openSimHost } from '../../src/edge/system/sim-host.ts'
-import { runLaterSeed } from '../../src/sim/later/run-later-seed.ts'
+import { runScheduledSeed } from '../../src/sim/later/run-later-seed.ts'
 import { runSeeds } from '../../src/sim/run-seeds.ts'
 
 test('under faults, scheduled records are delivered once and not early, unless they were cancelled', async () => {
-  const verdict = await runSeeds(runLaterSeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
+  const verdict = await runSeeds(runScheduledSeed, { firstSeed: 1, seedCount: 4 }, openSimHost())
   expect(verdict.broken).toBeUndefined()
   expect(verdict.counts['scheduled delivered']).toBeGreaterThan(200)
   expect(verdict.counts['cancelled']).toBeGreaterThan(3)

@@ -52,7 +52,7 @@ export function Queues({ name }: { readonly name: string | undefined }): VNode {
 }
 
 function AllQueues(): VNode {
-  const [later, topics] = [useQuery('GET /queues'), useQuery('GET /topics')]
+  const [scheduled, topics] = [useQuery('GET /queues'), useQuery('GET /topics')]
   const named = (name: string): VNode => (
     <a class="name" href={link(['queues', name])}>
       {name}
@@ -66,7 +66,7 @@ function AllQueues(): VNode {
         <Workers />
       </Section>
       <Section title="Scheduled records">
-        <Loaded result={later}>
+        <Loaded result={scheduled}>
           {(rows) => (
             <Table
               label="Scheduled records"

@@ -78,7 +78,7 @@ export function isQuotaEntity(resource: { readonly type: string }): resource is 
  * Whether a quota requires `metadata.version` 4. Older nodes enforce only the byte rates of client IDs and ignore other
  * quotas.
  */
-export function isLaterQuota(resource: string, key: string): boolean {
+export function needsMetadataVersion4(resource: string, key: string): boolean {
   return !resource.startsWith('client/') || !key.endsWith('_byte_rate')
 }
 

@@ -52,7 +52,7 @@ const ofKafka = {
 const waitBounds = { max: 60_000 }
 
 /** Group configs from later Kafka releases. They are described only if the group sets them. */
-const ofLaterKafka = {
+const laterKafkaSettings = {
   'share.release.backoff.mode': choice(
     'dynamic',
     'none',
@@ -83,7 +83,7 @@ const ofLaterKafka = {
   ),
 } as const
 
-const declared = { ...ofKafka, ...ofLaterKafka }
+const declared = { ...ofKafka, ...laterKafkaSettings }
 
 export const groupSettings: Readonly<Record<string, Setting>> = declared
 
@@ -121,7 +121,7 @@ export function describeGroupConfig(
   const own = layers.configs.get(groupResource(groupId)) ?? {}
   return Object.entries(groupSettings).flatMap(([key, setting]) => {
     const given = own[key]
-    if (given === undefined && key in ofLaterKafka) return []
+    if (given === undefined && key in laterKafkaSettings) return []
     const value = printSettingValue(defaultOf(layers, viewer, [key, setting]))
     const unset = { key, value, source: 'default' } as const
     const inForce = given === undefined ? unset : ({ key, value: given, source: 'group' } as const)

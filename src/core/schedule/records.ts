@@ -12,7 +12,7 @@ import { readTarget, writeTarget, type Target } from './entry.ts'
  * Entries that are delivered to one target as a single batch, with sequence 0 under this producer ID and epoch. Any
  * leader that resends the batch uses the same ID and epoch, so the target discards duplicates.
  */
-export interface Shipment extends Target {
+export interface DeliveryBatch extends Target {
   readonly producerId: number
   readonly producerEpoch: number
   readonly ids: readonly Offset[]
@@ -27,7 +27,7 @@ export interface Stamp {
 export type ScheduleRecord =
   /** `id` is the offset at which the entry was first written. Without `bytes`, the entry was delivered or cancelled. */
   | { readonly type: 'entry'; readonly id: Offset; readonly bytes: Uint8Array | undefined }
-  | { readonly type: 'shipment'; readonly shipment: Shipment }
+  | { readonly type: 'shipment'; readonly delivery: DeliveryBatch }
   | { readonly type: 'shipment-ended'; readonly target: Target }
   | { readonly type: 'stamp'; readonly stamp: Stamp }
 
@@ -61,13 +61,13 @@ function encode(record: ScheduleRecord): KeyedRecord {
     case 'entry':
       return { key: entryKey(record.id), ...(record.bytes && { value: record.bytes }) }
     case 'shipment': {
-      const { producerId, producerEpoch, ids } = record.shipment
+      const { producerId, producerEpoch, ids } = record.delivery
       const writer = new ByteWriter().int64(producerId).int16(producerEpoch).varint(ids.length)
       for (const id of ids) writer.varint(id)
-      return { key: shipmentKey(record.shipment), value: writer.finish() }
+      return { key: deliveryKey(record.delivery), value: writer.finish() }
     }
     case 'shipment-ended':
-      return { key: shipmentKey(record.target) }
+      return { key: deliveryKey(record.target) }
     case 'stamp': {
       const { elapsedMs, timeOfDayMs } = record.stamp
       const value = new ByteWriter(16).int64(elapsedMs).int64(timeOfDayMs).finish()
@@ -76,7 +76,7 @@ function encode(record: ScheduleRecord): KeyedRecord {
   }
 }
 
-function shipmentKey(target: Target): Uint8Array {
+function deliveryKey(target: Target): Uint8Array {
   return writeTarget(new ByteWriter(21).uint8(keyTypes.shipment), target).finish()
 }
 
@@ -90,7 +90,7 @@ function decode({ key, value }: KeyedRecord): ScheduleRecord | undefined {
     const reader = new ByteReader(value)
     const producer = { producerId: reader.int64(), producerEpoch: reader.int16() }
     const ids = Array.from({ length: reader.count(1) }, () => offset(reader.varint()))
-    return { type: 'shipment', shipment: { ...target, ...producer, ids } }
+    return { type: 'shipment', delivery: { ...target, ...producer, ids } }
   }
   if (key[0] !== keyTypes.stamp || value === undefined) return undefined
   const reader = new ByteReader(value)

@@ -23,12 +23,12 @@ import {
   type Sender,
 } from './entry.ts'
 import { type Judge } from './judge.ts'
-import { type ScheduleRecord, type Shipment, type Stamp } from './records.ts'
+import { type ScheduleRecord, type DeliveryBatch, type Stamp } from './records.ts'
 import { timeFor } from './schedule-clock.ts'
 import { type Lane, type LaneRow, type Schedule } from './schedule.ts'
 
 /** The maximum number of entries in one delivery batch. */
-export const shipmentCountMax = 1000
+export const deliveryEntryCountMax = 1000
 /** A round accepts no more work once it has touched this many entries or bytes. */
 const roundCountMax = 4000
 const roundBytesMax = 4 * 1024 * 1024
@@ -36,7 +36,7 @@ const roundBytesMax = 4 * 1024 * 1024
  * Delivery batches are held in memory, so they shrink as more are in flight: 512 KiB each for 16 batches, 32 KiB each
  * for 256.
  */
-const shipmentBytesMax = 512 * 1024
+const deliveryBytesMax = 512 * 1024
 const shippingBytes = 8 * 1024 * 1024
 
 /** An entry with its ID. */
@@ -67,8 +67,8 @@ export class Round {
   }
 
   /** Finishes a delivery batch. Its entries are deleted, or dead-lettered if `reason` is set. */
-  end(shipment: Shipment, entries: readonly Kept[], reason: string | undefined): void {
-    this.records.push({ type: 'shipment-ended', target: shipment })
+  end(delivery: DeliveryBatch, entries: readonly Kept[], reason: string | undefined): void {
+    this.records.push({ type: 'shipment-ended', target: delivery })
     for (const kept of entries) {
       if (reason === undefined) this.#write(kept.id, undefined)
       else this.#bury(kept, reason)
@@ -92,7 +92,7 @@ export class Round {
     if (topic !== undefined && topic !== entry.topic) return { isDone: false }
     const rejection = this.#judge.authorizeChange(caller, entry)
     if (rejection !== undefined) return { isDone: false, error: itemErrorOf(rejection) }
-    if (this.#schedule.shipments.get(targetKey(entry))?.ids.includes(id) === true)
+    if (this.#schedule.deliveries.get(targetKey(entry))?.ids.includes(id) === true)
       return { isDone: false }
     if (sparesDoubtful === true && isInDoubt(entry))
       return { isDone: false, ...(action === 'cancel' && { error: doubtError(entry) }) }
@@ -132,10 +132,10 @@ export class Round {
   /** Returns the IDs of as many of the lane's first due rows as fit in one delivery batch. */
   pick(lane: Lane, rows: readonly LaneRow[]): readonly Offset[] {
     if (this.#loaded.has(lane.targetKey)) return []
-    const shipmentCount = this.#schedule.shipments.size + this.#loaded.size + 1
+    const inFlightCount = this.#schedule.deliveries.size + this.#loaded.size + 1
     const batchBytesMax = this.#judge.config(lane.topic)['max.message.bytes']
     // Use half of `max.message.bytes`, to allow for the batch header and for a codec that expands the data.
-    let leftBytes = Math.min(shipmentBytesMax, shippingBytes / shipmentCount, batchBytesMax / 2)
+    let leftBytes = Math.min(deliveryBytesMax, shippingBytes / inFlightCount, batchBytesMax / 2)
     const ids: Offset[] = []
     for (const { id, entryBytes } of rows) {
       if (this.#changed.has(id)) continue
@@ -151,7 +151,7 @@ export class Round {
   ship(
     lane: Lane,
     entries: readonly Kept[],
-    producer: Pick<Shipment, 'producerId' | 'producerEpoch'>,
+    producer: Pick<DeliveryBatch, 'producerId' | 'producerEpoch'>,
   ): void {
     const ids: Offset[] = []
     for (const kept of entries) {
@@ -160,16 +160,16 @@ export class Round {
       else this.#bury(kept, reason)
     }
     if (ids.length === 0) return
-    const isBusy = this.#schedule.shipments.has(lane.targetKey) || this.#loaded.has(lane.targetKey)
+    const isBusy = this.#schedule.deliveries.has(lane.targetKey) || this.#loaded.has(lane.targetKey)
     assert(!isBusy, 'a target already has a delivery batch in flight')
     for (const id of ids) this.#changed.add(id)
     this.#loaded.add(lane.targetKey)
     const { topicId, partition } = lane
-    this.records.push({ type: 'shipment', shipment: { topicId, partition, ...producer, ids } })
+    this.records.push({ type: 'shipment', delivery: { topicId, partition, ...producer, ids } })
   }
 
   #dueInMs(lane: Lane): number {
-    if (lane.kind === 'dead' || this.#schedule.shipments.has(lane.targetKey)) return Infinity
+    if (lane.kind === 'dead' || this.#schedule.deliveries.has(lane.targetKey)) return Infinity
     return lane.first.dueMs - timeFor(lane.kind, this.#now)
   }
 

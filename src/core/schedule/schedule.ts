@@ -25,7 +25,7 @@ import {
   scheduleCodec,
   smallBytes,
   type ScheduleRecord,
-  type Shipment,
+  type DeliveryBatch,
 } from './records.ts'
 
 export interface Row {
@@ -80,7 +80,7 @@ const start: LanePlace = { dueMs: 0, id: offset(0) }
 export class Schedule {
   readonly lanes = new Map<string, Lane>()
   /** In-flight delivery batches by target. A target has at most one. */
-  readonly shipments = new Map<string, Shipment>()
+  readonly deliveries = new Map<string, DeliveryBatch>()
   readonly #held = new Map<number, HeldBatch[]>()
 
   /** Loads the row of a delivery batch, a held batch or a lane into memory. */
@@ -94,7 +94,7 @@ export class Schedule {
       this.#noteHeld({ producerId, from, to: offset(new ByteReader(value).int64()) })
     } else {
       const record = scheduleCodec.decode({ key, value })
-      if (record !== undefined) this.#noteShipment(record)
+      if (record !== undefined) this.#trackDelivery(record)
     }
   }
 
@@ -108,7 +108,7 @@ export class Schedule {
     const { key = new Uint8Array(0), value } = scheduleCodec.encode(record)
     draft.put(key, value)
     if (record.type !== 'entry') {
-      this.#noteShipment(record)
+      this.#trackDelivery(record)
       return
     }
     const { id, bytes } = record
@@ -176,9 +176,9 @@ export class Schedule {
     return lane
   }
 
-  #noteShipment(record: ScheduleRecord): void {
-    if (record.type === 'shipment') this.shipments.set(targetKey(record.shipment), record.shipment)
-    if (record.type === 'shipment-ended') this.shipments.delete(targetKey(record.target))
+  #trackDelivery(record: ScheduleRecord): void {
+    if (record.type === 'shipment') this.deliveries.set(targetKey(record.delivery), record.delivery)
+    if (record.type === 'shipment-ended') this.deliveries.delete(targetKey(record.target))
   }
 
   #noteHeld(batch: HeldBatch): void {

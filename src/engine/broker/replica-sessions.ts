@@ -392,14 +392,14 @@ export class ReplicaSessions {
       // Verify the CRCs of batches read from disk, so that corruption is not replicated.
       const query = { from: fetchOffset, bytesMax: want.bytesMax, provesBodies: true }
       const read = hosted.log.read(query)
-      if (read instanceof Promise) return this.#readLater(hosted, read, want)
+      if (read instanceof Promise) return this.#awaitRead(hosted, read, want)
       return this.#withRecords(hosted, want.followerId, read)
     } catch (cause) {
       return this.#unreadable(hosted, cause)
     }
   }
 
-  async #readLater(
+  async #awaitRead(
     hosted: HostedPartition,
     reading: Promise<LogRead>,
     {

@@ -399,11 +399,11 @@ export class ClusterView {
     if (nowMs - this.#foreignSinceMs >= foreignMsMax) {
       this.#lost = foreign
       this.learned.notify()
-    } else this.#lookAgainLater()
+    } else this.#scheduleRecheck()
     return foreign
   }
 
-  #lookAgainLater(): void {
+  #scheduleRecheck(): void {
     if (this.#isLookDue) return
     this.#isLookDue = true
     this.#lifecycle.spawn('look-again', async (signal) => {

@@ -52,7 +52,7 @@ export function dueOf(record: ProducerRecord<unknown, unknown>): Due {
   throw new SluiceError('INVALID_ARGUMENT', message)
 }
 
-export class LaterRecords {
+export class ScheduledRouter {
   readonly #cluster: ClusterView
   readonly #lines: TopicLines
   readonly #options: Pick<FullProducerOptions, 'acks'>

@@ -145,10 +145,10 @@ export class MirrorAdmin {
         ...mirror,
         topics: mirror.topics.filter(({ name }) => pattern === undefined || topics.includes(name)),
       })
-    const later = { from: sourceId, pauseMs: promotedAgainMs }
-    await until(unfinished, later)
+    const afterPromotion = { from: sourceId, pauseMs: promotedAgainMs }
+    await until(unfinished, afterPromotion)
     // Polls again, because the next response may come from a broker that has not seen the promotion yet.
-    const promoted = await until(unfinished, { ...later, findsTorn: true })
+    const promoted = await until(unfinished, { ...afterPromotion, findsTorn: true })
     const own = promoted.topics.filter(({ name }) => pattern === undefined || topics.includes(name))
     return promotionResult({ ...promoted, topics: own }, ready.problems)
   }

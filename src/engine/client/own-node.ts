@@ -37,7 +37,7 @@ export function transportWithin(
         ...other,
         request: async (api, request, how) => {
           if (api === 'metadata') return own.request(api, request, how)
-          if (isForLater(listen, request)) {
+          if (writesToScheduled(listen, request)) {
             const message = `${scheduledTopic} accepts records only from the SDK, with deliverAtMs or delayMs`
             return reject('INVALID_TOPIC_EXCEPTION', message)
           }
@@ -59,7 +59,7 @@ export function transportWithin(
  * Whether a request writes to `__scheduled`. Only the leader of that topic authorizes the target topics of scheduled
  * records, and it would apply this node's permissions instead of the caller's.
  */
-function isForLater({ topics }: ListenOptions, request: Apis[ApiName]['request']): boolean {
+function writesToScheduled({ topics }: ListenOptions, request: Apis[ApiName]['request']): boolean {
   if (!isProduce(request)) return false
   const id = topics?.idOf(scheduledTopic)
   return request.partitions.some(({ topicId }) => topicId === id)

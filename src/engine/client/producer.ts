@@ -12,7 +12,7 @@ import { type ClusterView } from './cluster-view.ts'
 import { type Delivery } from './deliveries.ts'
 import { copyOf, encodeRecord, iteratorOf, partitionFor } from './encode-record.ts'
 import { partlyDone, partiallyRejectedError, SluiceError, sluiceErrorOf } from './errors.ts'
-import { LaterRecords } from './later.ts'
+import { ScheduledRouter } from './later.ts'
 import { OldRecords } from './old-records.ts'
 import { RecordFields } from './record-fields.ts'
 import { ProduceSender, type WriteGuard } from './produce-sender.ts'
@@ -75,7 +75,7 @@ export class Producer {
   readonly #why = (): unknown => this.#cluster.waits.reason()
   readonly #old: OldRecords
   readonly #fields: RecordFields
-  readonly #later: LaterRecords
+  readonly #scheduledRouter: ScheduledRouter
   readonly #putHost: PutHost = {
     wallMs: () => this.#cluster.ports.clock.wallMs(),
     encode: (topic, record, wallMs) => this.#encode(topic, record, wallMs),
@@ -120,7 +120,7 @@ export class Producer {
       timeoutMs: options.deliveryTimeoutMs,
       onKnown: this.#admit.bind(this),
     })
-    this.#later = new LaterRecords(cluster, this.#lines, options)
+    this.#scheduledRouter = new ScheduledRouter(cluster, this.#lines, options)
     this.#lifecycle.spawn('admit', async (signal) => this.#admitAsRoomComes(signal))
   }
 
@@ -351,7 +351,7 @@ export class Producer {
     if (line.queues !== undefined && line.waiting.size === 0 && awaited === undefined) {
       if (this.#append(line.queues, input, record.partition, delivery)) return
     }
-    this.#enterLater(line, input, { partition: record.partition, awaited }, delivery)
+    this.#acceptLater(line, input, { partition: record.partition, awaited }, delivery)
   }
 
   #encode<K, V>(topic: TopicHandle<K, V>, record: ProducerRecord<K, V>, atMs: number): RecordInput {
@@ -381,7 +381,7 @@ export class Producer {
    * Queues a copy of the record, since the caller may reuse its buffers. This is a separate method so that `#accept`
    * allocates no closure per record.
    */
-  #enterLater(
+  #acceptLater(
     line: TopicLine,
     input: RecordInput,
     how: { readonly partition: number | undefined; readonly awaited: AwaitedIds | undefined },
@@ -410,7 +410,10 @@ export class Producer {
     try {
       partition = partitionFor(input.key, explicit, queues.name, queues.partitionCount)
       if (input.due !== undefined) {
-        const to = this.#later.route({ topic: queues, partition, input, delivery }, input.due)
+        const to = this.#scheduledRouter.route(
+          { topic: queues, partition, input, delivery },
+          input.due,
+        )
         return to !== undefined && this.#append(to.topic, to.input, to.partition, to.delivery)
       }
     } catch (cause) {

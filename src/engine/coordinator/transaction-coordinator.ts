@@ -353,7 +353,7 @@ export class TransactionCoordinator {
     const by = { coordinatorEpoch: shard.epoch, signal: shard.signal }
     if ((await markers.write(ending, by)) === 'stopped') return
     if (atMs !== undefined) {
-      await this.#noteLater(shard, ending, atMs)
+      await this.#deferCompletion(shard, ending, atMs)
       return
     }
     const nowMs = ports.clock.wallMs()
@@ -379,7 +379,7 @@ export class TransactionCoordinator {
   }
 
   /** Defers the `complete-…` record until the next request for the ID, or for at most `completionDelayMs`. */
-  async #noteLater(
+  async #deferCompletion(
     shard: TransactionShard,
     ending: EndingTransaction,
     atMs: number,

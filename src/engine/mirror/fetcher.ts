@@ -251,7 +251,7 @@ export class Fetcher {
     mayAppend: (copy: RequestedPartition) => boolean,
   ): Promise<void> {
     const notes: Note[] = []
-    const later: Arrived[] = []
+    const deferred: Arrived[] = []
     for (const requested of all.filter(mayAppend)) {
       const { led } = requested
       // A source that throttles the client responds without any partitions.
@@ -262,12 +262,12 @@ export class Fetcher {
       else if (this.#append({ requested, checked })) this.#followStart(led, fetched.logStartOffset)
       else {
         notes.push({ led, copy: withStretches(led.noted(), checked.stretches, led.leaderEpoch) })
-        later.push({ requested, checked })
+        deferred.push({ requested, checked })
       }
     }
     this.#deps.announcer.flush()
     await storeNotes(this.#deps, notes)
-    for (const arrived of later) if (mayAppend(arrived.requested)) this.#append(arrived)
+    for (const arrived of deferred) if (mayAppend(arrived.requested)) this.#append(arrived)
     this.#deps.announcer.flush()
   }
 

@@ -13,13 +13,13 @@ import {
 import { encodeBatch } from '../../core/record/batch-writer.ts'
 import { withDoubt } from '../../core/schedule/entry.ts'
 import { goneReason } from '../../core/schedule/judge.ts'
-import { type Shipment } from '../../core/schedule/records.ts'
+import { type DeliveryBatch } from '../../core/schedule/records.ts'
 import { type Kept } from '../../core/schedule/round.ts'
 import { type LeaderLookup } from '../term/leader-calls.ts'
 import { type ScheduleDeps } from './schedule-parts.ts'
 
 export interface Cargo {
-  readonly shipment: Shipment
+  readonly shipment: DeliveryBatch
   readonly entries: readonly Kept[]
   /** An earlier leader created the batch and may have sent it. */
   readonly isInherited: boolean
@@ -27,7 +27,7 @@ export interface Cargo {
 }
 
 /** The outcome of a delivery. Without a `reason`, the records are in their topic. */
-export interface ShipmentEnd {
+export interface DeliveryResult {
   readonly reason?: string
   /** The target has none of the records, and might accept some of them in a smaller batch. */
   readonly isDivisible?: boolean
@@ -49,7 +49,7 @@ export async function deliver(
   deps: ScheduleDeps,
   cargo: Cargo,
   signal: AbortSignal,
-): Promise<ShipmentEnd | undefined> {
+): Promise<DeliveryResult | undefined> {
   const { clock, telemetry } = deps.ports
   const topic = cargo.entries[0]?.entry.topic
   // After an unclean election, a compacted log may contain a delivery batch but neither its tombstone nor its entries.
@@ -112,7 +112,7 @@ async function sendOnce(
 }
 
 /** Encodes the batch again for each attempt, because a leader takes ownership of the bytes that it appends. */
-function batchOf({ shipment, entries, timeOfDayMs }: Cargo): Uint8Array {
+function batchOf({ shipment: delivery, entries, timeOfDayMs }: Cargo): Uint8Array {
   const nowMs = timeOfDayMs()
   return encodeBatch({
     records: entries.map(({ entry: { key, value, headers, timestampMs } }) => ({
@@ -121,7 +121,7 @@ function batchOf({ shipment, entries, timeOfDayMs }: Cargo): Uint8Array {
       headers,
       timestampMs: timestampMs === -1 ? nowMs : timestampMs,
     })),
-    producer: { id: shipment.producerId, epoch: shipment.producerEpoch, baseSequence: 0 },
+    producer: { id: delivery.producerId, epoch: delivery.producerEpoch, baseSequence: 0 },
     baseOffset: offset(0),
     leaderEpoch: epoch(0),
   })

@@ -19,12 +19,12 @@ import {
   type ScheduledChange,
 } from '../../core/api/scheduled.ts'
 import { type Sender } from '../../core/schedule/entry.ts'
-import { scheduleCodec, type Shipment, type Stamp } from '../../core/schedule/records.ts'
-import { Round, shipmentCountMax, type Kept } from '../../core/schedule/round.ts'
+import { scheduleCodec, type DeliveryBatch, type Stamp } from '../../core/schedule/records.ts'
+import { Round, deliveryEntryCountMax, type Kept } from '../../core/schedule/round.ts'
 import { stepMsMax, timeFor } from '../../core/schedule/schedule-clock.ts'
 import { StorageFault } from '../ports/fault.ts'
 import { type LedLog } from '../term/led-log.ts'
-import { deliver, type ShipmentEnd } from './deliver.ts'
+import { deliver, type DeliveryResult } from './deliver.ts'
 import { type ScheduleIndex } from './schedule-index.ts'
 import { newJudge, type ScheduleLog, type ScheduleDeps } from './schedule-parts.ts'
 
@@ -49,9 +49,9 @@ interface Change extends ChangeScheduledRequest {
 
 /** A delivery batch that this dispatcher is sending or has sent. */
 interface Sending {
-  readonly shipment: Shipment
+  readonly shipment: DeliveryBatch
   readonly entries: readonly Kept[]
-  end?: ShipmentEnd | undefined
+  end?: DeliveryResult | undefined
 }
 
 /**
@@ -70,7 +70,7 @@ export class Dispatcher {
   readonly index: ScheduleIndex
   readonly #options: DispatcherOptions
   readonly #abort = new AbortController()
-  readonly #inherited: ReadonlySet<Shipment>
+  readonly #inherited: ReadonlySet<DeliveryBatch>
   readonly #sendings = new Map<string, Sending>()
   /**
    * The entry limit of the next batch to a target that rejected one. It halves until the bad record is isolated, then
@@ -91,7 +91,7 @@ export class Dispatcher {
     this.epoch = options.epoch
     this.index = options.index
     this.#options = options
-    this.#inherited = new Set(options.index.schedule.shipments.values())
+    this.#inherited = new Set(options.index.schedule.deliveries.values())
   }
 
   /** Whether entries may be appended. They must be preceded by a stamp from this leader. */
@@ -136,10 +136,10 @@ export class Dispatcher {
     }
     const now = this.#options.now()
     const round = new Round(this.index.schedule, newJudge(this.#options.deps), now)
-    for (const { shipment, entries, end } of this.#sendings.values()) {
+    for (const { shipment: delivery, entries, end } of this.#sendings.values()) {
       if (end === undefined || round.isFull()) continue
       // The entries of a batch that can be split stay in their lane, and are resent in smaller batches.
-      round.end(shipment, end.isDivisible === true ? [] : entries, end.reason)
+      round.end(delivery, end.isDivisible === true ? [] : entries, end.reason)
     }
     await this.#decideChanges(round)
     const mayShip = await this.#ship(round, now)
@@ -158,27 +158,30 @@ export class Dispatcher {
   /** Starts sending the delivery batches in the index, and drops those that it no longer contains. */
   async #send(): Promise<void> {
     const { deps, now, wake } = this.#options
-    const { shipments } = this.index.schedule
-    for (const [key, { shipment }] of this.#sendings)
-      if (shipments.get(key) !== shipment) this.#sendings.delete(key)
-    for (const [key, shipment] of shipments) {
+    const { deliveries } = this.index.schedule
+    for (const [key, { shipment: delivery }] of this.#sendings)
+      if (deliveries.get(key) !== delivery) this.#sendings.delete(key)
+    for (const [key, delivery] of deliveries) {
       if (this.#sendings.has(key)) continue
-      const sending: Sending = { shipment, entries: await this.index.entries(shipment.ids) }
+      const sending: Sending = {
+        shipment: delivery,
+        entries: await this.index.entries(delivery.ids),
+      }
       this.#sendings.set(key, sending)
-      const isInherited = this.#inherited.has(shipment)
+      const isInherited = this.#inherited.has(delivery)
       const cargo = { ...sending, isInherited, timeOfDayMs: () => now().timeOfDayMs }
       deps.background.spawn('shipment', async () => {
         sending.end = await deliver(deps, cargo, this.#abort.signal)
-        if (sending.end !== undefined) this.#resize(key, shipment.ids.length, sending.end)
+        if (sending.end !== undefined) this.#resize(key, delivery.ids.length, sending.end)
         wake()
       })
     }
   }
 
-  #resize(key: string, count: number, { reason, isDivisible }: ShipmentEnd): void {
-    const doubled = 2 * (this.#countsMax.get(key) ?? shipmentCountMax)
+  #resize(key: string, count: number, { reason, isDivisible }: DeliveryResult): void {
+    const doubled = 2 * (this.#countsMax.get(key) ?? deliveryEntryCountMax)
     if (isDivisible === true) this.#countsMax.set(key, Math.ceil(count / 2))
-    else if (doubled >= shipmentCountMax) this.#countsMax.delete(key)
+    else if (doubled >= deliveryEntryCountMax) this.#countsMax.delete(key)
     else if (reason === undefined) this.#countsMax.set(key, doubled)
   }
 
@@ -210,7 +213,7 @@ export class Dispatcher {
     if (producer === undefined) return false
     for (const lane of round.dueLanes()) {
       if (round.isFull()) break
-      const countMax = this.#countsMax.get(lane.targetKey) ?? shipmentCountMax
+      const countMax = this.#countsMax.get(lane.targetKey) ?? deliveryEntryCountMax
       const rows = await this.index.dueRows(lane, timeFor(lane.kind, now), countMax)
       const ids = round.pick(lane, rows)
       const entries = await this.index.entries(ids)
@@ -222,7 +225,7 @@ export class Dispatcher {
   }
 
   /** Returns the producer ID and epoch for this round's batches. Each dispatcher allocates its own producer IDs. */
-  #nextProducer(): Pick<Shipment, 'producerId' | 'producerEpoch'> | undefined {
+  #nextProducer(): Pick<DeliveryBatch, 'producerId' | 'producerEpoch'> | undefined {
     const producer = this.#producer
     if (producer === 'asked') return undefined
     if (producer !== undefined && producer.producerEpoch < producerEpochMax) return producer

@@ -11,7 +11,7 @@
 import { type Violation } from './history.ts'
 
 /** Everything that is known about one scheduled record. */
-export interface LaterFacts {
+export interface TrackedRecord {
   readonly name: string
   /** Records with the same order key must be delivered in order. */
   line: string | undefined
@@ -30,18 +30,18 @@ export interface LaterFacts {
 
 /** The kinds of record whose timing can be checked, given the clocks and faults of the seed. */
 export interface TimesJudged {
-  readonly early: readonly LaterFacts['kind'][]
-  readonly late: readonly LaterFacts['kind'][]
+  readonly early: readonly TrackedRecord['kind'][]
+  readonly late: readonly TrackedRecord['kind'][]
 }
 
 const lateMsMax = 100
 /** Wall clocks have a resolution of one millisecond. */
 const roundingMs = 2
 
-export class LaterRules {
+export class ScheduledChecker {
   readonly #judged: TimesJudged
   /** In send order. */
-  readonly #records = new Map<string, LaterFacts>()
+  readonly #records = new Map<string, TrackedRecord>()
   readonly #violations: Violation[] = []
 
   constructor(judged: TimesJudged) {
@@ -49,13 +49,18 @@ export class LaterRules {
   }
 
   /** Registers a record that is about to be sent. The sender updates the returned object as it learns more. */
-  sending(record: Pick<LaterFacts, 'name' | 'line' | 'kind' | 'earliestMs'>): LaterFacts {
-    const facts: LaterFacts = { ...record, latestMs: Infinity, fate: 'unknown', places: new Map() }
+  sending(record: Pick<TrackedRecord, 'name' | 'line' | 'kind' | 'earliestMs'>): TrackedRecord {
+    const facts: TrackedRecord = {
+      ...record,
+      latestMs: Infinity,
+      fate: 'unknown',
+      places: new Map(),
+    }
     this.#records.set(record.name, facts)
     return facts
   }
 
-  find(name: string): LaterFacts | undefined {
+  find(name: string): TrackedRecord | undefined {
     return this.#records.get(name)
   }
 
@@ -90,7 +95,7 @@ export class LaterRules {
 
   /** Runs the final checks, and returns all violations. */
   finish(): readonly Violation[] {
-    const lines = new Map<string, LaterFacts[]>()
+    const lines = new Map<string, TrackedRecord[]>()
     for (const facts of this.#records.values()) {
       const { name, fate, why = '', places, line } = facts
       if (fate === 'gone' && places.size > 0)
@@ -111,6 +116,6 @@ export class LaterRules {
   }
 }
 
-function offsetOf({ places }: LaterFacts): number {
+function offsetOf({ places }: TrackedRecord): number {
   return Math.min(...places.values())
 }

@@ -55,7 +55,7 @@ export class FaultSchedule {
   async run(): Promise<void> {
     const { scheduler } = this.#cluster
     const endAtMs = scheduler.nowMs() + this.#shape.faultsMs
-    this.#rotLater()
+    this.#scheduleBitRot()
     if (this.#shape.clockPauseMs !== undefined) this.#clocks.begin(this.#shape.clockPauseMs)
     while (this.#shape.faultKinds.length > 0 && scheduler.nowMs() < endAtMs) {
       await this.#pause(this.#shape.faultPauseMs * (0.2 + 1.6 * this.#random.next()))
@@ -104,13 +104,13 @@ export class FaultSchedule {
   }
 
   /** Periodically flips bits in older records on the faulty disk. */
-  #rotLater(): void {
+  #scheduleBitRot(): void {
     const { rot } = this.#shape
     if (rot === undefined) return
     this.#cluster.scheduler.after(rot.pauseMs * (0.2 + 1.6 * this.#rotRandom.next()), () => {
       if (this.#isHealed) return
       this.#rot()
-      this.#rotLater()
+      this.#scheduleBitRot()
     })
   }
 
@@ -166,7 +166,7 @@ export class FaultSchedule {
       case 'pause': {
         const process = node.machine.process()
         process?.pause()
-        this.#later(pauseMsMax, () => process?.resume())
+        this.#afterRandomDelay(pauseMsMax, () => process?.resume())
         return
       }
       case 'reset':
@@ -175,7 +175,7 @@ export class FaultSchedule {
         return
       case 'disk-full':
         disk.capacityBytes = disk.usedBytes()
-        this.#later(fullMsMax, () => {
+        this.#afterRandomDelay(fullMsMax, () => {
           disk.capacityBytes = Infinity
         })
         return
@@ -190,7 +190,7 @@ export class FaultSchedule {
         return
       case 'slow-disk':
         disk.slowness = 1 + this.#random.below(200)
-        this.#later(cutMsMax, () => {
+        this.#afterRandomDelay(cutMsMax, () => {
           disk.slowness = this.#shape.diskSlowness
         })
         return
@@ -200,7 +200,7 @@ export class FaultSchedule {
   #stop(nodes: readonly ClusterNode[], how: 'kill' | 'power-loss'): void {
     for (const node of nodes) {
       this.#cluster.stop(node, how)
-      this.#later(downMsMax, () => {
+      this.#afterRandomDelay(downMsMax, () => {
         this.#cluster.start(node)
       })
     }
@@ -215,7 +215,7 @@ export class FaultSchedule {
       ),
     )
     for (const [from, to] of pairs) links.cut(from, to)
-    this.#later(cutMsMax, () => {
+    this.#afterRandomDelay(cutMsMax, () => {
       for (const [from, to] of pairs) links.heal(from, to)
     })
   }
@@ -232,7 +232,7 @@ export class FaultSchedule {
     const node = this.#cluster.nodes[index]
     if (node === undefined || this.#isHealed) return
     this.#shutdown(node, () => {
-      this.#later(downMsMax, () => {
+      this.#afterRandomDelay(downMsMax, () => {
         this.#restartFrom(index + 1)
       })
     })
@@ -246,7 +246,7 @@ export class FaultSchedule {
       this.#stopping.delete(node)
       if (node.life !== life) return
       this.#cluster.stop(node, 'kill')
-      this.#later(downMsMax, () => {
+      this.#afterRandomDelay(downMsMax, () => {
         this.#cluster.start(node)
         then()
       })
@@ -256,7 +256,7 @@ export class FaultSchedule {
     running.shutdown().then(done, done)
   }
 
-  #later(msMax: number, undo: () => void): void {
+  #afterRandomDelay(msMax: number, undo: () => void): void {
     this.#cluster.scheduler.after(50 + this.#random.next() * msMax, undo)
   }
 

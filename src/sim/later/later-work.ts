@@ -12,7 +12,7 @@ import { SluiceError } from '../../engine/client/errors.ts'
 import { type Producer } from '../../engine/client/producer.ts'
 import { sleep } from '../../engine/runtime/sleep.ts'
 import { type Violation } from '../checker/history.ts'
-import { LaterRules, type LaterFacts, type TimesJudged } from '../checker/later-rules.ts'
+import { ScheduledChecker, type TrackedRecord, type TimesJudged } from '../checker/later-rules.ts'
 import { checkFinalState, partitionsOf } from '../cluster/final-state.ts'
 import { type Guests } from '../cluster/guests.ts'
 import { SideWork } from '../cluster/side-work.ts'
@@ -22,7 +22,7 @@ import { expected } from '../transactions/writer.ts'
 import { leftInIndexes } from './left-in-indexes.ts'
 
 /** The configuration of a seed's scheduled records. */
-export interface LaterPlan {
+export interface ScheduledPlan {
   readonly jobs: WorkTopic
   readonly hasTransactions: boolean
   readonly hasDeaths: boolean
@@ -39,31 +39,31 @@ const producerOptions = { deliveryTimeoutMs: 4000, requestTimeoutMs: 1000 }
 /** Makes a record exceed the topic's size limit while that limit is low. */
 const padding = ' '.repeat(1500)
 
-export class LaterWork implements Guests {
+export class ScheduledWorkload implements Guests {
   readonly topics: readonly WorkTopic[]
   readonly #place: WorkloadPlace
-  readonly #plan: LaterPlan
-  readonly #rules: LaterRules
+  readonly #plan: ScheduledPlan
+  readonly #rules: ScheduledChecker
   readonly #client: ClusterClient
   readonly #wallMs: () => number
   readonly #works: SideWork[] = []
   readonly #pending = new Set<Promise<unknown>>()
   /** Acknowledged records that have not been cancelled or delivered on request, newest last. */
-  readonly #waiting: { readonly scheduleId: string; readonly facts: LaterFacts }[] = []
+  readonly #waiting: { readonly scheduleId: string; readonly facts: TrackedRecord }[] = []
   readonly #readTo = new Map<number, number>()
   readonly #stopReading = new AbortController()
   #sentCount = 0
   #missing: string | undefined = 'records are being sent'
   #failure: { readonly cause: unknown } | undefined
 
-  constructor(place: WorkloadPlace, plan: LaterPlan) {
+  constructor(place: WorkloadPlace, plan: ScheduledPlan) {
     const { cluster } = place
     const ports = cluster.clientPorts()
     const bootstrap = cluster.bootstrap().map(({ host, port }) => `${host}:${port}`)
     this.topics = [plan.jobs]
     this.#place = place
     this.#plan = plan
-    this.#rules = new LaterRules(plan.judged)
+    this.#rules = new ScheduledChecker(plan.judged)
     this.#client = new ClusterClient(ports, { bootstrap, requestTimeoutMs: 3000 })
     this.#wallMs = ports.clock.wallMs
   }
@@ -139,7 +139,7 @@ export class LaterWork implements Guests {
   #send(
     producer: Pick<Producer, 'send'>,
     random: Random,
-  ): { readonly facts: LaterFacts; readonly sent: Promise<string> } {
+  ): { readonly facts: TrackedRecord; readonly sent: Promise<string> } {
     const { jobs, waitMsMax, hasDeaths } = this.#plan
     const { scheduler } = this.#place.cluster
     const name = `record-${this.#sentCount++}`
@@ -163,7 +163,7 @@ export class LaterWork implements Guests {
   }
 
   async #transact(producer: Producer, random: Random): Promise<void> {
-    const all: LaterFacts[] = []
+    const all: TrackedRecord[] = []
     const abort = new SluiceError('CANCELLED', 'planned abort')
     try {
       await producer.transaction(async (transaction) => {

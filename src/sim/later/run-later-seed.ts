@@ -6,22 +6,22 @@ import { type Random } from '../../base/random.ts'
 import { type TimesJudged } from '../checker/later-rules.ts'
 import { keepingShape, type ClusterShape, type FaultKind } from '../cluster/cluster-shape.ts'
 import { clusterScenario } from '../cluster/run-cluster-seed.ts'
-import { LaterWork, type LaterPlan } from './later-work.ts'
+import { ScheduledWorkload, type ScheduledPlan } from './later-work.ts'
 
-interface LaterShape extends ClusterShape {
-  readonly later: LaterPlan
+interface ScheduledShape extends ClusterShape {
+  readonly later: ScheduledPlan
 }
 
-export const runLaterSeed = clusterScenario({
+export const runScheduledSeed = clusterScenario({
   name: 'later',
-  shapeOf: laterShape,
-  guests: (place, shape) => new LaterWork(place, shape.later),
+  shapeOf: scheduledShape,
+  guests: (place, shape) => new ScheduledWorkload(place, shape.later),
 })
 
 /** Faults that restart no node, so that every node keeps its monotonic clock. */
 const keepClocks: readonly FaultKind[] = ['isolate', 'cut-one-way', 'pause', 'reset', 'slow-disk']
 
-function laterShape(random: Random): LaterShape {
+function scheduledShape(random: Random): ScheduledShape {
   const own = random.fork('later')
   const isCalm = own.chance(0.15)
   const shape = isCalm ? calmShape(keepingShape(random)) : keepingShape(random)

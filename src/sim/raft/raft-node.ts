@@ -42,7 +42,7 @@ export interface NodeWorld {
   readonly nowMs: () => number
   readonly checker: RaftChecker
   /** Runs work on this node after a delay, unless the node crashes first. */
-  readonly later: (node: SimRaftNode, delayMs: number, work: () => void) => void
+  readonly schedule: (node: SimRaftNode, delayMs: number, work: () => void) => void
   /** Draws the latency of the next write. */
   readonly syncMs: () => number
   readonly batchesPerFetchMax: () => number
@@ -469,7 +469,7 @@ export class SimRaftNode implements WatchedNode {
   }
 
   #after(delayMs: number, work: () => void): void {
-    this.#world.later(this, delayMs, work)
+    this.#world.schedule(this, delayMs, work)
   }
 }
 

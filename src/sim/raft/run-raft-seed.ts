@@ -143,7 +143,7 @@ class RaftWorld {
     return {
       nowMs: () => this.#nowMs,
       checker: this.#checker,
-      later: (node, delayMs, work) => {
+      schedule: (node, delayMs, work) => {
         this.#at(this.#nowMs + delayMs, { node, work })
       },
       syncMs: () => 0.2 + this.#disks.next() * this.#plan.syncMsMax,

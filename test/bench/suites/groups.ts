@@ -104,8 +104,8 @@ async function patiently<T>(request: () => Promise<T>): Promise<T> {
     try {
       return await request()
     } catch (cause) {
-      const isLater = cause instanceof ResponseError && cause.errors.every(canRetry)
-      if (!isLater || performance.now() > limitAtMs) throw cause
+      const isRetriable = cause instanceof ResponseError && cause.errors.every(canRetry)
+      if (!isRetriable || performance.now() > limitAtMs) throw cause
     }
     await pause(100)
   }

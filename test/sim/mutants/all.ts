@@ -3,7 +3,7 @@ import { clockMutants } from './clocks.ts'
 import { controllerMutants } from './controller.ts'
 import { groupMutants } from './groups.ts'
 import { idempotenceMutants } from './idempotence.ts'
-import { laterMutants } from './later.ts'
+import { scheduledMutants } from './later.ts'
 import { logLifeMutants } from './log-life.ts'
 import { mirrorMutants } from './mirror.ts'
 import { type Mutant } from './mutant.ts'
@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
   ...transactionMutants,
   ...streamsMutants,
   ...tieredMutants,
-  ...laterMutants,
+  ...scheduledMutants,
   ...clockMutants,
   ...scenarioMutants,
 ]

@@ -1,12 +1,12 @@
 /** Mutants of scheduled records. An acknowledged record is delivered once unless it is cancelled, and never early. */
 import { type Mutant } from './mutant.ts'
 
-const later = { scenario: 'later', seedCountMax: 40 } as const
+const defaults = { scenario: 'later', seedCountMax: 40 } as const
 
 /** Edits of `core/schedule` and `engine/schedule`. */
-export const laterMutants: readonly Mutant[] = [
+export const scheduledMutants: readonly Mutant[] = [
   {
-    ...later,
+    ...defaults,
     name: 'scheduled records of an aborted transaction are delivered',
     inGate: true,
     file: 'src/core/schedule/schedule.ts',
@@ -14,21 +14,21 @@ export const laterMutants: readonly Mutant[] = [
     replacement: 'if (isCommit || id >= 0) this.#enter(id, placing, draft)',
   },
   {
-    ...later,
+    ...defaults,
     name: 'a delivery batch is retried with a different producer epoch',
     file: 'src/engine/schedule/deliver.ts',
     find: 'epoch: shipment.producerEpoch,',
     replacement: 'epoch: (shipment.producerEpoch += 1),',
   },
   {
-    ...later,
+    ...defaults,
     name: "a new leader treats its predecessor's pending delivery batches as delivered",
     file: 'src/engine/schedule/deliver.ts',
     find: 'let mayHaveArrived = cargo.isInherited',
     replacement: 'let mayHaveArrived = false; if (cargo.isInherited) return {}',
   },
   {
-    ...later,
+    ...defaults,
     name: "a new leader resends its predecessor's delivery batches without their producer ID",
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'const cargo = { ...sending,',
@@ -36,21 +36,21 @@ export const laterMutants: readonly Mutant[] = [
       'const cargo = { ...sending, ...(isInherited && { shipment: { ...shipment, producerId: -1 } }),',
   },
   {
-    ...later,
+    ...defaults,
     name: 'two delivery batches use the same producer epoch',
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'this.#producer.producerEpoch += 1',
     replacement: 'this.#producer.producerEpoch += 0',
   },
   {
-    ...later,
+    ...defaults,
     name: 'a record can be cancelled while its delivery is in flight',
     file: 'src/core/schedule/round.ts',
     find: '?.ids.includes(id) === true',
     replacement: '?.ids.includes(-1) === true',
   },
   {
-    ...later,
+    ...defaults,
     name: 'a dead-letter record that may have been delivered can be cancelled or expedited',
     stagedIn: 'test/unit/engine/schedule/doubt.test.ts',
     file: 'src/core/schedule/round.ts',
@@ -58,7 +58,7 @@ export const laterMutants: readonly Mutant[] = [
     replacement: 'sparesDoubtful === false && isInDoubt(entry)',
   },
   {
-    ...later,
+    ...defaults,
     name: 'a retry forgets that a dead-letter record may have been delivered',
     stagedIn: 'test/unit/engine/schedule/doubt.test.ts',
     file: 'src/core/schedule/judge.ts',
@@ -66,56 +66,56 @@ export const laterMutants: readonly Mutant[] = [
     replacement: "''",
   },
   {
-    ...later,
+    ...defaults,
     name: 'a cancellation is acknowledged before it is committed',
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'await unlessAborted(proposed.committed, signal)',
     replacement: 'await unlessAborted(Promise.resolve(true), signal)',
   },
   {
-    ...later,
+    ...defaults,
     name: 'a dispatch round starts before the previous one is replayed',
     file: 'src/engine/schedule/dispatcher.ts',
     find: 'if (replayedEnd < this.#roundEnd) return Infinity',
     replacement: 'if (this.#options.log.highWatermark() < this.#roundEnd) return Infinity',
   },
   {
-    ...later,
+    ...defaults,
     name: 'the schedule index includes uncommitted records',
     file: 'src/engine/schedule/schedule-replica.ts',
     find: 'const upTo = log.highWatermark()',
     replacement: 'const upTo = log.endOffset()',
   },
   {
-    ...later,
+    ...defaults,
     name: 'a restart forgets the delivery batches in flight',
     file: 'src/engine/schedule/schedule-index.ts',
     find: '[keyTypes.shipment, keyTypes.held]',
     replacement: '[keyTypes.held]',
   },
   {
-    ...later,
+    ...defaults,
     name: 'a restart forgets the scheduled records of open transactions',
     file: 'src/engine/schedule/schedule-index.ts',
     find: '[keyTypes.shipment, keyTypes.held]',
     replacement: '[keyTypes.shipment]',
   },
   {
-    ...later,
+    ...defaults,
     name: 'a record that is due before all others in its lane is overlooked',
     file: 'src/core/schedule/schedule.ts',
     find: 'lane.count === 0 || comparePlaces(place, lane.first) < 0',
     replacement: 'lane.count === 0',
   },
   {
-    ...later,
+    ...defaults,
     name: 'a record that its topic rejects is dropped instead of dead-lettered',
     file: 'src/core/schedule/round.ts',
     find: "{ ...entry, kind: 'dead', dueMs: this.#now.timeOfDayMs, reason }",
     replacement: 'undefined',
   },
   {
-    ...later,
+    ...defaults,
     name: 'a clock jump is trusted immediately',
     firstSeed: 35,
     file: 'src/core/schedule/schedule-clock.ts',

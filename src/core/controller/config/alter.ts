@@ -10,7 +10,7 @@ import {
 } from '../../api/cluster-admin.ts'
 import { reject, type Rejection } from '../../api/error-code.ts'
 import {
-  isLaterQuota,
+  needsMetadataVersion4,
   isQuotaEntity,
   quotaResource,
   type QuotaEntity,
@@ -70,8 +70,11 @@ function alter(draft: Draft, { resource, changes }: ResourceChange): Rejection |
         : checkConfig(resource, change.key, change.value)
     if (!checked.ok) return checked
     const value = 'value' in checked ? checked.value : undefined
-    const isLater = value !== undefined && isQuotaEntity(resource) && isLaterQuota(key, change.key)
-    const early = isLater ? requireExtensions(image, `This quota (${change.key})`) : undefined
+    const needsExtensions =
+      value !== undefined && isQuotaEntity(resource) && needsMetadataVersion4(key, change.key)
+    const early = needsExtensions
+      ? requireExtensions(image, `This quota (${change.key})`)
+      : undefined
     if (early !== undefined) return early
     after[change.key] = value
     if (value === present[change.key]) continue

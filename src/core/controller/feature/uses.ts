@@ -1,6 +1,6 @@
 /** Finds features in use that nodes of a lower `metadata.version` do not support. Any such use blocks a downgrade. */
 import { scheduledTopic, shareStateTopic } from '../../api/internal-topics.ts'
-import { isLaterQuota } from '../../config/client-quotas.ts'
+import { needsMetadataVersion4 } from '../../config/client-quotas.ts'
 import { groupResourcePrefix } from '../../config/group-settings.ts'
 import { extensionsLevel, movesLevel, securityLevel } from '../../metadata/features.ts'
 import { type MetadataImage } from '../../metadata/image/image.ts'
@@ -57,7 +57,7 @@ const uses: readonly Use[] = [
     level: extensionsLevel,
     isIn: ({ quotas }) =>
       [...quotas.entries()].some(([resource, values]) =>
-        Object.keys(values).some((key) => isLaterQuota(resource, key)),
+        Object.keys(values).some((key) => needsMetadataVersion4(resource, key)),
       ),
     message:
       'Older nodes would ignore some quotas. Remove all quotas except the byte rates of client IDs first.',

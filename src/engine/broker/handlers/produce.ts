@@ -79,7 +79,7 @@ export async function produce(
       return placeInTransaction(run, { entry, hosted, writing })
     }
     if (hosted !== undefined && mustBeRepacked(run, hosted, entry))
-      return placeLater(run, entry, hosted)
+      return appendAfterRecompression(run, entry, hosted)
     return place(run, entry)
   })
   const atOnce = entries.flatMap((entry) => (entry instanceof Promise ? [] : [entry]))
@@ -116,7 +116,7 @@ async function placeInTransaction(
       const error = itemError(rejected.code, `${nameOf(hosted)}: ${rejected.message}`)
       return { response: responseOf(entry, { error }) }
     }
-    if (mustBeRepacked(run, hosted, entry)) return placeLater(run, entry, hosted)
+    if (mustBeRepacked(run, hosted, entry)) return appendAfterRecompression(run, entry, hosted)
     const placed = place(run, entry)
     await settle(run, [placed])
     return placed
@@ -145,7 +145,7 @@ function place(run: ProduceRun, entry: PartitionProduce): EntryResult {
 }
 
 /** Appends an entry and waits for its acks, after recompression and after the partition's earlier entries. */
-async function placeLater(
+async function appendAfterRecompression(
   run: ProduceRun,
   entry: PartitionProduce,
   hosted: HostedPartition,

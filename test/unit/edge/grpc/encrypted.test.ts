@@ -173,9 +173,9 @@ test('a plaintext client is disconnected immediately, and the reason is logged',
 test('new connections use a certificate that was replaced on disk', async () => {
   let lateMs = 0
   const { clock } = surroundings
-  const later = { ...clock, nowMs: () => clock.nowMs() + lateMs }
+  const skewedClock = { ...clock, nowMs: () => clock.nowMs() + lateMs }
   const file = authority.issue('renewed', { subject: '/CN=first' })
-  const shown = certificates(file, authority.file, later)
+  const shown = certificates(file, authority.file, skewedClock)
   await using opened = await open('none', shown)
   const subject = async (): Promise<string | undefined> => {
     const socket = connectTls({ port: opened.port, host: '127.0.0.1', ca: authority.text })

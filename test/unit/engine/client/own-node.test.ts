@@ -50,11 +50,11 @@ test('a request forwarded to another broker is authorized locally, with the ACLs
   // The leader would authorize the target topics of scheduled records with this node's ACLs, not the caller's.
   const entry = { topicId: scheduledId, partition: partitionIndex(0), records: new Uint8Array(0) }
   const caller = { principal: 'User:ann', clientId: '', peer: '' }
-  const later = other.request(
+  const scheduled = other.request(
     'produce',
     { ...request, partitions: [entry] },
     { timeoutMs: 1, caller },
   )
-  expect(await later).toMatchObject({ code: 'INVALID_TOPIC_EXCEPTION' })
+  expect(await scheduled).toMatchObject({ code: 'INVALID_TOPIC_EXCEPTION' })
   expect(requested).toEqual(['produce'])
 })

@@ -86,10 +86,10 @@ test('a validator checks both serialization and deserialization', () => {
 })
 
 test('an asynchronous validator is rejected with the reason', () => {
-  const later: StandardSchema<string> = {
+  const asyncValidator: StandardSchema<string> = {
     '~standard': { validate: async (value) => Promise.resolve({ value }) },
   }
-  expect(codeOf(() => serde.json(later).serialize('x'))).toMatch(
+  expect(codeOf(() => serde.json(asyncValidator).serialize('x'))).toMatch(
     'only synchronous validators are supported',
   )
 })

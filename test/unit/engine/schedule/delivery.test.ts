@@ -64,12 +64,12 @@ test('a compressed record arrives unchanged, in its key’s partition and with i
 test('sendMany accepts immediate and scheduled records together, and thousands with one due time arrive in order', async () => {
   await onSchedule(1, async ({ producer, wallMs, until, values }) => {
     const deliverAtMs = wallMs() + 2000
-    const later = Array.from({ length: 2500 }, (_, index) => `${index}`)
-    const records = later.map((value) => ({ value, partition: 0, deliverAtMs }))
+    const scheduledValues = Array.from({ length: 2500 }, (_, index) => `${index}`)
+    const records = scheduledValues.map((value) => ({ value, partition: 0, deliverAtMs }))
     await producer.sendMany('jobs', [...records, { value: 'now', partition: 0 }])
     await producer.flush()
-    await until(() => values().length > later.length)
-    expect(values()).toEqual(['now', ...later])
+    await until(() => values().length > scheduledValues.length)
+    expect(values()).toEqual(['now', ...scheduledValues])
   })
 })
 

@@ -79,19 +79,19 @@ test('a record scheduled on a one-broker cluster survives that broker after the 
   await onCluster(
     3,
     async ({ cluster, newClient, sleep, leaderOf }) => {
-      const [first, ...later] = cluster.nodes.slice(0, 3)
+      const [first, ...others] = cluster.nodes.slice(0, 3)
       if (first === undefined) throw new Error('no node')
       await using client = newClient()
       const { admin } = client
       await admin.createTopic('jobs', { assignments: [[first.planned.id]] })
-      for (const node of later) cluster.stop(node, 'kill')
+      for (const node of others) cluster.stop(node, 'kill')
       await sleep(5000)
-      for (const node of later) await admin.unregisterBroker(node.planned.id)
+      for (const node of others) await admin.unregisterBroker(node.planned.id)
       const { scheduleId } = await client.producer().send('jobs', { value: 'x', delayMs: hourMs })
       const isr = async (): Promise<unknown> =>
         (await admin.describeTopic('__scheduled')).partitions[0]?.isr
       expect(await isr()).toHaveLength(1)
-      for (const node of later) cluster.start(node)
+      for (const node of others) cluster.start(node)
       await sleep(60_000)
       expect(await isr()).toHaveLength(3)
       expect(await leaderOf(client, '__scheduled', 0)).toBe(first)

@@ -306,7 +306,7 @@ async function remarkOn({ shell, input, report, rules, due }: ProduceCommand): P
 function send(run: ProduceCommand, number: number, record: RecordToSend): void {
   const sentAtMs = performance.now()
   run.report.sent()
-  run.producer.send(run.topic, isLater(run) ? { ...record, ...run.due } : record).then(
+  run.producer.send(run.topic, isScheduled(run) ? { ...record, ...run.due } : record).then(
     (placed) => {
       run.report.acknowledged(performance.now() - sentAtMs)
       run.ackedLog?.write(`${placed.partition} ${placed.scheduleId ?? placed.offset} ${number}`)
@@ -348,7 +348,7 @@ function dueOf({ delay, at, acks }: ProduceOptions): Due {
   )
 }
 
-function isLater({ due }: Pick<ProduceCommand, 'due'>): boolean {
+function isScheduled({ due }: Pick<ProduceCommand, 'due'>): boolean {
   return due.delayMs !== undefined || due.deliverAtMs !== undefined
 }
 
