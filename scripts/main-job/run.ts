@@ -44,7 +44,7 @@ const tickMs = 10
 const firstKillShare = 0.25
 const secondKillShare = 0.6
 const downMs = 1500
-const settleLimitMs = 60_000
+const recoveryTimeoutMs = 60_000
 
 /** Runs the demo on a new cluster in `dir`, and leaves the cluster running. */
 export async function runMainJob(options: MainJobOptions): Promise<MainJobReport> {
@@ -172,7 +172,7 @@ async function leadersWithout(
   client: Client,
   killedId: number,
 ): Promise<readonly (number | undefined)[]> {
-  const limitAtMs = performance.now() + settleLimitMs
+  const limitAtMs = performance.now() + recoveryTimeoutMs
   for (;;) {
     const leaders = await leadersOf(client)
     if (!leaders.includes(killedId) || performance.now() > limitAtMs) return leaders
@@ -181,7 +181,7 @@ async function leadersWithout(
 }
 
 async function waitUntilInSync(client: Client): Promise<void> {
-  const limitAtMs = performance.now() + settleLimitMs
+  const limitAtMs = performance.now() + recoveryTimeoutMs
   for (;;) {
     const { partitions } = await client.admin.describeTopic(topicName)
     const isWhole = partitions.every(({ isr, replicas }) => isr.length === replicas.length)

@@ -190,7 +190,7 @@ class SimFile implements File {
     await acting(this.#on, isDurable ? 'sync' : 'write', () => {
       if ('code' in fault)
         throw new StorageFault(fault.code, `injected ${fault.code} on write of ${this.#path}`)
-      if (isDurable) this.#inode.settle([fault.write], position + fault.write.length)
+      if (isDurable) this.#inode.markDurable([fault.write], position + fault.write.length)
     })
   }
 
@@ -200,7 +200,7 @@ class SimFile implements File {
     const { writes, size } = this.#inode.snapshot()
     await acting(this.#on, 'sync', () => {
       if (code === undefined) {
-        this.#inode.settle(writes, size)
+        this.#inode.markDurable(writes, size)
         return
       }
       this.#inode.forget(writes)

@@ -69,7 +69,7 @@ export class SimInode {
   }
 
   /** Makes the given writes durable, and raises the durable size to `size`. */
-  settle(writes: readonly PendingWrite[], size: number): void {
+  markDurable(writes: readonly PendingWrite[], size: number): void {
     const done = new Set(writes)
     for (const write of this.#pending) if (done.has(write)) this.#harden(write)
     this.#pending = this.#pending.filter((write) => !done.has(write))

@@ -156,18 +156,18 @@ export class SimScheduler {
     const drain = this.#host.drain
     if (drain === undefined) {
       if (first) return false // The work's initial microtasks must run before the first event.
-      return this.#settledOrNext(settled, eventEnd, endAtMs)
+      return this.#step(settled, eventEnd, endAtMs)
     }
     drain()
     for (let count = 0; count < eventsPerSlice; count++) {
-      if (this.#settledOrNext(settled, eventEnd, endAtMs)) return true
+      if (this.#step(settled, eventEnd, endAtMs)) return true
       drain()
     }
     return false
   }
 
   /** Returns true if the work has settled. Otherwise runs one event. */
-  #settledOrNext(settled: Settled<unknown>, eventEnd: number, endAtMs: number): boolean {
+  #step(settled: Settled<unknown>, eventEnd: number, endAtMs: number): boolean {
     if (this.#eventCount > 0) for (const observe of this.#observers) observe()
     if (settled.outcome !== undefined) return true
     const event = this.#next()

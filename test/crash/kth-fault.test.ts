@@ -24,7 +24,7 @@ import { faultKinds, FaultyPorts, type FaultKind } from './kth-fault/faulty-port
 
 const kMax = 300
 const isFull = process.env['KTH_FAULTS'] === 'all'
-const settings: StorageSettings = { ...smallStorage, settleBytes: 2048, scrubIntervalMs: 0 }
+const settings: StorageSettings = { ...smallStorage, checkpointBytes: 2048, scrubIntervalMs: 0 }
 const host = openSimHost()
 
 interface Fault {

@@ -23,7 +23,7 @@ export type Said =
 const [, , command = ''] = process.argv
 const ownEnv = { ...process.env }
 /** Node's exit status when the event loop empties while a top-level await is still pending. */
-const neverSettled = 13
+const unsettledAwaitStatus = 13
 
 let phase: 'idle' | 'running' | 'returned' = 'idle'
 
@@ -32,7 +32,7 @@ process.on('message', (call) => {
 })
 process.on('beforeExit', () => {
   if (phase === 'idle') return // the test process has exited, so this one does too
-  const status = phase === 'returned' ? Number(process.exitCode ?? 0) : neverSettled
+  const status = phase === 'returned' ? Number(process.exitCode ?? 0) : unsettledAwaitStatus
   phase = 'idle'
   for (const event of ['SIGINT', 'SIGTERM', 'uncaughtException']) process.removeAllListeners(event)
   process.channel?.ref()

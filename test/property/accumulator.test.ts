@@ -123,7 +123,7 @@ class Model {
     for (const run of frame.runs) {
       if (how.ok) {
         this.#take(run)
-        this.accumulator.settle(run, 'taken')
+        this.accumulator.complete(run, 'taken')
       } else if (!how.isTooLarge || !this.#cut(run)) {
         this.accumulator.restore(run, { atMs: this.#nowMs + 3, mayHaveHappened: how.isUnknown })
       }
@@ -247,7 +247,7 @@ class NumberedModel {
     for (const [index, run] of sent.frame.runs.entries()) {
       const retry = { atMs: this.#nowMs, mayHaveHappened: true }
       if (!isHeard) this.accumulator.restore(run, retry)
-      else if (sent.isTaken[index] === true) this.accumulator.settle(run, 'taken')
+      else if (sent.isTaken[index] === true) this.accumulator.complete(run, 'taken')
       else this.accumulator.outOfOrder(run, this.#nowMs)
     }
     for (const { batch } of this.accumulator.takeLost())

@@ -39,7 +39,7 @@ class Member {
   }
 
   /** Revokes the partitions that the member lost, and takes the new ones. */
-  settle(): void {
+  reconcile(): void {
     this.owned = this.#assigned
   }
 
@@ -109,7 +109,7 @@ function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): v
     clerk.do((view) => decideRemoveMember(view, 'g', member.id))
   } else if (dice < 15) {
     clerk.setTopic(topics[random.below(3)] ?? 'a', 1 + random.below(9))
-  } else if (dice < 55) member.settle()
+  } else if (dice < 55) member.reconcile()
   else member.heartbeat(clerk, random.below(5) === 0)
 }
 
@@ -126,7 +126,7 @@ test('no partition ever has two owners, and all are assigned once the group is s
     for (let round = 0; round < 12; round++) {
       for (const member of members.values()) {
         member.heartbeat(clerk, false)
-        member.settle()
+        member.reconcile()
         checkOwners(members.values())
       }
     }

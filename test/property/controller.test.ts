@@ -12,7 +12,7 @@ import {
   type MetadataImage,
   type PartitionRegistration,
 } from '../../src/core/metadata/image/image.ts'
-import { isMoving, settledReplicas, targetReplicas } from '../../src/core/metadata/image/move.ts'
+import { isMoving, originalReplicas, targetReplicas } from '../../src/core/metadata/image/move.ts'
 import { Clerk } from '../golden/controller/clerk.ts'
 import { anyAct, anyBroker, brokerIds } from './controller-acts.ts'
 
@@ -22,7 +22,7 @@ function checkPartition(
   partition: PartitionRegistration,
 ): void {
   const { replicas, isr, elr, leader } = partition
-  const replicaCount = settledReplicas(partition).length
+  const replicaCount = originalReplicas(partition).length
   const minIsr = minInsyncReplicas(image, { name, replicaCount })
   if (leader !== undefined) expect(isr, 'P1: leader in ISR').toContain(leader)
   for (const id of [...isr, ...elr]) expect(replicas, 'P1: members are replicas').toContain(id)

@@ -51,7 +51,7 @@ interface Stage {
 
 async function onLog(of: History, work: (stage: Stage) => Promise<void>): Promise<void> {
   const isOnDisk = of.where !== 'memory'
-  const settings = isOnDisk ? { tailCacheBytes: 0, settleBytes: 1 } : {}
+  const settings = isOnDisk ? { tailCacheBytes: 0, checkpointBytes: 1 } : {}
   const world = new StorageWorld({ seed: 1, host, settings })
   await world.scheduler.run(async () => {
     await world.format()

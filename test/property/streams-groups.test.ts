@@ -65,7 +65,7 @@ class Member {
   }
 
   /** Revokes the tasks that the member lost, and takes the new ones. */
-  settle(): void {
+  reconcile(): void {
     this.owned = this.#assigned
     for (const task of tasksIn(this.owned)) {
       if (task.role === 'active') this.#stores.set(taskName(task), 20_000)
@@ -159,7 +159,7 @@ function act(clerk: GroupClerk, members: Map<string, Member>, random: Random): v
     clerk.do((view) => decideRemoveMember(view, 'g', member.id))
     clerk.storeReports.forget('g', member.id)
   } else if (dice < 20) member.catchUp()
-  else if (dice < 55) member.settle()
+  else if (dice < 55) member.reconcile()
   else member.heartbeat(clerk, random.below(5) === 0)
 }
 
@@ -179,7 +179,7 @@ test('no task ever has two owners, and a stable group runs all tasks with standb
     for (let round = 0; round < 16; round++) {
       for (const member of members.values()) {
         member.heartbeat(clerk, false)
-        member.settle()
+        member.reconcile()
         member.catchUp()
         checkOwners(members.values())
       }

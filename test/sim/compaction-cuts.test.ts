@@ -8,7 +8,7 @@ import { makeLog } from '../../src/sim/storage/storage-world.ts'
 import { inWorld } from './storage-matrix.ts'
 
 const kib = 1024
-const settings = { tailCacheBytes: 0, settleBytes: kib, directBytesMin: 64 * kib }
+const settings = { tailCacheBytes: 0, checkpointBytes: kib, directBytesMin: 64 * kib }
 
 async function write(log: PartitionLog, count: number): Promise<void> {
   for (let left = count; left > 0; left--) {

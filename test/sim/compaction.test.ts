@@ -22,7 +22,7 @@ import {
 import { inWorld, passOutside, segmentBytes } from './storage-matrix.ts'
 
 const kib = 1024
-const settings = { tailCacheBytes: 0, settleBytes: kib, directBytesMin: 64 * kib }
+const settings = { tailCacheBytes: 0, checkpointBytes: kib, directBytesMin: 64 * kib }
 
 interface Stage {
   readonly world: StorageWorld

@@ -14,7 +14,7 @@ import {
 import {
   expectWhole,
   inWorld,
-  noSettle,
+  noCheckpoint,
   passOutside,
   prefixOf,
   segmentBytes,
@@ -65,7 +65,7 @@ test('crash after the table batch, before the journal is reused: its entries are
 })
 
 test('torn first write to a reused journal: the previous generation is below the floor', async () => {
-  const settings = { journalBytes: 32 * 1024, settleBytes: 4 * 1024 }
+  const settings = { journalBytes: 32 * 1024, checkpointBytes: 4 * 1024 }
   let reusedCount = 0
   for (let syncs = 60; syncs < 260; syncs += 4) {
     await inWorld(
@@ -183,7 +183,7 @@ test('a journal group that is torn, or whose files are not all durable, is disca
         if (isAcknowledged) expect(gained[0]).toBe(1)
         if (gained[0] === 0) cutCount += 1
       },
-      { settings: noSettle },
+      { settings: noCheckpoint },
     )
   }
   expect(cutCount).toBeGreaterThan(3)

@@ -9,7 +9,7 @@ import { ElectionStore } from '../../src/engine/storage/election-store.ts'
 import { extentKey, idKey } from '../../src/engine/storage/table/keys.ts'
 import { type LogRead } from '../../src/engine/storage/log-query.ts'
 import { makeLog, StorageWorld, topicOf } from '../../src/sim/storage/storage-world.ts'
-import { expectWhole, inWorld, noSettle, prefixOf, Writer } from './storage-matrix.ts'
+import { expectWhole, inWorld, noCheckpoint, prefixOf, Writer } from './storage-matrix.ts'
 
 const faults = [
   { on: 'write', code: 'no-space' },
@@ -191,7 +191,7 @@ test('a flipped bit in the journal below the commit mark is reported as corrupti
         const count = await prefixOf(await makeLog(again, 0), writer.batches)
         if (count < 20) expect(again.report.uncleanLogs).toMatchObject([{ reason: 'corrupt' }])
       },
-      { settings: noSettle },
+      { settings: noCheckpoint },
     )
   }
 })

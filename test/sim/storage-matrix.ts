@@ -9,9 +9,9 @@ import { makeBatch, makeLog, readAll, StorageWorld } from '../../src/sim/storage
 
 const host = openSimHost()
 /** Settings that disable checkpoints. */
-export const noSettle = {
-  settleBytes: 1e9,
-  unsettledBytesMax: 1e9,
+export const noCheckpoint = {
+  checkpointBytes: 1e9,
+  uncheckpointedBytesMax: 1e9,
 } satisfies Partial<StorageSettings>
 
 /** Runs `work` on a newly formatted machine. */

@@ -73,7 +73,7 @@ async function verifyRing(
       trustsOnlyMark: true,
       // Groups that are also in the table may be missing. The others are checked when the directory is opened.
       rangesAreSound: async () => Promise.resolve(true),
-      lastSettled: 0,
+      lastCheckpointed: 0,
     },
   )
   const broken: Finding[] = []

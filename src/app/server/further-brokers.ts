@@ -171,8 +171,8 @@ class BrokerProcess {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     })
     let rejection: StartError | undefined
-    let settle: (rejection: StartError | undefined) => void
-    this.ready = new Promise((resolve) => (settle = resolve))
+    let resolveReady: (rejection: StartError | undefined) => void
+    this.ready = new Promise((resolve) => (resolveReady = resolve))
     assert(start.type === 'start', 'the first command starts the broker')
     const detector = new HangDetector(start.settings['broker.processes.hang.timeout.ms'])
     const watch = setInterval(() => {
@@ -187,7 +187,7 @@ class BrokerProcess {
     this.#child.on('message', (report: Report) => {
       this.isResponsive = true
       detector.heard(report.type === 'ready')
-      if (report.type === 'ready') settle(undefined)
+      if (report.type === 'ready') resolveReady(undefined)
       else if (report.type === 'refused') rejection = report
       else if (report.type === 'serving') this.whyNot = report.whyNot
       else if (report.type === 'metrics') for (const finish of this.#scrapes) finish(report.metrics)
@@ -202,7 +202,7 @@ class BrokerProcess {
       this.isResponsive = false
       rejection ??= { code: 'CLOSED', message }
       this.whyNot = rejection.message
-      settle(rejection)
+      resolveReady(rejection)
     })
     this.send(start)
   }

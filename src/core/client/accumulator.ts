@@ -171,11 +171,11 @@ export class Accumulator<T> {
   /** Queues that have data to send but no known leader. */
   readonly #leaderless = new Set<PartitionQueue<T>>()
   /** Number of incomplete batches by creation time. */
-  readonly #unsettled = new Map<number, number>()
+  readonly #incomplete = new Map<number, number>()
   readonly #producer: SharedProducerId = { producerId: undefined }
   #transaction: ProducerIdentity | undefined
   #lost: RemovedBatch<T>[] = []
-  #unsettledCount = 0
+  #incompleteCount = 0
   #wakeAtMs = Infinity
   /**
    * True if no request was in flight at the last `beginDrain`. The flag covers all brokers: with one flag per lane,
@@ -195,12 +195,12 @@ export class Accumulator<T> {
 
   /** Number of records that are appended but neither acknowledged nor failed. */
   get unsettledCount(): number {
-    return this.#unsettledCount
+    return this.#incompleteCount
   }
 
   /** Whether any batch created at or before `atMs` is still incomplete. */
-  hasUnsettledUntil(atMs: number): boolean {
-    for (const createdAtMs of this.#unsettled.keys()) if (createdAtMs <= atMs) return true
+  hasIncompleteUntil(atMs: number): boolean {
+    for (const createdAtMs of this.#incomplete.keys()) if (createdAtMs <= atMs) return true
     return false
   }
 
@@ -221,7 +221,7 @@ export class Accumulator<T> {
 
   /** Writes all further records under this transaction's ID and epoch. All earlier batches must be complete. */
   beginTransaction(transaction: ProducerIdentity): void {
-    assert(this.#unsettledCount === 0, 'a transaction began with incomplete batches')
+    assert(this.#incompleteCount === 0, 'a transaction began with incomplete batches')
     this.#transaction = transaction
     this.#producer.producerId = transaction.producerId
     this.#producer.producerEpoch = transaction.producerEpoch
@@ -284,7 +284,7 @@ export class Accumulator<T> {
     const openBefore = queue.open
     const isAppended = queue.append(record, nowMs, token)
     const open = queue.open
-    if (isAppended) this.#unsettledCount += 1
+    if (isAppended) this.#incompleteCount += 1
     if (isAppended && open === openBefore) return 'joined'
     if (queue.canSend) this.#await(queue)
     if (!isAppended) return 'full'
@@ -348,11 +348,11 @@ export class Accumulator<T> {
   }
 
   /** Completes a run that was acknowledged or has failed permanently. The caller settles its promises. */
-  settle(run: Run<T>, how: 'taken' | 'given-up'): void {
+  complete(run: Run<T>, how: 'taken' | 'given-up'): void {
     for (const batch of run.batches) this.#forget(batch)
     run.queue.failureCount = 0
     if (how === 'taken') run.queue.acknowledged()
-    run.queue.settle(run)
+    run.queue.complete(run)
     this.#cameHome(run.queue)
   }
 
@@ -445,14 +445,14 @@ export class Accumulator<T> {
   }
 
   #count({ createdAtMs }: PendingBatch<T>, change: 1 | -1): void {
-    const count = (this.#unsettled.get(createdAtMs) ?? 0) + change
-    if (count === 0) this.#unsettled.delete(createdAtMs)
-    else this.#unsettled.set(createdAtMs, count)
+    const count = (this.#incomplete.get(createdAtMs) ?? 0) + change
+    if (count === 0) this.#incomplete.delete(createdAtMs)
+    else this.#incomplete.set(createdAtMs, count)
   }
 
   #forget(batch: PendingBatch<T>): void {
     this.#count(batch, -1)
-    this.#unsettledCount -= batch.writer.recordCount
+    this.#incompleteCount -= batch.writer.recordCount
   }
 
   /** Whether half a frame is sealed. This runs for every batch, so it must not scan thousands of partitions. */

@@ -225,7 +225,7 @@ export class PartitionQueue<T> {
   }
 
   /** Completes an in-flight run and releases its memory. */
-  settle(run: Run<T>): void {
+  complete(run: Run<T>): void {
     this.#comesHome(run)
     for (const batch of run.batches) this.#release(batch)
     this.#releaseWhenEmpty()

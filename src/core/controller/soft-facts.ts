@@ -19,7 +19,7 @@ export interface SoftFacts {
   /** The offset up to which the broker has applied the metadata log, from its last heartbeat. */
   readonly appliedOffsetOf: (id: NodeId) => Offset | undefined
   /** Whether the broker has been unfenced long enough to get its leaderships back. */
-  readonly isSettled: (id: NodeId) => boolean
+  readonly isStable: (id: NodeId) => boolean
   readonly newTopicId: () => TopicId
   /** All controllers, including this one, as the quorum leader sees them. */
   readonly controllers: () => readonly FollowingController[]

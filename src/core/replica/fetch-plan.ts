@@ -184,7 +184,7 @@ export class LeaderSession {
   }
 
   /** Removes a candidate that was served or had no updates, until `mark` is called for it again. */
-  settle(key: string): void {
+  unmark(key: string): void {
     this.#candidates.delete(key)
   }
 }

@@ -184,7 +184,7 @@ export class ServerStream<A extends ApiName> {
       const running = this.#running.take(correlationId)
       if (running === undefined) return
       this.#respond(correlationId, outcome)
-      this.#settled(running)
+      this.#onSettled(running)
     })
     this.#holdOrRead()
   }
@@ -193,17 +193,17 @@ export class ServerStream<A extends ApiName> {
     const running = this.#running.take(correlationId)
     if (running === undefined) return
     running.life.abort()
-    this.#settled(running)
+    this.#onSettled(running)
   }
 
   #expire(correlationId: number, running: RunningRequest): void {
     running.life.abort()
     const sentence = `The request timed out on node ${this.#options.service.listen.nodeId}.`
     this.#respond(correlationId, reject('REQUEST_TIMED_OUT', sentence))
-    this.#settled(running)
+    this.#onSettled(running)
   }
 
-  #settled(running: RunningRequest): void {
+  #onSettled(running: RunningRequest): void {
     this.#letGo(running)
     this.#holdOrRead()
     this.#endWhenIdle()

@@ -166,15 +166,15 @@ export class IsrChanges {
       )
       const isMany = alterations.length > loggedCountMax
       if (isMany) this.#deps.telemetry.log('info', 'isrs-asked', { partitionCount: byKey.size })
-      let isSettled = true
+      let isComplete = true
       for (const result of outcome.value.partitions) {
         const [key, code] = [partitionKey(result), result.error?.code]
         if (result.error === undefined) this.#rejections.passed(key)
         else this.#rejections.recordRejection(result.error, key)
         this.#log(byKey.get(key), code, isMany)
-        if (!this.#handleResult(key, byKey.get(key), code)) isSettled = false
+        if (!this.#handleResult(key, byKey.get(key), code)) isComplete = false
       }
-      return isSettled
+      return isComplete
     } catch (cause) {
       if (cause instanceof TransportFault) return false
       throw cause

@@ -303,7 +303,7 @@ export class ReplicaSessions {
         isHeld || hosted === undefined
           ? undefined
           : this.#look(stream, hosted, { position, bytesMax: bytesLeft })
-      stream.session.settle(key)
+      stream.session.unmark(key)
       if (news === undefined) continue
       const confirmations = hosted?.state.leader()?.confirmations
       const round = confirmations?.owedBy(stream.session.replicaId)

@@ -314,7 +314,7 @@ export class ReplicaStream {
   }
 
   /** Announces a completed write, so that the partition's current fetcher reports the new position. */
-  #settled(hosted: HostedPartition): void {
+  #announceChange(hosted: HostedPartition): void {
     const { announcer } = this.#deps
     announcer.refresh(hosted)
     announcer.moved(hosted)
@@ -379,7 +379,7 @@ export class ReplicaStream {
     const start = Math.min(fetched.logStartOffset, log.endOffset())
     if (start > log.startOffset()) await hosted.startAt(offset(start))
     if (!this.has(hosted) || hosted.followedEpoch() !== sent.leaderEpoch) {
-      this.#settled(hosted)
+      this.#announceChange(hosted)
     } else if (isBehind !== (this.#name.kind === 'catching-up')) this.#moveOver(hosted)
   }
 
@@ -430,7 +430,7 @@ export class ReplicaStream {
 
   async #cut(hosted: HostedPartition, how: Parameters<HostedPartition['cut']>[0]): Promise<void> {
     const { failure } = await hosted.cut(how)
-    this.#settled(hosted)
+    this.#announceChange(hosted)
     if (failure !== undefined) throw failure.cause
   }
 

@@ -36,7 +36,7 @@ import {
   type PartitionRegistration,
   type TopicImage,
 } from '../../core/metadata/image/image.ts'
-import { mayHaveLeft, settledReplicas } from '../../core/metadata/image/move.ts'
+import { mayHaveLeft, originalReplicas } from '../../core/metadata/image/move.ts'
 import { restoreKey } from '../../core/config/remote-settings.ts'
 import { isCompacted, type TopicConfig } from '../../core/config/topic-settings.ts'
 import { type MetadataDelta } from '../../core/metadata/delta/delta.ts'
@@ -137,11 +137,11 @@ export class Replicas {
   /** Waits until `untilMs` at most for a log to be created. Clients can learn of a partition before its log exists. */
   async opened(id: PartitionId, untilMs: number): Promise<void> {
     const { metadata, ports } = this.#deps
-    const isSettled = (): boolean =>
+    const isDone = (): boolean =>
       this.#partitions.find(id) !== undefined ||
       (this.#appliedOffset >= metadata.current().offset && !this.#opening.has(partitionKey(id)))
     const { clock } = ports
-    await this.#grown.until(isSettled, { timeout: { clock, ms: untilMs - clock.nowMs() } })
+    await this.#grown.until(isDone, { timeout: { clock, ms: untilMs - clock.nowMs() } })
   }
 
   /** The replicas whose actual directory must be reported to the controller. */
@@ -317,7 +317,7 @@ export class Replicas {
     hosted.knowsPresent = this.#isPresent(image)
     if (hosted.configure(config))
       background.spawn('configure-log', async () => hosted.applyPolicy())
-    const replicaCount = settledReplicas(registration).length
+    const replicaCount = originalReplicas(registration).length
     const changed = hosted.replay({
       registration,
       minIsrCount: minInsyncReplicas(image, { name: topic.name, replicaCount }),

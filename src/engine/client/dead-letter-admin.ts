@@ -188,7 +188,7 @@ export class DeadLetterAdmin {
         const letters = chosen.map(({ of }) => of)
         await topic.prepare()
         if (action === 'retry') await this.#putBack(producer, { topic, letters }, options)
-        else await topic.settle(producer, 'delete', letters)
+        else await topic.markHandled(producer, 'delete', letters)
         count += letters.length
       }
       return { count, incompleteCount }
@@ -237,7 +237,7 @@ export class DeadLetterAdmin {
     })
     const outcomes = await Promise.allSettled(sent)
     const written = letters.filter((_, index) => outcomes[index]?.status === 'fulfilled')
-    await topic.settle(producer, 'retry', written)
+    await topic.markHandled(producer, 'retry', written)
     await Promise.all(sent)
   }
 

@@ -22,7 +22,7 @@ export interface StoredDeadLetter extends ParsedDeadLetter {
 }
 
 /** A record of `TOPIC.settled`, as JSON: `{"topicId":"…","action":"retry","partition":0,"ranges":[[3,5]]}` for offsets 3 and 4. */
-interface Settled {
+interface HandledRanges {
   readonly topicId: string
   readonly action: string
   readonly partition: number
@@ -43,7 +43,7 @@ export class DeadLetterTopic {
   readonly #deps: DeadLetterTopicDeps
   readonly #topic: TopicDescription
   readonly #settledName: string
-  #hasSettled = false
+  #settledTopicExists = false
 
   private constructor(deps: DeadLetterTopicDeps, topic: TopicDescription) {
     this.#deps = deps
@@ -67,7 +67,7 @@ export class DeadLetterTopic {
    * not read further.
    */
   unhandled(): AsyncGenerator<StoredDeadLetter> {
-    return this.#readExcept(async () => this.#settled())
+    return this.#readExcept(async () => this.#readHandled())
   }
 
   /**
@@ -82,7 +82,7 @@ export class DeadLetterTopic {
     const origins = new Set<string>()
     const letters = this.#readExcept(async () => {
       topics.push(this.#settledName)
-      return this.#settled().catch((cause: unknown) => {
+      return this.#readHandled().catch((cause: unknown) => {
         if (!isAuthorizationError(cause)) throw cause
         return new Map<number, Range[]>()
       })
@@ -92,7 +92,7 @@ export class DeadLetterTopic {
       if (isChosen(letter)) origins.add(letter.topic)
     }
     if (origins.size === 0) return { topics }
-    const settled = { name: this.#settledName, mayBeNew: !this.#hasSettled }
+    const settled = { name: this.#settledName, mayBeNew: !this.#settledTopicExists }
     return { sinks: action === 'retry' ? [...origins] : [], settled }
   }
 
@@ -116,7 +116,7 @@ export class DeadLetterTopic {
    * Creates `TOPIC.settled` if necessary. Call this before acting on records, so that they can be marked afterwards.
    */
   async prepare(): Promise<void> {
-    if (this.#hasSettled) return
+    if (this.#settledTopicExists) return
     const configs = { 'retention.ms': '-1', 'retention.bytes': '-1', 'cleanup.policy': 'delete' }
     const topics = [{ name: this.#settledName, partitionCount: 1, configs }]
     const { cluster, deadline } = this.#deps
@@ -125,11 +125,11 @@ export class DeadLetterTopic {
     const error = made.topics[0]?.error
     if (error !== undefined && error.code !== 'TOPIC_ALREADY_EXISTS')
       throw errorOfRejection({ ok: false, ...error })
-    this.#hasSettled = true
+    this.#settledTopicExists = true
   }
 
   /** Marks records as handled. They must be in the order in which they were read. */
-  async settle(
+  async markHandled(
     producer: Producer,
     action: string,
     letters: readonly StoredDeadLetter[],
@@ -143,20 +143,21 @@ export class DeadLetterTopic {
       else ranges.push([offset, offset + 1])
     }
     const sent = Array.from(byPartition, async ([partition, ranges]) => {
-      const settled: Settled = { topicId: this.id, action, partition, ranges }
+      const settled: HandledRanges = { topicId: this.id, action, partition, ranges }
       return producer.send(this.#settledName, { value: utf8(JSON.stringify(settled)) })
     })
     await Promise.all(sent)
   }
 
   /** The handled offset ranges of each partition, in descending order. */
-  async #settled(): Promise<Map<number, Range[]>> {
+  async #readHandled(): Promise<Map<number, Range[]>> {
     const { cluster, deadline } = this.#deps
     const byPartition = new Map<number, Range[]>()
-    this.#hasSettled = (await existingTopic(cluster, this.#settledName, deadline())) !== undefined
-    if (!this.#hasSettled) return byPartition
+    this.#settledTopicExists =
+      (await existingTopic(cluster, this.#settledName, deadline())) !== undefined
+    if (!this.#settledTopicExists) return byPartition
     for await (const record of this.#read(this.#settledName)) {
-      const { topicId, partition, ranges } = settledOf(record)
+      const { topicId, partition, ranges } = parseHandledRanges(record)
       if (topicId !== this.#topic.id) continue
       const known = byPartition.get(partition) ?? []
       known.push(...ranges)
@@ -191,9 +192,9 @@ function parseDeadLetter(record: StoredDeadLetter['record']): StoredDeadLetter |
   return parsed && { ...parsed, record }
 }
 
-function settledOf({ topic, offset, value }: StoredDeadLetter['record']): Settled {
+function parseHandledRanges({ topic, offset, value }: StoredDeadLetter['record']): HandledRanges {
   try {
-    const settled = JSON.parse(textOf(value ?? new Uint8Array(0))) as Settled // decoder: checked below
+    const settled = JSON.parse(textOf(value ?? new Uint8Array(0))) as HandledRanges // decoder: checked below
     if (settled.ranges.every(([from, to]) => Number.isInteger(from) && Number.isInteger(to)))
       return settled
   } catch {

@@ -324,7 +324,7 @@ export class ProduceSender {
     } else if (response.error !== undefined) {
       this.#miss(run, failureOfCode(response.error.code, response.error.message))
     } else {
-      this.accumulator.settle(run, 'taken')
+      this.accumulator.complete(run, 'taken')
       resolveRun(run, this.#options.acks === 0 ? undefined : response)
     }
   }
@@ -356,7 +356,7 @@ export class ProduceSender {
       else this.accumulator.restore(run, { atMs, mayHaveHappened })
       return
     }
-    this.accumulator.settle(run, 'given-up')
+    this.accumulator.complete(run, 'given-up')
     if (mayPass) this.#noteFailure(run.queue, failure, nowMs)
     for (const batch of run.batches) {
       const isOutOfTime = mayPass && isLate

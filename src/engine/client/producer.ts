@@ -283,7 +283,7 @@ export class Producer {
       )
       if (isWaiting) return false
       handedOverAtMs ??= clock.nowMs()
-      return !this.#sender.accumulator.hasUnsettledUntil(handedOverAtMs)
+      return !this.#sender.accumulator.hasIncompleteUntil(handedOverAtMs)
     }
     const ending = { clock, what: 'the flush', outcome: 'unknown', why: this.#why } as const
     const countLeft = (): number => this.#waiting.count + this.#sender.accumulator.unsettledCount

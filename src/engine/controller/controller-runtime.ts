@@ -31,7 +31,7 @@ import { ControllerTerm } from './term.ts'
 const responseMarginMs = 200
 
 /** A broker gets its leaderships back after it has been unfenced for this long. */
-const settledAfterMs = 2000
+const stableAfterMs = 2000
 
 /** How long a requested unclean election waits for brokers to report their logs. */
 const logReportsWaitMs = 2000
@@ -160,8 +160,8 @@ export class ControllerRuntime {
           since === undefined ||
           metadata.current().offset >= since.offset ||
           quorum.activeSince()?.epoch !== since.epoch
-        const isSettled = await metadata.published.until(hasAll, { signal })
-        if (isSettled && since !== undefined && quorum.activeSince()?.epoch === since.epoch) {
+        const isReady = await metadata.published.until(hasAll, { signal })
+        if (isReady && since !== undefined && quorum.activeSince()?.epoch === since.epoch) {
           this.#beginTerm(since.epoch, metadata.current())
         }
         continue
@@ -190,12 +190,12 @@ export class ControllerRuntime {
         isAlive: (id) => heartbeats.isAlive(id, clock.nowMs()),
         wasRegistered: (id, incarnationId) => heartbeats.wasRegistered(id, incarnationId),
         appliedOffsetOf: (id) => heartbeats.appliedOffsetOf(id),
-        isSettled: (id) => heartbeats.isSettled(id, clock.nowMs(), settledAfterMs),
+        isStable: (id) => heartbeats.isStable(id, clock.nowMs(), stableAfterMs),
         newTopicId: () => topicId(entropy.uuid()),
         controllers: () => controllersOf(quorum),
         logReports: {
           of: (broker, place) => heartbeats.logOf(broker, place),
-          isActiveFor: (id, ms) => heartbeats.isSettled(id, clock.nowMs(), ms),
+          isActiveFor: (id, ms) => heartbeats.isStable(id, clock.nowMs(), ms),
         },
       },
     })

@@ -150,7 +150,7 @@ export class Heartbeats {
   }
 
   /** True if the broker has been unfenced for at least `forMs`. */
-  isSettled(id: NodeId, nowMs: number, forMs: number): boolean {
+  isStable(id: NodeId, nowMs: number, forMs: number): boolean {
     const activeSinceMs = this.#sessions.get(id)?.activeSinceMs
     return activeSinceMs !== undefined && nowMs - activeSinceMs >= forMs
   }

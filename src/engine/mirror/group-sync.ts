@@ -61,7 +61,7 @@ export class GroupSyncRound {
   /** The mirror topics whose source topic still exists, by name. */
   readonly #followed = new Map<string, MirroredTopicRecord>()
   /** Topics with an offset that could not be copied yet, such as one that a transaction is about to change. */
-  readonly #unsettled = new Set<string>()
+  readonly #pendingTopics = new Set<string>()
   /** Transient failures, which a later round may not hit. */
   readonly #failures: string[] = []
   /** For each group, why its coordinator rejects the source's offsets. */
@@ -99,7 +99,7 @@ export class GroupSyncRound {
     return {
       problems: [...this.#problems(), ...unreadable.map(({ message }) => message)],
       isWhole: (topic) =>
-        this.#failures.length === 0 && this.#followed.has(topic) && !this.#unsettled.has(topic),
+        this.#failures.length === 0 && this.#followed.has(topic) && !this.#pendingTopics.has(topic),
       differences: [...differences, ...unreadable],
       reports: local.reports,
     }
@@ -174,7 +174,7 @@ export class GroupSyncRound {
       if (halt?.reason === 'diverged' || endOffset === undefined) return []
       const { offset, metadata } = sourceByName.get(name) ?? {}
       if (offset === undefined && metadata !== undefined) {
-        this.#unsettled.add(topic)
+        this.#pendingTopics.add(topic)
         return []
       }
       const there = offset === undefined ? undefined : { offset, metadata: metadata ?? '' }

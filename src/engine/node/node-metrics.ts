@@ -1,7 +1,7 @@
 /** Computes a node's metrics at scrape time. `ports/metric-catalog.ts` describes them. */
 import { type DescribedLogDir } from '../../core/api/log-directories.ts'
 import { type MetadataImage } from '../../core/metadata/image/image.ts'
-import { isMoving, settledReplicas } from '../../core/metadata/image/move.ts'
+import { isMoving, originalReplicas } from '../../core/metadata/image/move.ts'
 import { type Broker } from '../broker/broker.ts'
 import { type GroupPosition } from '../broker/group-progress.ts'
 import { type HostedPartition } from '../partitions/hosted-partition.ts'
@@ -85,7 +85,7 @@ function partitionMetrics(hosted: readonly HostedPartition[]): readonly Metric[]
     hosted.reduce((sum, { counts }) => sum + counts[which], 0)
   const isShort = (leader: (typeof leaders)[number]): boolean => {
     const { isr } = leader.registration()
-    return !settledReplicas(leader.registration()).every((id) => isr.includes(id))
+    return !originalReplicas(leader.registration()).every((id) => isr.includes(id))
   }
   return [
     metric('kafka_server_replicamanager_partitioncount', hosted.length),

@@ -145,7 +145,7 @@ export class Appender {
         endOffset,
         until: 'committed',
         deadlineAtMs,
-        settle: (end) => {
+        onComplete: (end) => {
           resolve(end === 'done')
         },
       })
@@ -257,7 +257,7 @@ export class Appender {
         endOffset,
         until: 'committed',
         deadlineAtMs: Infinity,
-        settle: (end) => {
+        onComplete: (end) => {
           resolve(end === 'done')
         },
       })

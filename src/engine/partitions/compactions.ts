@@ -80,7 +80,7 @@ export class Compactions {
     if (segment === undefined || segment.bytes === 0) return
     const firstMs = storedTimeOf(segment.firstTimestampMs)
     const ageMs = this.#agesOf(hosted)(`first/${segment.base}`, firstMs)
-    if (ageMs > logPolicy(hosted.config()).segmentMs) hosted.log.settleSoon()
+    if (ageMs > logPolicy(hosted.config()).segmentMs) hosted.log.checkpointSoon()
   }
 
   /** Compacts all due logs of a directory. A log that fails or makes no progress waits for the next round. */

@@ -23,7 +23,7 @@ export interface WaitingAppend extends ParkedAppend {
   readonly until: 'committed' | 'durable'
   /** `Infinity` for no timeout. */
   readonly deadlineAtMs: number
-  readonly settle: (end: AppendEnd) => void
+  readonly onComplete: (end: AppendEnd) => void
 }
 
 /** A delayed fetch, or any other operation that is rechecked whenever one of its partitions changes. */
@@ -39,7 +39,7 @@ export interface WaitingLook {
 
 interface ParkedEntry {
   readonly waiting: WaitingAppend
-  isSettled: boolean
+  isComplete: boolean
   readonly end: (end: AppendEnd) => void
   /** Called after losing leadership. The entry then waits only briefly for the next leader to reveal the outcome. */
   readonly hurry: () => void
@@ -83,7 +83,7 @@ export class Purgatory {
   parkAppend(hosted: HostedPartition, waiting: WaitingAppend): void {
     const end = verdictOf(hosted, waiting)
     if (end === 'done' || end === 'lost') {
-      waiting.settle(end)
+      waiting.onComplete(end)
       return
     }
     this.#counts.append += 1
@@ -95,13 +95,13 @@ export class Purgatory {
     let isHurried = false
     const entry: ParkedEntry = {
       waiting,
-      isSettled: false,
+      isComplete: false,
       end: (how) => {
-        if (entry.isSettled) return
-        entry.isSettled = true
+        if (entry.isComplete) return
+        entry.isComplete = true
         timer?.cancel()
         this.#counts.append -= 1
-        waiting.settle(how)
+        waiting.onComplete(how)
       },
       hurry: () => {
         if (isHurried) return
@@ -155,8 +155,8 @@ export class Purgatory {
   moved(hosted: HostedPartition): void {
     const place = this.#places.get(hosted.key)
     if (place === undefined) return
-    settleFront(hosted, place.durable)
-    settleFront(hosted, place.committed)
+    completePrefix(hosted, place.durable)
+    completePrefix(hosted, place.committed)
     for (const look of [...place.looks]) look(hosted)
     this.#forgetIfEmpty(hosted.key, place)
   }
@@ -197,11 +197,11 @@ function insertByEnd(entries: ParkedEntry[], entry: ParkedEntry): void {
 }
 
 /** Entries are in offset order, so the scan stops at the first one that must keep waiting. */
-function settleFront(hosted: HostedPartition, entries: ParkedEntry[]): void {
-  let settledCount = 0
+function completePrefix(hosted: HostedPartition, entries: ParkedEntry[]): void {
+  let completedCount = 0
   let isUnsure = false
   for (const entry of entries) {
-    if (!entry.isSettled) {
+    if (!entry.isComplete) {
       const verdict = verdictOf(hosted, entry.waiting)
       if (verdict === 'wait') break
       if (verdict === 'unsure') {
@@ -211,12 +211,12 @@ function settleFront(hosted: HostedPartition, entries: ParkedEntry[]): void {
       }
       entry.end(verdict)
     }
-    settledCount += 1
+    completedCount += 1
   }
-  if (settledCount === 0) return
-  if (!isUnsure) entries.splice(0, settledCount)
+  if (completedCount === 0) return
+  if (!isUnsure) entries.splice(0, completedCount)
   // Avoid spreading the list into one call, because it can exceed the stack size.
-  else for (const entry of entries.splice(0)) if (!entry.isSettled) entries.push(entry)
+  else for (const entry of entries.splice(0)) if (!entry.isComplete) entries.push(entry)
 }
 
 function verdictOf(hosted: HostedPartition, waiting: WaitingAppend): AppendVerdict {

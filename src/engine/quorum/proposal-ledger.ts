@@ -47,7 +47,7 @@ export class ProposalLedger {
   }
 
   /** Resolves the proposals that are now committed or whose epoch has ended. */
-  settle(highWatermark: Offset, leads: (epoch: Epoch) => boolean): void {
+  complete(highWatermark: Offset, leads: (epoch: Epoch) => boolean): void {
     for (let first = this.#open[0]; first !== undefined; first = this.#open[0]) {
       const isLed = leads(first.epoch)
       if (isLed && first.endOffset > highWatermark) return

@@ -314,13 +314,13 @@ export class Quorum {
     this.#wakeup.close()
     this.#proposals.abandon()
     this.#incoming.close()
-    await Promise.all([this.#lifecycle.close(), this.#channels.close(), this.#settled()])
+    await Promise.all([this.#lifecycle.close(), this.#channels.close(), this.#drain()])
     await this.#receiver.close()
     this.leadershipChanged.notify()
   }
 
   /** Waits until no effect is in progress, after which the log's owner may close it. */
-  async #settled(): Promise<void> {
+  async #drain(): Promise<void> {
     try {
       await this.#mailbox.idle()
     } catch (cause) {
@@ -375,7 +375,7 @@ export class Quorum {
       const isQueued = this.#mailbox.post({ life, ready })
       assert(isQueued || this.#failure !== undefined, 'the quorum mailbox is full')
     }
-    this.#settle()
+    this.#notifyWaiters()
     this.#wakeup.at(life.raft.nextDeadlineMs())
     this.#stepped.notify()
   }
@@ -417,15 +417,15 @@ export class Quorum {
     if (ready.highWatermark !== undefined || ready.log.length > 0) {
       this.#committed.advance(ready.highWatermark)
     }
-    this.#settle()
+    this.#notifyWaiters()
   }
 
   /** Completes proposals whose outcome is now known, and reports any leadership change. */
-  #settle(): void {
+  #notifyWaiters(): void {
     const { raft } = this.#life
     const active = raft.activeSince()
     const { role, highWatermark } = raft.status()
-    this.#proposals.settle(highWatermark, (epoch) => raft.leads(epoch))
+    this.#proposals.complete(highWatermark, (epoch) => raft.leads(epoch))
     const { epoch, leaderId, isLeader, leaderEndpoint } = this.leadership()
     const where = `${leaderEndpoint?.host ?? ''}:${leaderEndpoint?.port ?? ''}`
     const shown = `${epoch} ${leaderId ?? ''} ${isLeader} ${active?.epoch ?? ''} ${where}`

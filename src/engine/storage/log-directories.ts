@@ -134,7 +134,7 @@ export class LogDirectories {
     }
     for (const { path, fault } of unopened)
       ports.telemetry.log('error', 'directory-not-opened', { path, cause: fault })
-    await settleMoves(opened, unopened.length === 0)
+    await resolveMoves(opened, unopened.length === 0)
     return new LogDirectories(opened, unopened, stateChanged)
   }
 
@@ -315,17 +315,17 @@ interface CopyHere {
  * Completes or rolls back every interrupted move, by the rules in the file header. A disk failure at this point must
  * not prevent the other directories from opening: the next start finds the unfinished move again.
  */
-async function settleMoves(opened: readonly LogDirectory[], areAllOpen: boolean): Promise<void> {
+async function resolveMoves(opened: readonly LogDirectory[], areAllOpen: boolean): Promise<void> {
   const byName = new Map<string, CopyHere[]>()
   for (const directory of opened)
     for (const log of directory.copies()) {
       const name = nameOf(log.state)
       byName.set(name, [...(byName.get(name) ?? []), { directory, log }])
     }
-  for (const copies of byName.values()) await settleMove(copies, areAllOpen)
+  for (const copies of byName.values()) await resolveMove(copies, areAllOpen)
 }
 
-async function settleMove(copies: readonly CopyHere[], areAllOpen: boolean): Promise<void> {
+async function resolveMove(copies: readonly CopyHere[], areAllOpen: boolean): Promise<void> {
   const served = copies.filter(({ log }) => log.state.row.role !== 'future').toSorted(byNumber)
   const [first, ...others] = served
   if (first === undefined) return
@@ -344,13 +344,13 @@ async function settleMove(copies: readonly CopyHere[], areAllOpen: boolean): Pro
     directory.passOver(log.state)
     return
   }
-  const isSettled = await isWritten(async () => {
+  const isResolved = await isWritten(async () => {
     if (rivals.length > 0) await directory.distrust(log, 'interval')
     else if (isLeaving && !isHere) await directory.distrust(log, 'corrupt')
     else if (isLeaving) await directory.setRole(log, 'current')
   })
   // Drop the losing logs last, because they are the evidence that the move still has to be resolved.
-  if (!isSettled) return
+  if (!isResolved) return
   for (const { directory: other, log: loser } of losers)
     if (!isHandedOver(loser))
       await isWritten(async () => other.dropLog(loser.state.topicId, loser.state.partition))

@@ -330,7 +330,7 @@ export class LogDirectory {
 
   async #close(): Promise<StorageFault | undefined> {
     await this.#lifecycle.close()
-    await this.#finish(async () => this.#life.settleAll())
+    await this.#finish(async () => this.#life.checkpointAll())
     await this.#life.close()
     const marker: DirectoryMarker = { ...this.#marker, state: { type: 'stopped' } }
     await this.#finish(async () =>

@@ -188,8 +188,8 @@ export class PartitionLog {
    * Requests a prompt checkpoint of this log's appends from the journal into their segment. By default a checkpoint
    * waits for enough data, and until then the segment cannot roll, however old it is.
    */
-  settleSoon(): void {
-    this.#log.deps.settler.settleSoon(this.#log.state)
+  checkpointSoon(): void {
+    this.#log.deps.checkpointer.checkpointSoon(this.#log.state)
   }
 
   /** Removes all records at or after `offset`, including the entire batch that contains it. Resolves when durable. */

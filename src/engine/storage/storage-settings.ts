@@ -22,9 +22,9 @@ export interface StorageSettings {
   /** A log with at least this many bytes in one group writes to a dedicated segment file. */
   readonly ownFileBytesMin: number
   /** A log is checkpointed once the journal holds this many of its bytes. */
-  readonly settleBytes: number
+  readonly checkpointBytes: number
   /** Appends wait while the uncheckpointed bytes of all logs total this much. */
-  readonly unsettledBytesMax: number
+  readonly uncheckpointedBytesMax: number
   /** Memory for caching the newest batches that are already in segment files. */
   readonly tailCacheBytes: number
   /** The maximum time that a write with `flush=interval` stays unsynced. */
@@ -60,8 +60,8 @@ export function dataStorageSettings(settings: Settings, directoryCount = 1): Sto
     directBytesMin: 32 * kib,
     directSyncBytesMin: 256 * kib,
     ownFileBytesMin: 256 * kib,
-    settleBytes: 64 * kib,
-    unsettledBytesMax: settings['queued.max.bytes'] / directoryCount,
+    checkpointBytes: 64 * kib,
+    uncheckpointedBytesMax: settings['queued.max.bytes'] / directoryCount,
     tailCacheBytes: settings['log.tail.cache.bytes'] / directoryCount,
     flushIntervalMs: settings['log.flush.interval.ms'],
     reserveBytes: settings['log.dir.reserve.bytes'],
@@ -88,7 +88,7 @@ export function metadataStorageSettings(settings: Settings): StorageSettings {
     ...dataStorageSettings(settings),
     journalBytes: 4 * mib,
     journalFirstBytes: mib / 4,
-    unsettledBytesMax: 16 * mib,
+    uncheckpointedBytesMax: 16 * mib,
     tailCacheBytes: 4 * mib,
     reserveBytes: 0,
     scrubIntervalMs: 0,

@@ -127,7 +127,7 @@ export class AppTasks implements AppRunner {
         this.#plan?.schemas?.release()
         return folder?.close()
       })
-    await worker.changed.until(() => ending !== undefined || worker.isSettled(), { signal })
+    await worker.changed.until(() => ending !== undefined || worker.areTasksRunning(), { signal })
     if (ending !== undefined) throw ending.cause
   }
 

@@ -201,7 +201,7 @@ export class StreamsWorker {
   }
 
   /** True once every task that is assigned to this member is running. */
-  isSettled(): boolean {
+  areTasksRunning(): boolean {
     const { wanted } = this.#group
     const { tasks } = this.#deps.plan
     return (

@@ -65,7 +65,7 @@ interface Batch {
   readonly records: KeyedRecord[]
   readonly waiting: WaitingRequest[]
   bytes: number
-  isSettled: boolean
+  isComplete: boolean
 }
 
 export class Term<R> {
@@ -162,7 +162,7 @@ export class Term<R> {
     if (this.#gathering !== undefined || this.#requests.length === 0) return
     const { clock, gatherMs } = this.#options
     const dueInMs = this.#appendedAtMs + gatherMs - clock.nowMs()
-    const isFree = gatherMs === 0 || this.#newest?.isSettled !== false
+    const isFree = gatherMs === 0 || this.#newest?.isComplete !== false
     if (isFree || dueInMs <= 0) this.#run()
     else
       this.#gathering = clock.after(dueInMs, () => {
@@ -220,7 +220,7 @@ export class Term<R> {
     const read = (): void => {
       respond(offset(0))
     }
-    if (this.#newest === undefined || this.#newest.isSettled) read()
+    if (this.#newest === undefined || this.#newest.isComplete) read()
     else this.#newest.waiting.push(this.#waitingOf(request, read, true))
   }
 
@@ -231,7 +231,7 @@ export class Term<R> {
       records: [],
       waiting: [],
       bytes: 0,
-      isSettled: false,
+      isComplete: false,
     }
     this.#newest = batch
     return batch
@@ -280,23 +280,23 @@ export class Term<R> {
       `a batch was appended at ${baseOffset}, but replayed at ${batch.baseOffset}`,
     )
     this.#appendedAtMs = clock.nowMs()
-    const settle = (isCommitted: boolean): void => {
-      this.#settle(batch, isCommitted)
+    const complete = (isCommitted: boolean): void => {
+      this.#completeBatch(batch, isCommitted)
     }
-    committed.then(settle, () => {
-      settle(false)
+    committed.then(complete, () => {
+      complete(false)
     })
   }
 
-  #settle(batch: Batch, isCommitted: boolean): void {
-    batch.isSettled = true
+  #completeBatch(batch: Batch, isCommitted: boolean): void {
+    batch.isComplete = true
     for (const { respond, reject: rejectRequest, isRead, timer } of batch.waiting) {
       timer?.cancel()
       if (isCommitted) respond()
       else rejectRequest(isRead ? this.#options.ended() : unknownOutcome())
     }
     if (!isCommitted) this.end()
-    else if (this.#gathering !== undefined && this.#newest?.isSettled === true) this.#run()
+    else if (this.#gathering !== undefined && this.#newest?.isComplete === true) this.#run()
   }
 }
 

@@ -11,7 +11,7 @@
 import { assert } from '../../base/assert.ts'
 import { type Offset } from '../../base/id.ts'
 import { topicResource } from '../../core/config/effective-config.ts'
-import { settledReplicas } from '../../core/metadata/image/move.ts'
+import { originalReplicas } from '../../core/metadata/image/move.ts'
 import { type Leader } from '../../core/replica/leader.ts'
 import { encodeManifest } from '../../core/tiered/documents.ts'
 import { beginAnewName, manifestName, objectName, writerEpoch } from '../../core/tiered/keys.ts'
@@ -134,7 +134,7 @@ export class ManifestKeeper {
     return {
       name: topic.name,
       partitionCount: topic.partitions.length,
-      replicationFactor: settledReplicas(leader.registration()).length,
+      replicationFactor: originalReplicas(leader.registration()).length,
       configs: image.configs.get(topicResource(topic.name)) ?? {},
       asOf: image.offset,
     }

@@ -108,11 +108,11 @@ export class HistoryChecker {
         return
       case 'send-fail':
         this.#failCount += 1
-        this.#settle(event.value, 'fail')
+        this.#setOutcome(event.value, 'fail')
         return
       case 'send-info':
         this.#infoCount += 1
-        this.#settle(event.value, 'info')
+        this.#setOutcome(event.value, 'info')
         return
       case 'deletion-due': {
         const facts = this.#facts(event.partition)
@@ -162,7 +162,7 @@ export class HistoryChecker {
   }
 
   #ok(event: EventOf<'send-ok'>): void {
-    const send = this.#settle(event.value, 'ok')
+    const send = this.#setOutcome(event.value, 'ok')
     this.#okCount += 1
     if (send === undefined) return
     send.offset = event.offset
@@ -176,7 +176,7 @@ export class HistoryChecker {
     this.#see(send.partition, { offset: event.offset, value: event.value })
   }
 
-  #settle(value: string, outcome: Send['outcome']): Send | undefined {
+  #setOutcome(value: string, outcome: Send['outcome']): Send | undefined {
     const send = this.#sends.get(value)
     if (send !== undefined) send.outcome = outcome
     return send

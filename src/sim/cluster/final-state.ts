@@ -68,7 +68,10 @@ export interface FinalPlace {
  * Describes a replica that still has records that its leader has deleted, or that is in a different log directory than
  * the metadata says. Returns undefined if there is none.
  */
-export function unsettledReplica(cluster: SimCluster, place: PlacedPartition): string | undefined {
+export function unconvergedReplica(
+  cluster: SimCluster,
+  place: PlacedPartition,
+): string | undefined {
   const name = `${place.topic}-${place.partition}`
   const { replicas, directories } = place.registration
   const logs = logsOf(cluster, place)

@@ -17,7 +17,7 @@ import { SimScheduler } from '../sim-scheduler.ts'
 import { type ClusterShape, clusterShape } from './cluster-shape.ts'
 import { ClusterWatch } from './cluster-watch.ts'
 import { FaultSchedule } from './fault-schedule.ts'
-import { checkFinalState, partitionsOf, unsettledReplica } from './final-state.ts'
+import { checkFinalState, partitionsOf, unconvergedReplica } from './final-state.ts'
 import { leftLog } from './reassignments.ts'
 import { runUntilBroken } from './run-until-broken.ts'
 import { type Guests } from './guests.ts'
@@ -178,7 +178,7 @@ async function finished(run: ClusterRun, workload: Workload): Promise<string | u
   run.guests?.finish()
   for (;;) {
     const missing = workload.isFinished()
-      ? (notSettled(run, workload) ?? (await leftLog(run.cluster, run.watch.image())))
+      ? (pendingWorkOf(run, workload) ?? (await leftLog(run.cluster, run.watch.image())))
       : 'sends have not completed'
     if (missing === undefined) break
     if (scheduler.nowMs() > endAtMs) return missing
@@ -188,7 +188,7 @@ async function finished(run: ClusterRun, workload: Workload): Promise<string | u
   return undefined
 }
 
-function notSettled(run: ClusterRun, workload: Workload): string | undefined {
+function pendingWorkOf(run: ClusterRun, workload: Workload): string | undefined {
   const { watch, cluster, faults } = run
   const image = watch.image()
   if (faults.isStopping()) return 'a node is stopping'
@@ -205,7 +205,7 @@ function notSettled(run: ClusterRun, workload: Workload): string | undefined {
     const end = watch.highWatermarkOf(topic, partition)
     if (Math.max(workload.consumedTo(name), run.history.deletedTo(name)) < end)
       return `${name} is consumed to ${workload.consumedTo(name)} of ${end}`
-    const unsettled = unsettledReplica(cluster, place)
+    const unsettled = unconvergedReplica(cluster, place)
     if (unsettled !== undefined) return unsettled
   }
   for (const node of cluster.nodes) {

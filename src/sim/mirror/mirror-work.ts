@@ -113,7 +113,7 @@ export class MirrorWork implements Guests {
     const [, switched] = await Promise.all([this.#disturb(), this.#switchOver()])
     await this.#judgePromoted(this.#switch, switched)
     this.#orders.endAll()
-    const stopped = await this.#settled()
+    const stopped = await this.#awaitCaughtUp()
     if (stopped) await this.#restart()
     // The mirror is restarted with a long interval, so that only the promotion itself can see the last changes.
     await this.#insist('the restart with a long sync interval', async () =>
@@ -155,7 +155,7 @@ export class MirrorWork implements Guests {
   /**
    * Waits until each partition of `orders` has caught up or stopped, and checks it. Returns true if one has stopped.
    */
-  async #settled(): Promise<boolean> {
+  async #awaitCaughtUp(): Promise<boolean> {
     const work = this.#orders
     const { partitions } = await this.#insist('the end of orders', async () => {
       const { topics, missing } = await this.#client.admin.mirrors.describe()

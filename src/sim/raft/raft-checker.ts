@@ -75,7 +75,7 @@ export class RaftChecker {
   }
 
   /** Whether no log contains an uncommitted voter change. */
-  isSettled(): boolean {
+  areVotersCommitted(): boolean {
     const isOpen = (batch: SimBatch): boolean =>
       batch.voters !== undefined && batch.baseOffset > 0 && !this.#isCommitted(batch)
     return !this.#nodes.some((node) => node.log().some(isOpen))

@@ -201,7 +201,7 @@ export class SimRaftNode implements WatchedNode {
     if (!this.#isPerforming) this.#perform()
     this.#world.checker.stepped(this, raft.status())
     this.#world.checker.applied(this, this.#snapshots.state())
-    this.#settleProposals(raft)
+    this.#completeProposals(raft)
     this.#arm(raft)
   }
 
@@ -445,7 +445,7 @@ export class SimRaftNode implements WatchedNode {
   /**
    * Completes proposals as the real driver does: one is committed when the high watermark passes it in the same epoch.
    */
-  #settleProposals(raft: Raft): void {
+  #completeProposals(raft: Raft): void {
     if (this.#proposals.length === 0) return
     const { highWatermark } = raft.status()
     const open: Proposal[] = []

@@ -71,7 +71,9 @@ export class RaftOperator {
    */
   canSpareOne(): boolean {
     const voters = this.#voters()
-    return voters.voters.length >= 3 && this.#isWhole(voters) && this.#deps.checker.isSettled()
+    return (
+      voters.voters.length >= 3 && this.#isWhole(voters) && this.#deps.checker.areVotersCommitted()
+    )
   }
 
   #plan(voters: VoterSet): VoterChange | undefined {

@@ -147,21 +147,21 @@ function countingIn(
   mode: FlushMode,
   { rows }: CrashedDirectory,
 ): readonly Counting[] {
-  const settledThrough = new Map<number, number>()
+  const checkpointedThrough = new Map<number, number>()
   for (const row of rowsOf(rows, 'log')) {
     const log = decodeLogRow(row)
-    if (log?.flush === mode && log.droppedBy === undefined) settledThrough.set(log.logId, 0)
+    if (log?.flush === mode && log.droppedBy === undefined) checkpointedThrough.set(log.logId, 0)
   }
   for (const row of rowsOf(rows, 'tail')) {
     const tail = decodeTailRow(row)
-    if (tail !== undefined && settledThrough.has(tail.logId))
-      settledThrough.set(tail.logId, tail.settledThrough)
+    if (tail !== undefined && checkpointedThrough.has(tail.logId))
+      checkpointedThrough.set(tail.logId, tail.settledThrough)
   }
   return groups.flatMap((group) =>
     group.entries.flatMap((entry) => {
-      const settled = settledThrough.get(entry.logId)
-      if (group.isVoid || settled === undefined) return []
-      return [{ entry, group, isReflected: group.number <= settled }]
+      const checkpointed = checkpointedThrough.get(entry.logId)
+      if (group.isVoid || checkpointed === undefined) return []
+      return [{ entry, group, isReflected: group.number <= checkpointed }]
     }),
   )
 }

@@ -36,7 +36,7 @@ interface Pair extends HeldRun {
   readonly theirs: LoadResult
 }
 
-const settleMs = 500
+const quietMs = 500
 
 /** Runs the one-node cases and then the three-node cases, and returns their rows. */
 export async function versus(
@@ -127,7 +127,7 @@ async function alone(
   measure: { readonly load: Case; readonly timing: Timing },
 ): Promise<LoadResult> {
   await run('sync', [], { limitSeconds: 120, what: 'sync' })
-  await pause(settleMs)
+  await pause(quietMs)
   const before = cpuSeconds(idle.pids)
   const startedAtMs = performance.now()
   const { load, timing } = measure

@@ -73,7 +73,7 @@ async function costsOf(server: KafkaServer, groupCount: number, seconds: number)
   })
   const lives = Promise.all(members.map(async (member) => member.live(stop.signal)))
   try {
-    await Promise.race([lives, untilSettled(members)])
+    await Promise.race([lives, untilAssigned(members)])
     const joined = cpuSeconds(server.pids)
     await pause(seconds * 1000)
     const [pid] = server.pids
@@ -89,7 +89,7 @@ async function costsOf(server: KafkaServer, groupCount: number, seconds: number)
   }
 }
 
-async function untilSettled(members: readonly Member[]): Promise<void> {
+async function untilAssigned(members: readonly Member[]): Promise<void> {
   const limitAtMs = performance.now() + joinLimitMs
   while (!members.every((member) => member.partitionCount === 1)) {
     if (performance.now() > limitAtMs) throw new Error('the groups did not finish rebalancing')

@@ -8,9 +8,9 @@ import { startTemporaryCluster } from '../../processes/temporary-cluster.ts'
 export async function idle({ isQuick }: { readonly isQuick: boolean }): Promise<readonly Row[]> {
   await using running = await startTemporaryCluster()
   const pids = running.status.nodes.flatMap(({ pid }) => pid ?? [])
-  const settleMs = isQuick ? 10_000 : 60_000
+  const warmUpMs = isQuick ? 10_000 : 60_000
   const watchMs = isQuick ? 5000 : 20_000
-  await pause(settleMs)
+  await pause(warmUpMs)
   const before = cpuSeconds(pids)
   await pause(watchMs)
   const spent = cpuSeconds(pids) - before

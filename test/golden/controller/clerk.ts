@@ -56,7 +56,7 @@ export interface Registration {
 
 export class Clerk {
   readonly alive = new Set<NodeId>()
-  readonly unsettled = new Set<NodeId>()
+  readonly unstable = new Set<NodeId>()
   /** The incarnations that the controller remembers as registered. */
   readonly remembered = new Set<string>()
   controllers: readonly FollowingController[] = []
@@ -74,7 +74,7 @@ export class Clerk {
         isAlive: (id) => this.alive.has(id),
         wasRegistered: (_, incarnation) => this.remembered.has(incarnation),
         appliedOffsetOf: () => this.image().offset,
-        isSettled: (id) => !this.unsettled.has(id),
+        isStable: (id) => !this.unstable.has(id),
         newTopicId: () => topicId(idOf(`topic${++this.#topicCount}`)),
         controllers: () => this.controllers,
       },

@@ -32,7 +32,7 @@ const settings = {
   ...smallStorage,
   journalBytes,
   journalFirstBytes: journalBytes,
-  settleBytes: 2 ** 20,
+  checkpointBytes: 2 ** 20,
 }
 let root = ''
 

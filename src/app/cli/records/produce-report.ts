@@ -103,7 +103,7 @@ export class ProduceReport {
   }
 
   /** Resolves when at most `countMax` records are in flight. */
-  async settled(countMax: number): Promise<void> {
+  async waitForInFlight(countMax: number): Promise<void> {
     if (this.inFlightCount <= countMax) return
     await new Promise<void>((wake) => {
       this.#waiting.push({ countMax, wake })

@@ -93,7 +93,7 @@ function failed(
 /** Runs one step of the automatic rebalance. `movedCount` is 0 once no leadership can be moved. */
 export function decideRebalance(
   view: ClusterView,
-  facts: Pick<SoftFacts, 'isSettled'>,
+  facts: Pick<SoftFacts, 'isStable'>,
 ): Decision<{ readonly movedCount: number; readonly waitingCount: number }> {
   const away = awayFromPreferred(view.image)
   if (away.length === 0) return decided([], { movedCount: 0, waitingCount: 0 })
@@ -105,8 +105,8 @@ export function decideRebalance(
     (awayCounts.get(id) ?? 0) / (counts.get(id) ?? 1) > shareMax
   const imbalanced = new Set([...counts.keys()].filter(isImbalanced))
   const due = away.filter((place) => imbalanced.has(preferredOf(place)))
-  const settled = due.filter((place) => facts.isSettled(preferredOf(place)))
-  const moved = settled.slice(0, movedCountMax)
+  const stable = due.filter((place) => facts.isStable(preferredOf(place)))
+  const moved = stable.slice(0, movedCountMax)
   const draft = new Draft(view)
   move(draft, moved, { wantsPreferred: true })
   return decided(draft.records(), {

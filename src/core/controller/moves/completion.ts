@@ -1,7 +1,7 @@
 /** Completes a partition reassignment as soon as the new replicas are in sync. */
 import { type NodeId } from '../../../base/id.ts'
 import { type PartitionRegistration } from '../../metadata/image/image.ts'
-import { isMoving, settledReplicas, targetReplicas } from '../../metadata/image/move.ts'
+import { isMoving, originalReplicas, targetReplicas } from '../../metadata/image/move.ts'
 
 /** The fields of a partition that describe its replica assignment. */
 export type Assignment = Pick<
@@ -24,7 +24,7 @@ export function completedMove(
   const target = targetReplicas(partition)
   const missing = target.filter((id) => !isr.includes(id))
   const isWhole = missing.length === 0
-  const keepsAll = settledReplicas(partition).every((id) => target.includes(id))
+  const keepsAll = originalReplicas(partition).every((id) => target.includes(id))
   const hasNew = !missing.some((id) => addingReplicas.includes(id))
   const hasEnough = target.length - missing.length >= minIsrOf(target.length)
   if (!isWhole && !(keepsAll && hasNew && hasEnough)) return undefined

@@ -16,7 +16,7 @@ import {
 import { isCordoned } from '../../config/effective-config.ts'
 import { knowsMoves } from '../../metadata/features.ts'
 import { type MetadataImage, type PartitionRegistration } from '../../metadata/image/image.ts'
-import { isMoving, settledReplicas } from '../../metadata/image/move.ts'
+import { isMoving, originalReplicas } from '../../metadata/image/move.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { decided } from '../../term/machine.ts'
 import { type ClusterView, type Decision } from '../decision.ts'
@@ -118,12 +118,12 @@ function assignmentFor(
       'NO_REASSIGNMENT_IN_PROGRESS',
       `${name} has no reassignment in progress to cancel.`,
     )
-  const settled = settledReplicas(partition)
-  const target = wish.replicas ?? settled
-  if (by.keepsReplicaCount && target.length !== settled.length)
+  const original = originalReplicas(partition)
+  const target = wish.replicas ?? original
+  if (by.keepsReplicaCount && target.length !== original.length)
     return reject(
       'INVALID_REPLICATION_FACTOR',
-      `${name} has ${settled.length} replicas, not ${target.length}, and the request does not allow changing the replication factor.`,
+      `${name} has ${original.length} replicas, not ${target.length}, and the request does not allow changing the replication factor.`,
     )
   const rejection = rejectTarget(image, { name, partition, target })
   return rejection ?? { place, assignment: assignmentTo(target, partition, by.directories) }
@@ -169,8 +169,8 @@ function assignmentTo(
   placement: DirectoryPlacement,
 ): Assignment {
   const { isr, elr, lastKnownElr, directories } = partition
-  const settled = settledReplicas(partition)
-  const needed = new Set([...settled, ...isr, ...elr, ...lastKnownElr])
+  const original = originalReplicas(partition)
+  const needed = new Set([...original, ...isr, ...elr, ...lastKnownElr])
   const replicas = merged(
     partition.replicas.filter((id) => needed.has(id)),
     target,
@@ -181,7 +181,7 @@ function assignmentTo(
       const known = directories[partition.replicas.indexOf(id)]
       return known ?? present(placement.take(id), `directory of broker ${id}`)
     }),
-    addingReplicas: replicas.filter((id) => !settled.includes(id)),
+    addingReplicas: replicas.filter((id) => !original.includes(id)),
     removingReplicas: replicas.filter((id) => !target.includes(id)),
   }
 }

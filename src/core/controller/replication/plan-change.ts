@@ -14,7 +14,7 @@
 import { type NodeId } from '../../../base/id.ts'
 import { minInsyncReplicas } from '../../config/effective-config.ts'
 import { type PartitionRegistration } from '../../metadata/image/image.ts'
-import { settledReplicas } from '../../metadata/image/move.ts'
+import { originalReplicas } from '../../metadata/image/move.ts'
 import { type PartitionChangeRecord } from '../../metadata/records/partition.ts'
 import { type ClusterView } from '../decision.ts'
 import { ballotOf } from '../election/ballot.ts'
@@ -101,7 +101,7 @@ function membersOf(
   const { replicas } = partition
   const minIsr = minInsyncReplicas(view.image, {
     name: place.topic.name,
-    replicaCount: settledReplicas(partition).length,
+    replicaCount: originalReplicas(partition).length,
   })
   const mayStay = (id: NodeId): boolean =>
     id !== intent.unclean && id !== intent.leaving && isEligible(view.image, partition, id)

@@ -43,13 +43,13 @@ const factorKeys = {
 /** Adds missing replicas. `isWaiting` means that a broker has only just joined and may receive replicas soon. */
 export function decideMoreReplicas(
   view: ClusterView,
-  { isSettled }: Pick<SoftFacts, 'isSettled'>,
+  { isStable }: Pick<SoftFacts, 'isStable'>,
 ): Decision<{ readonly addedCount: number; readonly isWaiting: boolean }> {
   const { image, viewer } = view
   const directories = new DirectoryPlacement(image)
   const active = brokersToPlaceOn(image).filter(isActive)
   const brokers = active
-    .filter(({ id }) => isSettled(id))
+    .filter(({ id }) => isStable(id))
     .toSorted((left, right) => left.id - right.id)
   const records = Object.entries(factorKeys).flatMap(([name, key]) => {
     const id = image.topicIds.get(name)
@@ -64,7 +64,7 @@ export function decideMoreReplicas(
       isMove: knowsMoves(image),
     })
   })
-  const isWaiting = active.some(({ id }) => !isSettled(id))
+  const isWaiting = active.some(({ id }) => !isStable(id))
   return decided(records, { addedCount: records.length, isWaiting })
 }
 

@@ -318,10 +318,10 @@ export class ClassicGroup {
     const { request, ticket } = joining
     member.principal = joining.principal
     // No rebalance is needed if the member only missed a response, or if a follower rejoins with unchanged protocols.
-    const isSettled =
+    const canSkipRebalance =
       this.#phase === 'syncing' ||
       (this.#phase === 'stable' && member.id !== this.#members.leaderId)
-    if (isSettled && areSame(member.protocols, request.protocols)) {
+    if (canSkipRebalance && areSame(member.protocols, request.protocols)) {
       member.aliveUntilMs = nowMs + member.sessionTimeoutMs
       this.#joins.push([ticket, { ok: true, value: this.#generationFor(member.id) }])
       return

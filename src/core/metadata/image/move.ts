@@ -17,7 +17,7 @@ export function isMoving({ addingReplicas, removingReplicas }: Lists): boolean {
  * The replicas from before the reassignment. The effective `min.insync.replicas` depends only on their number, so that
  * replicas that are still catching up do not block writes.
  */
-export function settledReplicas({ replicas, addingReplicas }: Lists): readonly NodeId[] {
+export function originalReplicas({ replicas, addingReplicas }: Lists): readonly NodeId[] {
   return without(replicas, addingReplicas)
 }
 

@@ -13,7 +13,7 @@ import { type ItemError, type Outcome, reject } from '../../../core/api/error-co
 import { describeQuotas, quotaEntityOf } from '../../../core/config/client-quotas.ts'
 import { describeNodeConfig, describeTopicConfig } from '../../../core/config/effective-config.ts'
 import { describeGroupConfig } from '../../../core/config/group-settings.ts'
-import { settledReplicas } from '../../../core/metadata/image/move.ts'
+import { originalReplicas } from '../../../core/metadata/image/move.ts'
 import { type BrokerDeps } from '../broker-parts.ts'
 import { knowsPresent } from './not-hosted.ts'
 
@@ -55,7 +55,7 @@ function describe(deps: BrokerDeps, resource: ConfigResource): readonly ConfigEn
       const [first] = topic?.partitions ?? []
       if (first === undefined)
         return { code: 'UNKNOWN_TOPIC_OR_PARTITION', message: `there is no topic ${name}` }
-      const replicaCount = settledReplicas(first).length
+      const replicaCount = originalReplicas(first).length
       return describeTopicConfig(image, deps.viewer, { name, replicaCount })
     }
     case 'broker':

@@ -83,7 +83,7 @@ export async function produce(
     return place(run, entry)
   })
   const atOnce = entries.flatMap((entry) => (entry instanceof Promise ? [] : [entry]))
-  const [, ...placed] = await Promise.all([settle(run, atOnce), ...entries])
+  const [, ...placed] = await Promise.all([awaitAcks(run, atOnce), ...entries])
   return { ok: true, value: { partitions: placed.map(({ response }) => response) } }
 }
 
@@ -118,7 +118,7 @@ async function placeInTransaction(
     }
     if (mustBeRepacked(run, hosted, entry)) return appendAfterRecompression(run, entry, hosted)
     const placed = place(run, entry)
-    await settle(run, [placed])
+    await awaitAcks(run, [placed])
     return placed
   })
 }
@@ -167,12 +167,12 @@ async function appendAfterRecompression(
     const message = `${nameOf(hosted)}: too many records are waiting for recompression`
     return { response: responseOf(entry, { error: itemError('REQUEST_TIMED_OUT', message) }) }
   }
-  await settle(run, [placed])
+  await awaitAcks(run, [placed])
   return placed
 }
 
 /** Wakes followers and consumers, waits according to `acks`, and replaces the responses of appends that fail. */
-async function settle(run: ProduceRun, entries: readonly EntryResult[]): Promise<void> {
+async function awaitAcks(run: ProduceRun, entries: readonly EntryResult[]): Promise<void> {
   const { deps, acks, deadlineAtMs } = run
   const appends = entries.flatMap((placed) =>
     placed.append === undefined ? [] : [{ placed, append: placed.append }],
@@ -188,7 +188,7 @@ async function settle(run: ProduceRun, entries: readonly EntryResult[]): Promise
         endOffset: append.endOffset,
         until: acks === 'all' ? 'committed' : 'durable',
         deadlineAtMs,
-        settle: (end) => {
+        onComplete: (end) => {
           if (end !== 'done') placed.response = failedResponse(append, end)
           leftCount -= 1
           if (leftCount === 0) resolve()

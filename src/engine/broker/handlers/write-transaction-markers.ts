@@ -101,7 +101,7 @@ async function writeOne(
       endOffset,
       until: 'committed',
       deadlineAtMs,
-      settle: (end) => {
+      onComplete: (end) => {
         const message = `${name} did not commit the marker in time`
         resolve(end === 'done' ? done : { code: 'REQUEST_TIMED_OUT', message })
       },

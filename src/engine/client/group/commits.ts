@@ -139,7 +139,7 @@ export class Commits {
       }
       const outcome = await calls.request('commit-offsets', request, { atMs })
       if (outcome.ok) {
-        settle(due, outcome.value, errors)
+        applyResponse(due, outcome.value, errors)
         if (due.length === all.length) return
         continue
       }
@@ -173,7 +173,7 @@ function isBack({ partition, offset }: DueCommit): boolean {
   return offset < Math.max(partition.committed ?? 0, partition.unacknowledged ?? 0)
 }
 
-function settle(
+function applyResponse(
   due: readonly DueCommit[],
   { partitions }: CommitOffsetsResponse,
   errors: CommitErrors,

@@ -60,7 +60,7 @@ export class GroupPartition {
   /** The record whose handler failed last, if any. */
   failed: FailedRecord | undefined
   /** Notified when no record is in progress any more. */
-  readonly #settled = new Notifier()
+  readonly #idle = new Notifier()
   readonly #abort = new AbortController()
   readonly #leaving = new AbortController()
   readonly #holder: PartitionHolder
@@ -111,7 +111,7 @@ export class GroupPartition {
       const mark = (): void => {
         work.done(from, to)
         this.#holder.marked()
-        if (work.unfinishedCount === 0) this.#settled.notify()
+        if (work.unfinishedCount === 0) this.#idle.notify()
       }
       if (this.#holder.defer?.(mark) !== true) mark()
     }
@@ -137,14 +137,14 @@ export class GroupPartition {
   /** Marks all delivered records below `to` as done. */
   finishedBefore(to: Offset): void {
     this.#work.done(0, to)
-    if (this.isSettled()) this.#settled.notify()
+    if (this.isIdle()) this.#idle.notify()
   }
 
   /** Forgets all delivered records, because the position is changing. */
   forgetWork(): void {
     this.#work = new CommitTracker()
     this.#leftAt = undefined
-    this.#settled.notify()
+    this.#idle.notify()
   }
 
   /** Redelivers the records from this offset on. None of them may have been started. */
@@ -152,7 +152,7 @@ export class GroupPartition {
     this.#work.takeBack(from)
     this.#leftAt = undefined
     this.reader.seek(from)
-    if (this.isSettled()) this.#settled.notify()
+    if (this.isIdle()) this.#idle.notify()
   }
 
   /** Seeks back to the first unfinished record, so that it and all later records are redelivered. */
@@ -163,13 +163,13 @@ export class GroupPartition {
   }
 
   /** True if no record is in progress. */
-  isSettled(): boolean {
+  isIdle(): boolean {
     return this.#work.unfinishedCount === 0
   }
 
   /** Waits until no record is in progress. Resolves with false if the wait times out or is aborted first. */
-  async settled(wait: WaitOptions): Promise<boolean> {
-    return this.#settled.until(() => this.isSettled(), wait)
+  async waitIdle(wait: WaitOptions): Promise<boolean> {
+    return this.#idle.until(() => this.isIdle(), wait)
   }
 
   /**
@@ -179,14 +179,14 @@ export class GroupPartition {
   loopLeft(): void {
     if (this.#work.unfinishedCount !== 1) return
     this.#leftAt = this.#work.firstUnfinished
-    this.#settled.notify()
+    this.#idle.notify()
   }
 
   /** Like `waitIdle`, but does not wait for the record at which the loop exited. */
-  async settledOrLeft(wait: WaitOptions): Promise<boolean> {
+  async waitIdleOrExited(wait: WaitOptions): Promise<boolean> {
     const isLeft = (): boolean =>
       this.#work.unfinishedCount === 1 && this.#work.firstUnfinished === this.#leftAt
-    return this.#settled.until(() => this.isSettled() || isLeft(), wait)
+    return this.#idle.until(() => this.isIdle() || isLeft(), wait)
   }
 
   /** Stops delivery, and lets records in progress finish. */

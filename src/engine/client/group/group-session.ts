@@ -167,7 +167,7 @@ export class GroupSession implements MemberHost {
     const partitions = [...this.#partitions.values()]
     this.#partitions.clear()
     for (const partition of partitions) {
-      this.#isRobbed ||= !partition.isSettled()
+      this.#isRobbed ||= !partition.isIdle()
       partition.lose()
       this.reading.fetcher.remove(partition.reader)
     }
@@ -180,7 +180,7 @@ export class GroupSession implements MemberHost {
    * that record. Several mean that they are processed concurrently and may still finish.
    */
   loopLeft(): void {
-    const [first, ...others] = [...this.#partitions.values()].filter((one) => !one.isSettled())
+    const [first, ...others] = [...this.#partitions.values()].filter((one) => !one.isIdle())
     if (others.length === 0) first?.loopLeft()
   }
 
@@ -190,7 +190,7 @@ export class GroupSession implements MemberHost {
     let isRobbed = this.#isRobbed
     this.#isRobbed = false
     for (const partition of this.#partitions.values()) {
-      if (partition.phase !== 'lost' || partition.isSettled()) continue
+      if (partition.phase !== 'lost' || partition.isIdle()) continue
       isRobbed = true // a commit was rejected, but no heartbeat has reported the member's removal yet
       partition.forgetWork()
     }
@@ -448,18 +448,18 @@ export class GroupSession implements MemberHost {
     partition.leave()
     this.reading.fetcher.remove(partition.reader)
     this.#arrange()
-    if (this.marksWork && !partition.isSettled()) {
+    if (this.marksWork && !partition.isIdle()) {
       const { clock } = this.#cluster.ports
       const within = (ms: number) => ({ timeout: { clock, ms } })
       const patience = within(this.#options.rebalanceTimeoutMs)
       // Until `close`, the record at which a loop was left may be worked on in a transaction.
-      await (this.isClosed ? partition.settledOrLeft(patience) : partition.settled(patience))
-      if (!partition.isSettled()) {
+      await (this.isClosed ? partition.waitIdleOrExited(patience) : partition.waitIdle(patience))
+      if (!partition.isIdle()) {
         partition.stop()
-        await partition.settled(within(stopGraceMs))
+        await partition.waitIdle(within(stopGraceMs))
       }
     }
-    this.#isRobbed ||= !partition.isSettled()
+    this.#isRobbed ||= !partition.isIdle()
     await this.#flush()
     const key = keyOf({ topicId: partition.topicId, partition: partition.reader.partition })
     if (this.#partitions.get(key) !== partition) return

@@ -240,7 +240,7 @@ export class QueueRun<K, V> {
     await this.#idle.until(() => this.#laneCount === 1, { signal })
     await sleep(this.#clock, 0) // the response that carried the record may carry others too
     await this.#fetcher.changed.until(() => this.#fetcher.isQuiet(), { signal })
-    if (signal.aborted) this.#fetcher.settle(job, handBack)
+    if (signal.aborted) this.#fetcher.acknowledge(job, handBack)
     else if (!job.isLost) await this.#work(job)
     this.#alone = undefined
   }
@@ -273,7 +273,7 @@ export class QueueRun<K, V> {
       this.#recent.count += 1
       // Completed work is acknowledged even without the lock. Any other acknowledgement of a lost record is pointless.
       if (!job.isLost || verdict.type === 'accept' || verdict.type === 'reject')
-        this.#fetcher.settle(job, verdict)
+        this.#fetcher.acknowledge(job, verdict)
     }
   }
 
@@ -285,7 +285,7 @@ export class QueueRun<K, V> {
       job = this.#waiting[++this.#head]
     ) {
       if (job.takenAtMs > takenAtMs) return
-      if (!job.isLost) this.#fetcher.settle(job, handBack)
+      if (!job.isLost) this.#fetcher.acknowledge(job, handBack)
     }
     if (this.#head === 0) return
     this.#waiting = []

@@ -91,7 +91,7 @@ export class ShareFetcher<K, V> {
   }
 
   /** Queues the acknowledgement of a record. The worker no longer holds the record afterwards. */
-  settle(job: Job<K, V>, { type, waitMs }: Verdict): void {
+  acknowledge(job: Job<K, V>, { type, waitMs }: Verdict): void {
     const partition = this.#partitions.get(job.source.key)
     const { offset } = job.record
     if (partition === undefined) return

@@ -27,7 +27,7 @@ import { SegmentTable, type FoundTable } from '../table/segment-table.ts'
 import { Evacuation } from '../upkeep/evacuation.ts'
 import { Mover } from '../upkeep/mover.ts'
 import { Scrubber } from '../upkeep/scrubber.ts'
-import { Settler } from '../upkeep/settler.ts'
+import { Checkpointer } from '../upkeep/settler.ts'
 import { type Guard } from './guard.ts'
 import { type IncarnationDeps } from './life-parts.ts'
 
@@ -44,7 +44,7 @@ export interface FoundDirectory extends IncarnationDeps, FoundTable {
 export class DirectoryLife {
   readonly guard: Guard
   readonly table: SegmentTable
-  readonly settler: Settler
+  readonly checkpointer: Checkpointer
   readonly shared: SharedSpace
   readonly removal: SegmentRemoval
   readonly #found: FoundDirectory
@@ -71,21 +71,21 @@ export class DirectoryLife {
     const interval = new IntervalFlush({ ...found, table })
     const writers = new SharedWriters({ ...found, table, shared })
     const output = writers.forSettling
-    const settler = new Settler({ ...found, logs, output, table, cache, interval })
+    const checkpointer = new Checkpointer({ ...found, logs, output, table, cache, interval })
     const reader = new LogReader({ ...found, table })
     const removal = new SegmentRemoval({ ...found, table })
     const mover = new Mover({ ...found, table, writers })
     this.#evacuation = new Evacuation({ ...found, logs, shared, table, writers, reader, mover })
     this.#scrubber = new Scrubber({ ...found, logs, table, reader })
     const commitOf = async (mode: FlushMode): Promise<GroupCommit> => this.commitOf(mode)
-    this.#logParts = { ...found, commitOf, table, settler, reader, mover }
-    this.#commitParts = { ...found, table, settler, cache, interval }
+    this.#logParts = { ...found, commitOf, table, checkpointer, reader, mover }
+    this.#commitParts = { ...found, table, checkpointer, cache, interval }
     this.#found = found
     this.guard = found.guard
     this.#interval = interval
     this.#writers = writers
     this.table = table
-    this.settler = settler
+    this.checkpointer = checkpointer
     this.shared = shared
     this.removal = removal
     found.guard.onFailure((failure) => {
@@ -122,9 +122,9 @@ export class DirectoryLife {
       else state.open()
     this.shared.replayIsOver()
     const { lifecycle, mark } = this.#found
-    const { table, settler, removal } = this
+    const { table, checkpointer, removal } = this
     const [interval, evacuation, scrubber] = [this.#interval, this.#evacuation, this.#scrubber]
-    const running = { mark, table, interval, settler, removal, evacuation, scrubber }
+    const running = { mark, table, interval, settler: checkpointer, removal, evacuation, scrubber }
     for (const [name, part] of Object.entries(running))
       lifecycle.spawn(name, async (signal) => part.run(signal))
   }
@@ -198,7 +198,7 @@ export class DirectoryLife {
   }
 
   /** Checkpoints all logs, so that the next open has nothing to replay. */
-  async settleAll(): Promise<void> {
+  async checkpointAll(): Promise<void> {
     const { guard, mark } = this.#found
     guard.close()
     for (const log of this.#states)
@@ -206,7 +206,7 @@ export class DirectoryLife {
         await log.changed.wait()
         guard.assertSound() // After a failure the count may never reach zero.
       }
-    await this.settler.settle([...this.#states])
+    await this.checkpointer.checkpoint([...this.#states])
     await this.#interval.flush()
     this.#scrubber.save()
     await this.table.flush()

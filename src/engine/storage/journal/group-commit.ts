@@ -24,13 +24,13 @@ import { extentBytesMax, extentsOf, newestOf } from '../log/placement.ts'
 import { type TailCache, type TailEntry } from '../log/tail.ts'
 import { type Extent, isShared } from '../table/extent.ts'
 import { type TableDeps } from '../table/segment-table.ts'
-import { type Settler } from '../upkeep/settler.ts'
+import { type Checkpointer } from '../upkeep/settler.ts'
 import { type IntervalFlush } from './interval-flush.ts'
 import { type CutEntry, tableBytes, type JournalEntry } from './journal-group.ts'
 import { type CommittedGroup, type GroupPlace, type JournalRing } from './journal-ring.ts'
 
 /** At 60% of the limit on uncheckpointed bytes, all logs are checkpointed, so that appends rarely reach the limit. */
-const settleAllShare = 0.6
+const checkpointAllFraction = 0.6
 
 /** An append or a truncation entry that is waiting for its group. */
 interface WaitingWrite {
@@ -65,7 +65,7 @@ interface WriteGroup {
 export interface GroupCommitDeps extends TableDeps {
   readonly cache: TailCache
   readonly interval: IntervalFlush
-  readonly settler: Settler
+  readonly checkpointer: Checkpointer
 }
 
 export class GroupCommit {
@@ -163,20 +163,20 @@ export class GroupCommit {
     }
     const { bytes, place, isNewLife } = this.ring.encode(entries, bodiesBytes)
     // Checkpoint every log that keeps a journal file other than the newest two in use.
-    if (isNewLife) this.#deps.settler.settleAllSoon(this.ring.staleLives())
+    if (isNewLife) this.#deps.checkpointer.checkpointAllSoon(this.ring.staleLives())
     return { journaled, direct, place, slices: [bytes, ...bodies] }
   }
 
   /** True while appends must wait for journal capacity. Also triggers the checkpoints that free it. */
   #isHeldBack(): boolean {
-    const { settings, settler, interval, table } = this.#deps
-    const { unsettledBytesMax, journalCountMax } = settings
-    const { unsettledBytes } = settler
+    const { settings, checkpointer, interval, table } = this.#deps
+    const { uncheckpointedBytesMax, journalCountMax } = settings
+    const { unsettledBytes } = checkpointer
     const isTooLong = this.ring.lives().length > journalCountMax
-    if (!isTooLong && unsettledBytes < unsettledBytesMax * settleAllShare) return false
+    if (!isTooLong && unsettledBytes < uncheckpointedBytesMax * checkpointAllFraction) return false
     // Checkpoint the logs of both flush modes, because their uncheckpointed bytes count against the same limit.
-    if (!settler.isBehind) settler.settleAllSoon()
-    if (!isTooLong && unsettledBytes < unsettledBytesMax) return false
+    if (!checkpointer.isBehind) checkpointer.checkpointAllSoon()
+    if (!isTooLong && unsettledBytes < uncheckpointedBytesMax) return false
     if (isTooLong && this.ring.mode === 'interval') interval.hurry()
     table.hurry()
     return true
@@ -198,7 +198,7 @@ export class GroupCommit {
     for (const [log, all] of byLog) {
       const items = withinSegment(log, all)
       if (items.length === 0) {
-        this.#deps.settler.settleSoon(log)
+        this.#deps.checkpointer.checkpointSoon(log)
         left.push(...all)
         continue
       }
@@ -246,7 +246,7 @@ export class GroupCommit {
    */
   #goStraight(log: LogState, items: readonly WaitingWrite[], budget: Budget): Direct | undefined {
     if (!log.goesStraight) return undefined
-    if (this.#deps.settler.isSettling(log)) return undefined
+    if (this.#deps.checkpointer.isSettling(log)) return undefined
     if (log.held.some(({ entry }) => entry === undefined)) return undefined
     const entryCount = budget.entryCount + items.length + log.held.length
     if (!this.ring.hasRoom(tableBytes(entryCount) + budget.bodiesBytes)) return undefined
@@ -291,7 +291,7 @@ export class GroupCommit {
       const length = entry?.bytes.length ?? 0
       if (length > budget.bodiesMax) {
         // Too large for the journal. It is written directly once the log is checkpointed.
-        this.#deps.settler.settleSoon(log)
+        this.#deps.checkpointer.checkpointSoon(log)
         return index
       }
       const bodiesBytes = budget.bodiesBytes + length
@@ -357,7 +357,7 @@ export class GroupCommit {
   }
 
   #complete({ place, journaled, direct, slices }: WriteGroup): void {
-    const { clock, settler, interval, disk, settings } = this.#deps
+    const { clock, checkpointer, interval, disk, settings } = this.#deps
     const { life } = place
     const done: CommittedGroup = { number: place.header.number, life }
     const atMs = clock.nowMs()
@@ -375,12 +375,12 @@ export class GroupCommit {
       advance(item)
     }
     for (const each of direct) heldBytes -= this.#completeDirect(each, done)
-    settler.holdsMore(heldBytes)
+    checkpointer.holdsMore(heldBytes)
     if (this.ring.mode === 'interval') interval.noteGroup(done)
     for (const slice of slices) disk.wrote(slice.length)
     // Schedule checkpoints only after the entire group is recorded, because the table tracks their progress by group.
     for (const { log } of journaled)
-      if (log.isSettleDue(settings.settleBytes)) settler.settleInTime(log)
+      if (log.isCheckpointDue(settings.checkpointBytes)) checkpointer.checkpointEventually(log)
     for (const item of journaled) acknowledge(item, done)
     for (const { items } of direct) for (const item of items) acknowledge(item, done)
   }

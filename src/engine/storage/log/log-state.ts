@@ -167,7 +167,7 @@ class OwnState {
   }
 
   /** True if the log has held entries and may be checkpointed in the background. */
-  maySettle(): boolean {
+  mayCheckpoint(): boolean {
     return this.#held.length > 0 && (this.phase === 'open' || this.phase === 'resting')
   }
 
@@ -302,7 +302,7 @@ class OwnState {
   }
 
   /** True if the journal holds enough of this log for a checkpoint. See `directCheckpointFactor`. */
-  isSettleDue(settleBytes: number): boolean {
+  isCheckpointDue(settleBytes: number): boolean {
     return this.heldBytes >= (this.goesStraight ? patience * settleBytes : settleBytes)
   }
 

@@ -17,7 +17,7 @@ import { type FlushMode, type LogPolicy } from '../log-policy.ts'
 import { isBehind } from '../log-query.ts'
 import { type TableDeps } from '../table/segment-table.ts'
 import { type Mover } from '../upkeep/mover.ts'
-import { type Settler } from '../upkeep/settler.ts'
+import { type Checkpointer } from '../upkeep/settler.ts'
 import { type LogReader } from './log-reader.ts'
 import { type LogState, nameOf } from './log-state.ts'
 import { cutRun, runOf, type RunSummary } from './run.ts'
@@ -25,7 +25,7 @@ import { type TailEntry } from './tail.ts'
 
 export interface OpenLogDeps extends TableDeps {
   readonly commitOf: (mode: FlushMode) => Promise<GroupCommit>
-  readonly settler: Settler
+  readonly checkpointer: Checkpointer
   readonly reader: LogReader
   readonly mover: Mover
 }
@@ -104,7 +104,7 @@ export class OpenLog {
       )
     const isEmptied = offset >= state.end && state.segments().length > 0
     if (isEmptied || state.producers.isAwaitedAt(offset))
-      await this.#alone(async () => this.#settleAndStartAt(offset))
+      await this.#alone(async () => this.#checkpointAndStartAt(offset))
     else if (offset > state.start) await this.#commit.cut(state, { kind: 'start', offset })
     else if (state.table.droppableCount(false) > 0) this.#dropBelowStart()
   }
@@ -172,7 +172,7 @@ export class OpenLog {
       } finally {
         state.goOn()
         if (state.phase !== 'resting') this.#submit(this.#deferred.splice(0))
-        deps.settler.settleSoon(state)
+        deps.checkpointer.checkpointSoon(state)
       }
     })
   }
@@ -195,11 +195,11 @@ export class OpenLog {
 
   async #untilQuiet(): Promise<void> {
     const { state } = this
-    const { guard, settler } = this.deps
+    const { guard, checkpointer } = this.deps
     while (!state.isQuiet()) {
       guard.assertWritable()
       if (state.inFlightCount > 0) await state.changed.wait()
-      else await settler.publish(state)
+      else await checkpointer.publish(state)
     }
     guard.assertWritable()
   }
@@ -306,7 +306,7 @@ export class OpenLog {
 
   #takeHeld(): readonly JournalLife[] {
     const held = this.state.takeHeld()
-    this.deps.settler.forget(held)
+    this.deps.checkpointer.forget(held)
     return held.map(({ life }) => life)
   }
 
@@ -314,9 +314,9 @@ export class OpenLog {
    * Checkpoints the log before advancing its start, so that the table's rows are complete up to the new start. If all
    * rows are dropped, new records go to a new segment so that the old file can be deleted.
    */
-  async #settleAndStartAt(offset: Offset): Promise<void> {
+  async #checkpointAndStartAt(offset: Offset): Promise<void> {
     const { state } = this
-    await this.deps.settler.settle([state])
+    await this.deps.checkpointer.checkpoint([state])
     await this.#untilQuiet()
     if (offset > state.end) return
     if (offset >= state.table.end) state.writer.abandon()
@@ -333,7 +333,7 @@ export class OpenLog {
   async #changeFlush(mode: FlushMode): Promise<void> {
     const { state } = this
     if (state.row.flush === mode) return
-    await this.deps.settler.settle([state])
+    await this.deps.checkpointer.checkpoint([state])
     await this.#untilQuiet()
     this.#commit = await this.deps.commitOf(mode)
     state.writer.abandon()

@@ -41,7 +41,7 @@ export interface JudgeRing {
   /** Verifies the direct writes that a group references. */
   readonly rangesAreSound: (group: FoundGroup) => Promise<boolean>
   /** The highest group number recorded in the table. */
-  readonly lastSettled: number
+  readonly lastCheckpointed: number
 }
 
 const filesAtOnce = 8
@@ -95,7 +95,7 @@ export async function readRing(
       freeFiles: found.filter((file) => !usedBy.has(file)),
       lastLife,
       lastGroup,
-      nextGroup: Math.max(lastGroup, lastFound, judge.lastSettled) + 1,
+      nextGroup: Math.max(lastGroup, lastFound, judge.lastCheckpointed) + 1,
       lastCrc: last?.crc ?? 0,
       fileCount,
     },

@@ -151,13 +151,13 @@ async function readMode(mode: FlushMode, opening: OpeningDirectory): Promise<Rin
       mayHaveHoles: mode === 'interval' && isOtherBoot,
       trustsOnlyMark: hasFailed,
       rangesAreSound: async (group) => rangesAreSound(group, files, settledThrough),
-      lastSettled: lastSettled(image, mode),
+      lastCheckpointed: lastCheckpointed(image, mode),
     },
   )
 }
 
 /** Returns the highest group number of a flush mode that any row records. */
-function lastSettled({ logs, dropped }: TableImage, mode: FlushMode): number {
+function lastCheckpointed({ logs, dropped }: TableImage, mode: FlushMode): number {
   let last = 0
   for (const { row, table } of logs)
     if (row.flush === mode) last = Math.max(last, table.settledThrough)
@@ -176,8 +176,9 @@ async function rangesAreSound(
   settledThrough: ReadonlyMap<number, number>,
 ): Promise<boolean> {
   for (const entry of group.entries) {
-    const settled = settledThrough.get(entry.logId)
-    if (entry.kind !== 'extent' || settled === undefined || group.number <= settled) continue
+    const checkpointed = settledThrough.get(entry.logId)
+    if (entry.kind !== 'extent' || checkpointed === undefined || group.number <= checkpointed)
+      continue
     const { run, position } = entry
     try {
       const bytes = await files.use(entry.fileId, async (file) => file.read(position, run.length))
@@ -248,15 +249,15 @@ async function bringBack(opening: OpeningDirectory, life: DirectoryLife): Promis
     if (isUsed) opened.push({ image: ring, ring: await life.openRing(ring.mode, ring.ring) })
   }
   for (const { row } of logs) await life.commitOf(row.flush)
-  const { table, settler, shared } = life
+  const { table, checkpointer, shared } = life
   const byId = new Map(logs.map((log) => [log.row.logId, life.addLog(log)]))
   for (const each of opened) {
-    const replaying = { logs: byId, table, settler, shared, telemetry, losses }
+    const replaying = { logs: byId, table, checkpointer, shared, telemetry, losses }
     await replay(each.image, each.ring, replaying)
   }
   // Report a gap only once: after a checkpoint nothing is held, so the journal files that contain the gap retire.
   const holding = life.all().flatMap(({ state }) => (state.held.length > 0 ? [state] : []))
-  if (rings.some(({ isHoled }) => isHoled)) await settler.settle(holding)
+  if (rings.some(({ isHoled }) => isHoled)) await checkpointer.checkpoint(holding)
   await table.flush()
   for (const { ring } of opened) mark.noteRing(ring.mode, { acknowledged: ring.lastGroup() })
   await mark.writeBoth()

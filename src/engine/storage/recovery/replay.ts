@@ -11,7 +11,7 @@ import { type OpenLog } from '../log/open-log.ts'
 import { heldRun, type RingImage } from './read-journal.ts'
 import { BodyReader, type FoundGroup } from './scan-journal.ts'
 import { type SegmentTable } from '../table/segment-table.ts'
-import { type Settler } from '../upkeep/settler.ts'
+import { type Checkpointer } from '../upkeep/settler.ts'
 import { type SharedSpace } from '../files/shared-space.ts'
 import { viewShareMin } from '../log/tail.ts'
 
@@ -29,7 +29,7 @@ export interface ReplayDeps {
   readonly losses: Losses
   readonly logs: ReadonlyMap<number, OpenLog>
   readonly table: SegmentTable
-  readonly settler: Settler
+  readonly checkpointer: Checkpointer
   readonly shared: SharedSpace
   readonly telemetry: Telemetry
 }
@@ -73,7 +73,7 @@ export async function replay(image: RingImage, ring: JournalRing, deps: ReplayDe
 async function leaveBehind(state: LogState, image: RingImage, deps: ReplayDeps): Promise<void> {
   const last = image.groups.at(-1)
   if (last === undefined) return
-  await deps.settler.settle([state])
+  await deps.checkpointer.checkpoint([state])
   deps.table.enqueue({
     log: state,
     act: { type: 'truncate', offset: state.end, shortened: undefined },
@@ -177,7 +177,7 @@ function replayHeld(
   state.survives(state.end)
   life.ring.hold(life)
   state.hold({ life, group, entry, bytes: bytes.length })
-  deps.settler.holdsMore(bytes.length)
+  deps.checkpointer.holdsMore(bytes.length)
   return true
 }
 
@@ -198,12 +198,12 @@ async function replayExtents(
   const held = state.takeHeld()
   const isBefore = ({ entry }: HeldEntry): boolean => entry !== undefined && entry.run.first < first
   const absorbed = held.filter((each) => !isBefore(each))
-  deps.settler.forget(absorbed)
+  deps.checkpointer.forget(absorbed)
   state.cutTo(first)
   for (const each of held) if (isBefore(each)) state.hold(each)
   const { segmentId } = head
   state.writer.goOnIn(segmentId, true)
-  await deps.settler.settle([state])
+  await deps.checkpointer.checkpoint([state])
   state.writer.goOnIn(segmentId, false)
   for (const extent of extents)
     if (isShared(extent)) deps.shared.replayed(extent.fileId, extent.length)

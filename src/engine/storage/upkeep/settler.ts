@@ -45,7 +45,7 @@ interface LogInRound {
   readonly bytes: number
 }
 
-export class Settler {
+export class Checkpointer {
   readonly #deps: CheckpointerDeps
   readonly #queue = new Set<LogState>()
   readonly #settling = new Set<LogState>()
@@ -54,7 +54,7 @@ export class Settler {
   readonly #due = new Notifier()
   /** True if the queued logs must be checkpointed immediately, however little data they have. */
   #isUrgent = false
-  #unsettledBytes = 0
+  #uncheckpointedBytes = 0
 
   constructor(deps: CheckpointerDeps) {
     this.#deps = deps
@@ -62,12 +62,12 @@ export class Settler {
 
   /** The bytes that are in the journal but not yet in a segment file. */
   get unsettledBytes(): number {
-    return this.#unsettledBytes
+    return this.#uncheckpointedBytes
   }
 
   /** Counts bytes that were added to the journal. */
   holdsMore(bytes: number): void {
-    this.#unsettledBytes += bytes
+    this.#uncheckpointedBytes += bytes
   }
 
   /** True while urgent checkpoints are queued. */
@@ -84,7 +84,7 @@ export class Settler {
    * Queues an urgent checkpoint. Does nothing during an exclusive operation on the log, which calls this again when it
    * ends.
    */
-  settleSoon(log: LogState): void {
+  checkpointSoon(log: LogState): void {
     this.#enqueue(log)
     this.#isUrgent ||= this.#queue.has(log)
     this.#wake()
@@ -94,7 +94,7 @@ export class Settler {
    * Queues an urgent checkpoint of every log that has held entries. With `generations`, only of the logs whose oldest
    * entry is in one of them.
    */
-  settleAllSoon(lives?: readonly JournalLife[]): void {
+  checkpointAllSoon(lives?: readonly JournalLife[]): void {
     for (const log of this.#deps.logs) {
       const [oldest] = log.held
       if (oldest !== undefined && lives?.includes(oldest.life) !== false) this.#enqueue(log)
@@ -104,7 +104,7 @@ export class Settler {
   }
 
   /** Queues a checkpoint, which runs once there is enough data for a round or the linger time has passed. */
-  settleInTime(log: LogState): void {
+  checkpointEventually(log: LogState): void {
     this.#enqueue(log)
     this.#wake()
   }
@@ -114,7 +114,7 @@ export class Settler {
     const { clock, guard } = this.#deps
     while (!signal.aborted && guard.failure() === undefined)
       if (this.#queue.size === 0) await this.#arrival.wait({ signal })
-      else if (this.#hasRound()) await this.#settleNext()
+      else if (this.#hasRound()) await this.#runNextRound()
       else {
         await this.#due.wait({ signal, timeout: { clock, ms: patienceMs } })
         if (!this.#hasRound()) this.#isUrgent = this.#queue.size > 0
@@ -126,7 +126,7 @@ export class Settler {
   }
 
   #mayTake(log: LogState): boolean {
-    return log.maySettle() && !this.#settling.has(log)
+    return log.mayCheckpoint() && !this.#settling.has(log)
   }
 
   #wake(): void {
@@ -142,17 +142,17 @@ export class Settler {
       bytes += heldBytes
       if (heldBytes >= policy.segmentBytes / 4) return true
     }
-    return bytes >= roundWorth * this.#deps.settings.settleBytes
+    return bytes >= roundWorth * this.#deps.settings.checkpointBytes
   }
 
   /** Checkpoints all held entries of the given logs now. Their rows are queued when this resolves. */
-  async settle(logs: readonly LogState[]): Promise<void> {
+  async checkpoint(logs: readonly LogState[]): Promise<void> {
     for (;;) {
       this.#deps.guard.assertSound()
       const busy = logs.find((log) => this.#settling.has(log))
       const left = logs.filter(({ held }) => held.length > 0)
       if (busy !== undefined) await busy.changed.wait()
-      else if (left.length > 0) await this.#settleRound(roundOf(left), true)
+      else if (left.length > 0) await this.#runRound(roundOf(left), true)
       else return
     }
   }
@@ -169,23 +169,23 @@ export class Settler {
   }
 
   #holdsLess(bytes: number): void {
-    this.#unsettledBytes -= bytes
+    this.#uncheckpointedBytes -= bytes
     this.#deps.room.notify()
   }
 
-  async #settleNext(): Promise<void> {
+  async #runNextRound(): Promise<void> {
     const logs = roundOf(this.#queue)
     for (const log of logs) this.#queue.delete(log)
     this.#isUrgent &&= this.#queue.size > 0
     const isDurable = logs.some(({ row }) => row.flush === 'ack')
-    await this.#settleRound(
+    await this.#runRound(
       logs.filter((log) => this.#mayTake(log)),
       isDurable,
     )
   }
 
   /** With `isDurable`, the data is synced immediately. Otherwise `IntervalFlush` syncs it later. */
-  async #settleRound(logs: readonly LogState[], isDurable: boolean): Promise<void> {
+  async #runRound(logs: readonly LogState[], isDurable: boolean): Promise<void> {
     const shares = logs.map(shareOf)
     for (const log of logs) this.#settling.add(log)
     const { guard, interval, output } = this.#deps
@@ -224,8 +224,9 @@ export class Settler {
     log.finish()
     const [oldest] = log.held
     const ageMs = this.#deps.clock.nowMs() - (oldest?.atMs ?? Infinity)
-    if (ageMs > log.policy.segmentMs) this.settleSoon(log)
-    else if (log.isSettleDue(this.#deps.settings.settleBytes)) this.settleInTime(log)
+    if (ageMs > log.policy.segmentMs) this.checkpointSoon(log)
+    else if (log.isCheckpointDue(this.#deps.settings.checkpointBytes))
+      this.checkpointEventually(log)
   }
 }
 

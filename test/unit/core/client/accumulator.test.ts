@@ -102,7 +102,7 @@ test('a transaction keeps its keyless records together, and sixteen consecutive 
     for (let index = 0; index < 12; index++) put(target, undefined, new Uint8Array(900))
     const frame = drained(target, 0, true)
     target.finishFrame(frame)
-    for (const run of frame.runs) target.settle(run, 'taken')
+    for (const run of frame.runs) target.complete(run, 'taken')
     expect(frame.runs.map(({ batches }) => batches[0]?.numbered?.producer)).toEqual(
       frame.runs.map(() => ({ id: 6, epoch: producerEpoch, baseSequence: 0 })),
     )
@@ -156,7 +156,7 @@ test('a full buffer rejects appends until a batch completes', () => {
   expect(target.unsettledCount).toBe(1)
   const frame = drained(target)
   target.finishFrame(frame)
-  for (const run of frame.runs) target.settle(run, 'taken')
+  for (const run of frame.runs) target.complete(run, 'taken')
   expect(target.usedBytes).toBe(0)
   expect(put(target, 0, new Uint8Array(16_000))).toBe('opened')
 })
@@ -210,7 +210,7 @@ test('the last free memory is allocated in a few large chunks, so that it is sen
   for (; target.brokers().length > 0; frameCount++) {
     const frame = drained(target, 0, true)
     target.finishFrame(frame)
-    for (const run of frame.runs) target.settle(run, 'taken')
+    for (const run of frame.runs) target.complete(run, 'taken')
   }
   expect(frameCount).toBeLessThanOrEqual(5)
 })
@@ -248,7 +248,7 @@ test('expired batches are removed unless they are in flight', () => {
   put(target, 1, new Uint8Array(1), 12)
   const removed = target.removeOlder(12)
   expect(removed.map(({ queue }) => queue.partition)).toEqual([0, 1])
-  expect(target.hasUnsettledUntil(10)).toBe(true)
+  expect(target.hasIncompleteUntil(10)).toBe(true)
   expect(target.unsettledCount).toBe(1)
 })
 
@@ -266,7 +266,7 @@ test('a run that is too large for the broker is split, preserving order and toke
     for (const run of frame.runs) {
       expect(run.batches[0]?.tokens).toEqual(['token', 'token'])
       values.push(...readRecords(run.bytes, 0).map((record) => record.value()?.[0] ?? -1))
-      target.settle(run, 'taken')
+      target.complete(run, 'taken')
     }
   }
   expect(values).toEqual([0, 1, 2, 3])
@@ -283,7 +283,7 @@ test('the batch size shrinks after an oversized batch, and grows back each secon
     const [run] = frame.runs
     if (run === undefined) throw new Error('no run')
     const [batch] = run.batches
-    if (nowMs > 0) target.settle(run, 'taken')
+    if (nowMs > 0) target.complete(run, 'taken')
     else target.cut(run, { isTooLarge: true, nowMs })
     return batch?.writer.recordCount ?? 0
   }
@@ -302,7 +302,7 @@ test('a chunk that a transport may still read is never reused', () => {
     target.taint(run)
     const bytes = run.bytes.slice()
     target.finishFrame(frame)
-    target.settle(run, 'taken')
+    target.complete(run, 'taken')
     put(target, 0, new Uint8Array([2]))
     drained(target)
     expect(run.bytes).toEqual(bytes)
@@ -327,7 +327,7 @@ test('if the new leader has only the first batch of a run, the run is resent bat
     target.finishFrame(frame)
     for (const run of frame.runs) {
       sequences.push(...run.batches.map(({ numbered }) => numbered?.producer))
-      target.settle(run, 'taken')
+      target.complete(run, 'taken')
     }
   }
   expect(sequences).toEqual([0, 1, 2].map((baseSequence) => ({ id: 7, epoch: 0, baseSequence })))

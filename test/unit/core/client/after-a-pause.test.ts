@@ -54,7 +54,7 @@ test('records keep their order after a pause in which the broker expired the pro
       stampBatch(bytes, 0, { baseOffset: state.endOffset(), leaderEpoch: epoch(1) })
       state.replayRun(bytes, nowMs)
       log.push(...run.batches.flatMap(({ tokens }) => tokens ?? []).map(String))
-      client.settle(run, 'taken')
+      client.complete(run, 'taken')
     }
   }
   arrive(present(send('a'), 'a frame'))

@@ -1,7 +1,7 @@
 /** Tests partition reassignment (KIP-455). */
 import { expect, test } from 'vitest'
 import { minInsyncReplicas } from '../../../../src/core/config/effective-config.ts'
-import { mayHaveLeft, settledReplicas } from '../../../../src/core/metadata/image/move.ts'
+import { mayHaveLeft, originalReplicas } from '../../../../src/core/metadata/image/move.ts'
 import { epoch, nodeId, partitionEpoch } from '../../../../src/base/id.ts'
 import { Clerk } from '../../../golden/controller/clerk.ts'
 
@@ -49,7 +49,7 @@ test('removing a replica starts a new leader epoch even if the leader stays', ()
 test('adding replicas do not raise min ISR, so they never block writes', () => {
   const clerk = withTopic([1, 2], 1, 2, 3, 4)
   const minIsr = (): number => {
-    const replicaCount = settledReplicas(clerk.partition('t', 0)).length
+    const replicaCount = originalReplicas(clerk.partition('t', 0)).length
     return minInsyncReplicas(clerk.image(), { name: 't', replicaCount })
   }
   clerk.move('t', 0, [1, 2, 3, 4])
@@ -137,11 +137,11 @@ test('new partitions of a topic being reassigned get the target replication fact
 
 test('a replica that may have been removed and added again between two images distrusts its log', () => {
   const clerk = withTopic([1, 2], 1, 2, 3)
-  const settled = clerk.partition('t', 0)
+  const original = clerk.partition('t', 0)
   clerk.move('t', 0, [1, 3])
   const moving = clerk.partition('t', 0)
   const three = nodeId(3)
-  expect(mayHaveLeft(three, settled, moving)).toBe(true)
+  expect(mayHaveLeft(three, original, moving)).toBe(true)
   expect(mayHaveLeft(three, moving, { ...moving, partitionEpoch: partitionEpoch(9) })).toBe(false)
   const later = { ...moving, partitionEpoch: partitionEpoch(9), leaderEpoch: epoch(1) }
   expect(mayHaveLeft(three, moving, later)).toBe(true)

@@ -37,7 +37,7 @@ class Stage {
     const ticket = this.#requesters.push(name) - 1
     const joining = { request, clientId: 'c', host: 'h', ticket }
     this.group.join(joining, `id-${name}`, this.nowMs)
-    this.settle()
+    this.flush()
   }
 
   sync(name: string, generation: number, assignments: Readonly<Record<string, string>> = {}): void {
@@ -52,16 +52,16 @@ class Stage {
       }),
     }
     this.group.sync(request, ticket, this.nowMs)
-    this.settle()
+    this.flush()
   }
 
   tick(nowMs: number): void {
     this.nowMs = nowMs
     this.group.tick(nowMs)
-    this.settle()
+    this.flush()
   }
 
-  settle(failure?: string): void {
+  flush(failure?: string): void {
     const { joins, syncs, stores } = this.group.take()
     for (const [ticket, outcome] of joins) {
       const { generation = 0, leaderId = '', members = [] } = outcome.ok ? outcome.value : {}
@@ -77,7 +77,7 @@ class Stage {
       const rejection = failure === undefined ? undefined : reject('NOT_ENOUGH_REPLICAS', failure)
       this.group.stored(id, rejection, this.nowMs)
     }
-    this.settle()
+    this.flush()
   }
 }
 
@@ -152,7 +152,7 @@ test('an assignment that failed to persist is never sent to members', () => {
   stage.sync('a', 1, { a: 'all' })
   stage.isStoreHeld = false
   stage.group.stored(0, reject('NOT_ENOUGH_REPLICAS', ''), 0)
-  stage.settle()
+  stage.flush()
   expect(stage.responses.get('a')).toBe('REBALANCE_IN_PROGRESS')
 })
 

@@ -311,9 +311,9 @@ function metadataWithout(name: string): MetadataResponse {
 }
 
 test('a hundred concurrent large Publish calls get backpressure, not rejections', async () => {
-  let settle = (): void => undefined
+  let release = (): void => undefined
   const held = new Promise<void>((resolve) => {
-    settle = resolve
+    release = resolve
   })
   using unreadBytes = unreadOfServers()
   const listener = await serve(
@@ -330,16 +330,16 @@ test('a hundred concurrent large Publish calls get backpressure, not rejections'
   const plain = new Client(`127.0.0.1:${port}`, credentials.createInsecure())
   const published = Promise.all(Array.from({ length: 100 }, async () => publish(plain, 900 * kib)))
   expect(await atRest(unreadBytes, port)).toBeGreaterThan(mib)
-  settle()
+  release()
   expect(new Set(await published)).toEqual(new Set([status.OK]))
   plain.close()
   await listener.close({ graceMs: 0 })
 })
 
 test('a frame that waited for memory is received in full once memory is available', async () => {
-  let settle = (): void => undefined
+  let release = (): void => undefined
   const held = new Promise<void>((resolve) => {
-    settle = resolve
+    release = resolve
   })
   const sizes: number[] = []
   const listener = await serve(
@@ -360,7 +360,7 @@ test('a frame that waited for memory is received in full once memory is availabl
   const two = second.request('produce', produceOf(950 * kib), soon)
   const small = await first.request('produce', produceOf(1000), soon)
   expect([small, sizes]).toEqual([producedAt(2), [900 * kib, 1000]])
-  settle()
+  release()
   expect([await one, await two]).toEqual([producedAt(2), producedAt(3)])
   await first.close()
   await second.close()
@@ -368,9 +368,9 @@ test('a frame that waited for memory is received in full once memory is availabl
 })
 
 test('a Publish request counts against the pool until it completes', async () => {
-  let settle = (): void => undefined
+  let release = (): void => undefined
   const held = new Promise<void>((resolve) => {
-    settle = resolve
+    release = resolve
   })
   const sizes: number[] = []
   let requestCount = 0
@@ -398,7 +398,7 @@ test('a Publish request counts against the pool until it completes', async () =>
   const large = first.request('produce', produceOf(950 * kib), soon)
   for (let size = 1000; size < 1010; size++) await second.request('produce', produceOf(size), soon)
   expect(sizes).toHaveLength(10)
-  settle()
+  release()
   await published
   expect((await large).ok).toBe(true)
   plain.close()

@@ -33,7 +33,7 @@ async function lead(stage: BrokerStage, batches: readonly Uint8Array[]): Promise
   for (const bytes of batches) {
     stampBatch(bytes, 0, { baseOffset: hosted.log.endOffset(), leaderEpoch })
     await hosted.lead(bytes, stage.nowMs())
-    hosted.log.settleSoon()
+    hosted.log.checkpointSoon()
     await stage.sleep(500)
   }
 }

@@ -110,7 +110,7 @@ test('retention keeps recent records that are being checkpointed into an expired
       const id = await stage.topic('t', [1], { 'retention.ms': '2000' })
       const log = stage.replica(1, 't')?.log
       await stage.produce(1, id, { bytes: batchOf(['old'], brokerMs()) })
-      log?.settleSoon() // A full journal file does this for every log in it.
+      log?.checkpointSoon() // A full journal file does this for every log in it.
       await stage.sleep(1500)
       await stage.produce(1, id, { bytes: batchOf(['young'], brokerMs()) })
       await stage.sleep(1000) // The old record has expired, but the recent one in the same segment keeps it.

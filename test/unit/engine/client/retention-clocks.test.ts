@@ -179,13 +179,13 @@ test.each(cases)('every retention setting holds with $name', async (how) => {
       value: 'new',
       timestampMs: timestampMs(),
     })
-    stage.replica(1, 'segment.ms')?.log.settleSoon()
+    stage.replica(1, 'segment.ms')?.log.checkpointSoon()
     const lagging = present(stage.replica(1, 'max.compaction.lag.ms'), 'a replica')
     const writeLagging = async (key: string): Promise<void> => {
       await write(stage, lagging.topicName, { key, value: 'x', timestampMs: timestampMs() })
-      lagging.log.settleSoon()
+      lagging.log.checkpointSoon()
     }
-    lagging.log.settleSoon()
+    lagging.log.checkpointSoon()
     await on.sleep(1500)
     await writeLagging('other')
     await on.sleep(3500)
@@ -204,7 +204,7 @@ test.each(cases)('every retention setting holds with $name', async (how) => {
         ]) {
           const stampMs = jump === undefined ? timestampMs() : -1
           await write(stage, name, { key: 'other', value: 'x'.repeat(100), timestampMs: stampMs })
-          stage.replica(1, name)?.log.settleSoon()
+          stage.replica(1, name)?.log.checkpointSoon()
         }
         await causeSnapshot(stage)
         await on.sleep(ms / 3)

@@ -13,7 +13,7 @@ import { type PartitionLog } from '../../../../src/engine/storage/partition-log.
 import { appendTo, makeLog, StorageWorld } from '../../../../src/sim/storage/storage-world.ts'
 
 async function onLog(work: (log: PartitionLog, world: StorageWorld) => Promise<void>) {
-  const settings = { tailCacheBytes: 0, settleBytes: 1024 }
+  const settings = { tailCacheBytes: 0, checkpointBytes: 1024 }
   const world = new StorageWorld({ seed: 1, host: openSimHost(), settings })
   await world.scheduler.run(async () => {
     await world.format()
@@ -130,11 +130,11 @@ test.each([
   async ({ at, bit }) => {
     await onLog(async (log, world) => {
       await write(log, 7, 'record')
-      log.settleSoon()
+      log.checkpointSoon()
       await world.pass(500)
       const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes
       await write(log, 7, 'abort')
-      log.settleSoon()
+      log.checkpointSoon()
       await world.pass(500)
       world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + markerAt + at, bit)
       const producers = new PartitionProducers(log, world.clock)
@@ -148,7 +148,7 @@ test.each([
 test('a corrupt record does not hide an adjacent marker', async () => {
   await onLog(async (log, world) => {
     await Promise.all([write(log, 7, 'record'), write(log, 7, 'abort')])
-    log.settleSoon()
+    log.checkpointSoon()
     await world.pass(500)
     world.machine.disk.flipBit(segmentPath(world), segmentHeaderBytes + 63)
     const producers = new PartitionProducers(log, world.clock)
@@ -176,7 +176,7 @@ test('a state that skipped a range is discarded once the range is no longer corr
   await onLog(async (log, world) => {
     for (const step of ['record', 'abort', 'record'] as const) {
       await write(log, 7, step)
-      log.settleSoon()
+      log.checkpointSoon()
       await world.pass(500)
     }
     const { disk } = world.machine
@@ -209,7 +209,7 @@ async function withCorruptMarker(log: PartitionLog, world: StorageWorld) {
     [8, 'record'],
   ] as const) {
     await write(log, id, step)
-    log.settleSoon()
+    log.checkpointSoon()
     await world.pass(500)
   }
   const markerAt = (await log.read({ from: offset(0), bytesMax: 1 })).bytes

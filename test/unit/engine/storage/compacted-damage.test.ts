@@ -27,6 +27,6 @@ test('bit rot in a file that compaction replaces loses nothing', async () => {
       expect(log.damagedFrom()).toBeUndefined() // the new file is intact, so the log must not stay corrupt from 0
       await read()
     },
-    { settings: { tailCacheBytes: 0, settleBytes: kib, directBytesMin: 64 * kib } },
+    { settings: { tailCacheBytes: 0, checkpointBytes: kib, directBytesMin: 64 * kib } },
   )
 })

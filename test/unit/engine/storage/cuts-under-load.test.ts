@@ -122,7 +122,7 @@ for (const [name, act] of [
         expect(await within(world, appendTo(other, 'o'))).toBe('resolved')
         expect(await within(world, directory.close())).toBe('resolved')
       },
-      { settleBytes: 1e9, unsettledBytesMax: 3000 },
+      { checkpointBytes: 1e9, uncheckpointedBytesMax: 3000 },
     )
   })
 
@@ -145,7 +145,7 @@ test('an append too large for the journal does not block a second truncation', a
       for (const log of logs) expect(log.endOffset()).toBe(3)
       expect(await within(world, directory.close())).toBe('resolved')
     },
-    { settleBytes: 1e9, unsettledBytesMax: 1e9 },
+    { checkpointBytes: 1e9, uncheckpointedBytesMax: 1e9 },
   )
 })
 

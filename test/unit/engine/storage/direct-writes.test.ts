@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest'
 import { offset } from '../../../../src/base/id.ts'
 import { makeBatch, makeLog } from '../../../../src/sim/storage/storage-world.ts'
-import { inWorld, noSettle, passOutside, segmentBytes } from '../../../sim/storage-matrix.ts'
+import { inWorld, noCheckpoint, passOutside, segmentBytes } from '../../../sim/storage-matrix.ts'
 
 const kib = 1024
 const settings = {
-  ...noSettle,
+  ...noCheckpoint,
   directBytesMin: 4 * kib,
   directSyncBytesMin: 16 * kib,
   ownFileBytesMin: 1e9,
@@ -81,12 +81,12 @@ test('with flush=interval, a busy log bypasses the journal', async () => {
 const nodeSettings = {
   journalBytes: 32 * 1024 * kib,
   journalFirstBytes: 1024 * kib,
-  settleBytes: 64 * kib,
+  checkpointBytes: 64 * kib,
   directBytesMin: 32 * kib,
   directSyncBytesMin: 256 * kib,
   ownFileBytesMin: 256 * kib,
   sharedFileBytes: 64 * 1024 * kib,
-  unsettledBytesMax: 64 * 1024 * kib,
+  uncheckpointedBytesMax: 64 * 1024 * kib,
   journalCountMax: 16,
 }
 

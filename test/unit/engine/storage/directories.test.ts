@@ -118,7 +118,7 @@ test('segments roll by size, and all are found after a restart', async () => {
 })
 
 test('appends beyond the limit on uncheckpointed bytes wait for a checkpoint instead of growing memory', async () => {
-  const settings = { unsettledBytesMax: 16 * 1024, settleBytes: 1e9, directBytesMin: 1e9 }
+  const settings = { uncheckpointedBytesMax: 16 * 1024, checkpointBytes: 1e9, directBytesMin: 1e9 }
   const world = new StorageWorld({ seed: 6, host, settings })
   await world.scheduler.run(async () => {
     await world.format()

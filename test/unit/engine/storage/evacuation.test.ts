@@ -24,8 +24,8 @@ const settings = {
   journalFirstBytes: 4 * mib,
   directBytesMin: 32 * kib,
   ownFileBytesMin: 256 * kib,
-  settleBytes: 64 * kib,
-  unsettledBytesMax: 64 * mib,
+  checkpointBytes: 64 * kib,
+  uncheckpointedBytesMax: 64 * mib,
   sharedFileBytes: 4 * mib,
   topicWriterCount: 64,
 }

@@ -12,7 +12,7 @@ const host = openSimHost()
 test('rows of logs that checkpoint constantly are batched, even while a batch is being written', async () => {
   const settings = {
     directBytesMin: 1e9,
-    settleBytes: 1000,
+    checkpointBytes: 1000,
     journalBytes: 1e6,
     sharedFileBytes: 1e9,
   }
@@ -24,16 +24,16 @@ test('rows of logs that checkpoint constantly are batched, even while a batch is
     const { clock } = world
     calls.batchCount = 0
     const startedAtMs = clock.nowMs()
-    let settleCount = 0
+    let checkpointCount = 0
     await Promise.all(
       logs.map(async (log) => {
         while (clock.nowMs() < startedAtMs + 1000) {
           await appendTo(log, 'a', { bytes: 1100 })
-          settleCount += 1
+          checkpointCount += 1
         }
       }),
     )
-    expect(settleCount).toBeGreaterThan(200)
+    expect(checkpointCount).toBeGreaterThan(200)
     expect(calls.batchCount).toBeLessThan(60) // 289 if only the first were batched
     await directory.close()
   })
@@ -43,7 +43,7 @@ test('when retention advances the start of many logs, they share table batches',
   const world = new StorageWorld({
     seed: 2,
     host,
-    settings: { settleBytes: 1, sharedFileBytes: 1e9 },
+    settings: { checkpointBytes: 1, sharedFileBytes: 1e9 },
   })
   await world.scheduler.run(async () => {
     await world.format()

@@ -17,8 +17,8 @@ test('data written during a sync is durable after the next flush', async () => {
     journalBytes: 64 * mib,
     journalFirstBytes: 64 * mib,
     directBytesMin: 1000,
-    settleBytes: 1e9,
-    unsettledBytesMax: 1e9,
+    checkpointBytes: 1e9,
+    uncheckpointedBytesMax: 1e9,
     flushIntervalMs: 2000,
   }
   const world = new StorageWorld({ seed: 1, host, settings })
@@ -40,7 +40,11 @@ test('data written during a sync is durable after the next flush', async () => {
 })
 
 test('an append is not blocked indefinitely by the uncheckpointed bytes of logs in the other flush mode', async () => {
-  const settings = { unsettledBytesMax: 16 * 1024, directBytesMin: 1e9, settleBytes: 64 * 1024 }
+  const settings = {
+    uncheckpointedBytesMax: 16 * 1024,
+    directBytesMin: 1e9,
+    checkpointBytes: 64 * 1024,
+  }
   const world = new StorageWorld({ seed: 2, host, settings })
   await world.scheduler.run(async () => {
     await world.format()

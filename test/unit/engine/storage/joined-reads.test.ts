@@ -54,7 +54,7 @@ class WatchedReads {
 async function withNeighbours(
   work: (logs: readonly PartitionLog[], reads: WatchedReads) => Promise<void>,
 ): Promise<void> {
-  const settings = { tailCacheBytes: 0, settleBytes: 1 }
+  const settings = { tailCacheBytes: 0, checkpointBytes: 1 }
   const world = new StorageWorld({ seed: 'neighbours', host, settings })
   await world.scheduler.run(async () => {
     await world.format()

@@ -17,7 +17,7 @@ import {
 import { inWorld } from '../../../sim/storage-matrix.ts'
 
 const mib = 1024 * 1024
-const inJournal = { settings: { settleBytes: mib, unsettledBytesMax: mib } }
+const inJournal = { settings: { checkpointBytes: mib, uncheckpointedBytesMax: mib } }
 
 /** Flips a bit in the journal record that contains this text, or in the header of its group. */
 function flipInJournal(world: StorageWorld, text: string, where = 'record'): void {
@@ -135,7 +135,7 @@ test.each([0, 2])(
       await readAll(last.log)
       expect(await last.directory.close()).toBeUndefined()
     }
-    await inWorld('cut beyond', work, { settings: { tailCacheBytes: 0, settleBytes: 1 } })
+    await inWorld('cut beyond', work, { settings: { tailCacheBytes: 0, checkpointBytes: 1 } })
   },
 )
 

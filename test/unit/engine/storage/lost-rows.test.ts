@@ -30,7 +30,7 @@ async function afterLoss(
   lose: (database: SimDatabase) => boolean,
   check: (world: StorageWorld, directory: LogDirectory) => Promise<void>,
 ): Promise<boolean> {
-  const world = new StorageWorld({ seed: 1, host, settings: { settleBytes: 2048 } })
+  const world = new StorageWorld({ seed: 1, host, settings: { checkpointBytes: 2048 } })
   let wasLost = false
   await world.scheduler.run(async () => {
     await world.format()
@@ -82,7 +82,7 @@ test('whichever batch LevelDB loses, every log is unclean until the report is ac
  * Returns undefined if there is no such batch.
  */
 async function stateAfterDrops(lostBatch: number): Promise<string | undefined> {
-  const shared = { directBytesMin: 1024, ownFileBytesMin: 1e9, settleBytes: 1024 }
+  const shared = { directBytesMin: 1024, ownFileBytesMin: 1e9, checkpointBytes: 1024 }
   const settings = { ...shared, sharedFileBytes: 16 * 1024, topicWriterCount: 2 }
   const world = new StorageWorld({ seed: 1, host, settings })
   let state: string | undefined

@@ -18,7 +18,7 @@ const host = openSimHost()
 async function withLog(
   work: (world: StorageWorld, directory: LogDirectory, log: PartitionLog) => Promise<void>,
 ): Promise<void> {
-  const settings = { tailCacheBytes: 0, settleBytes: 1 }
+  const settings = { tailCacheBytes: 0, checkpointBytes: 1 }
   const world = new StorageWorld({ seed: 1, host, settings })
   await world.scheduler.run(async () => {
     await world.format()

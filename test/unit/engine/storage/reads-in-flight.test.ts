@@ -45,7 +45,7 @@ class HeldReads {
 }
 
 test('an in-flight read returns its records even if retention deletes their file', async () => {
-  const settings = { tailCacheBytes: 0, settleBytes: 1 }
+  const settings = { tailCacheBytes: 0, checkpointBytes: 1 }
   const world = new StorageWorld({ seed: 'retention', host, settings })
   const segmentPaths = (): readonly string[] =>
     world.machine.disk.filePaths().filter((path) => path.endsWith('.segment'))

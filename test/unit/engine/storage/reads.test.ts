@@ -17,7 +17,7 @@ async function withLog(
   work: (log: PartitionLog, batches: readonly Uint8Array[]) => Promise<void>,
 ): Promise<void> {
   const settings: Partial<StorageSettings> =
-    where === 'disk' ? { tailCacheBytes: 0, settleBytes: 1 } : {}
+    where === 'disk' ? { tailCacheBytes: 0, checkpointBytes: 1 } : {}
   const world = new StorageWorld({ seed: where, host, settings })
   await world.scheduler.run(async () => {
     await world.format()
@@ -97,7 +97,7 @@ for (const where of ['memory', 'disk'] as const) {
 }
 
 test('a timestamp lookup in a log of many segments scans only one of them', async () => {
-  const settings = { tailCacheBytes: 0, settleBytes: 1 }
+  const settings = { tailCacheBytes: 0, checkpointBytes: 1 }
   const world = new StorageWorld({ seed: 'many', host, settings })
   await world.scheduler.run(async () => {
     await world.format()
@@ -150,7 +150,7 @@ test('sequential small reads scan the table only once', async () => {
 })
 
 test('of many small reads, only the most recent stay cached', async () => {
-  const settings = { tailCacheBytes: 0, settleBytes: 1 }
+  const settings = { tailCacheBytes: 0, checkpointBytes: 1 }
   const world = new StorageWorld({ seed: 'small', host, settings })
   await world.scheduler.run(async () => {
     await world.format()

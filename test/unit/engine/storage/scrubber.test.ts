@@ -25,7 +25,7 @@ const batchCount = 40
 async function withLogs(
   work: (world: StorageWorld, directory: LogDirectory, logs: PartitionLog[]) => Promise<void>,
 ): Promise<void> {
-  const settings = { tailCacheBytes: 0, settleBytes: 1, scrubIntervalMs: intervalMs }
+  const settings = { tailCacheBytes: 0, checkpointBytes: 1, scrubIntervalMs: intervalMs }
   const world = new StorageWorld({ seed: 1, host, settings })
   await world.scheduler.run(async () => {
     await world.format()

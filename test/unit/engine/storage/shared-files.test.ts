@@ -15,7 +15,7 @@ import { wrongSharedRows } from '../../../../src/sim/storage/shared-rows.ts'
 import { expectWhole, inWorld, segmentBytes, Writer } from '../../../sim/storage-matrix.ts'
 
 const kib = 1024
-const settings = { directBytesMin: 1e9, settleBytes: kib, sharedFileBytes: 16 * kib }
+const settings = { directBytesMin: 1e9, checkpointBytes: kib, sharedFileBytes: 16 * kib }
 
 function segmentFileCount(world: StorageWorld): number {
   return world.machine.disk.filePaths().filter((path) => path.endsWith('.segment')).length
@@ -97,7 +97,7 @@ test('live data in mostly dead files is moved, and their space is reclaimed', as
 })
 
 test('a segment does not roll before its configured size, even while files are being prepared', async () => {
-  const large = { directBytesMin: 4 * kib, ownFileBytesMin: 256 * kib, settleBytes: 64 * kib }
+  const large = { directBytesMin: 4 * kib, ownFileBytesMin: 256 * kib, checkpointBytes: 64 * kib }
   const journal = { journalBytes: 1024 * kib, journalFirstBytes: 1024 * kib }
   await inWorld(
     'roll',
@@ -112,7 +112,7 @@ test('a segment does not roll before its configured size, even while files are b
       settings: {
         ...large,
         ...journal,
-        unsettledBytesMax: 8192 * kib,
+        uncheckpointedBytesMax: 8192 * kib,
         sharedFileBytes: 1024 * kib,
       },
     },

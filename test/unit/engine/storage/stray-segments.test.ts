@@ -14,8 +14,8 @@ const settings = {
   journalFirstBytes: 256 * kib,
   directBytesMin: 2 * kib,
   ownFileBytesMin: 16 * kib,
-  settleBytes: 4 * kib,
-  unsettledBytesMax: 1024 * kib,
+  checkpointBytes: 4 * kib,
+  uncheckpointedBytesMax: 1024 * kib,
   sharedFileBytes: 1024 * kib,
   topicWriterCount: 1,
 }

@@ -1,6 +1,6 @@
 /** Computes the progress of ongoing partition reassignments for `sluice reassign status`. */
 import { type MetadataResponse } from '../../../../core/api/metadata.ts'
-import { settledReplicas, targetReplicas } from '../../../../core/metadata/image/move.ts'
+import { originalReplicas, targetReplicas } from '../../../../core/metadata/image/move.ts'
 import { type Client } from '../../../sdk/client.ts'
 import { isUnreachable } from '../../../operations/failure.ts'
 import { throttlesOf } from './reassign-throttle.ts'
@@ -59,7 +59,7 @@ export async function movesUnderWay(client: Client): Promise<readonly MoveUnderW
     return {
       topic,
       partition,
-      from: settledReplicas(move),
+      from: originalReplicas(move),
       to: targetReplicas(move),
       copies: awaited.map((broker) => {
         const bytes = bytesOf.get(`${topic}-${partition}@${broker}`)

@@ -90,9 +90,9 @@ async function write(
           report.failed(cause, { line: sent + 1, latencyMs: latencyMs() })
         },
       )
-      if (report.inFlightCount > countMax) await report.settled(countMax / 2)
+      if (report.inFlightCount > countMax) await report.waitForInFlight(countMax / 2)
     }
-    await report.settled(0)
+    await report.waitForInFlight(0)
     return report
   })
   const { acknowledged, failed, seconds, recordsPerSecond, latencyMs } = report.json()

@@ -182,7 +182,7 @@ async function produce(
     }
     const schemas = await schemaLines(options.format, { client, shell, topic: name })
     const sendTo = async (writer: Pick<Producer, 'send'>): Promise<Error | undefined> =>
-      sendAndSettle({ ...run, producer: writer }, input.read(files, stop, schemas), perSecond)
+      sendAndFlush({ ...run, producer: writer }, input.read(files, stop, schemas), perSecond)
     const failure = await (transactionalId === undefined
       ? sendTo(producer)
       : inTransaction({ client, producer }, run, sendTo))
@@ -198,7 +198,7 @@ async function produce(
 }
 
 /** Sends all records and waits for their acknowledgements. Returns the error that ended the input early, if any. */
-async function sendAndSettle(
+async function sendAndFlush(
   run: ProduceCommand,
   records: AsyncIterable<InputRecord>,
   perSecond: number | undefined,
@@ -209,7 +209,7 @@ async function sendAndSettle(
   } catch (cause) {
     failure = errorOf(cause)
   }
-  await settled(run, 0)
+  await waitForInFlight(run, 0)
   return failure
 }
 
@@ -253,7 +253,7 @@ async function sendAll(
       failRecord(run, number, keyless(run))
     else send(run, number, record)
     count += 1
-    if (report.inFlightCount >= inFlightCountMax) await settled(run, inFlightCountMax / 2)
+    if (report.inFlightCount >= inFlightCountMax) await waitForInFlight(run, inFlightCountMax / 2)
     if (report.isHopeless) return
     if (count % 1000 === 0) shell.progress(report.line())
     if (perSecond === undefined) continue
@@ -267,11 +267,11 @@ function errorOf(cause: unknown): Error {
 }
 
 /** Resolves when at most `countMax` records are in flight, or when sending is stopped. */
-async function settled({ report, stop }: ProduceCommand, countMax: number): Promise<void> {
+async function waitForInFlight({ report, stop }: ProduceCommand, countMax: number): Promise<void> {
   if (stop.aborted) return
   const over = new AbortController()
   const stopped = once(stop, 'abort', { signal: over.signal }).catch(() => undefined)
-  await Promise.race([report.settled(countMax), stopped])
+  await Promise.race([report.waitForInFlight(countMax), stopped])
   over.abort()
 }
 
